@@ -85,9 +85,9 @@ pub(crate) fn worker(
     if !settings.closed {
         return Ok(worker);
     }
-    let logins = STAFF.into_iter().flat_map(|login_name| {
+    let logins = STAFF.into_iter().flat_map(|username| {
         PASSWORDS.map(|password| TestClientCredentials {
-            login_name,
+            login_name: username,
             password,
         })
     });
@@ -172,7 +172,7 @@ impl TestClientEnvironment for SimulationRunRecorder {
         last.map_or(0, |(index, _)| *index)
     }
 
-    /// Returns always 0: in the short runs of the simulation, all operations use one set of login names.
+    /// Returns always 0: in the short runs of the simulation, all operations use one set of usernames.
     fn cell(&self) -> u64 {
         0
     }

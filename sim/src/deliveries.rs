@@ -188,7 +188,7 @@ impl Admin {
         }
     }
 
-    /// The real names of the enabled members by their login names, and whether any membership has an end.
+    /// The full names of the enabled members by their usernames, and whether any membership has an end.
     async fn active_members(&self) -> Result<(BTreeMap<String, String>, bool), Error> {
         let members = self
             .client

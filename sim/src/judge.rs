@@ -28,7 +28,7 @@ use crate::{
 
 pub(crate) const HOST: &str = "judge";
 
-/// Login name of the account that is created last in a simulation run. Subscribers to the change stream stop when they
+/// Username of the account that is created last in a simulation run. Subscribers to the change stream stop when they
 /// receive it.
 pub(crate) const LAST_ACCOUNT: &str = "judge";
 

@@ -178,7 +178,7 @@ impl Workload {
         }
     }
 
-    /// Returns the login name. Each attempt has its own, because an earlier one may have succeeded.
+    /// Returns the username. Each attempt has its own, because an earlier one may have succeeded.
     async fn create_user(&self, prefix: &str) -> String {
         let mut attempt = 0;
         loop {

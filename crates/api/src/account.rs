@@ -7,12 +7,12 @@ use zeroize::Zeroizing;
 
 use crate::proto::{self, Attribute, AttributeEdit, attribute_edit::Action};
 
-/// Names an account in a call, by its id or its login name.
+/// Names an account in a call, by its id or its username.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum AccountName {
     /// Id of the account, which never changes.
     Id(Uuid),
-    /// Login name of the account, in upper or lower case.
+    /// Username of the account, in upper or lower case.
     Login(String),
 }
 
@@ -27,8 +27,8 @@ impl fmt::Display for AccountName {
 }
 
 impl AccountName {
-    /// Interprets user input: a UUID is the id of an account, any other text a login name. No login
-    /// name has the form of a UUID.
+    /// Interprets user input: a UUID is the id of an account, any other text a username. No
+    /// username has the form of a UUID.
     #[must_use]
     pub fn meant_by(text: &str) -> Self {
         match Uuid::try_parse(text) {
@@ -105,10 +105,10 @@ impl fmt::Debug for Password {
     }
 }
 
-/// Login name and password with which a client authenticates as an account.
+/// Username and password with which a client authenticates as an account.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Credentials {
-    /// Login name of the account.
+    /// Username of the account.
     pub login_name: String,
     /// Password of the account, or one of its tokens.
     pub password: Password,
@@ -117,7 +117,7 @@ pub struct Credentials {
 /// An account to create. The server assigns its id.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewAccount {
-    /// Login name of the new account, unique in the directory.
+    /// Username of the new account, unique in the directory.
     pub login_name: String,
     /// Name of the account's owner for display; empty for a service.
     pub real_name: String,
@@ -160,9 +160,9 @@ pub struct UpdateAccount {
     /// Expected etag of the account. The call fails with `ETAG_MISMATCH` if the account has another
     /// etag.
     pub etag: Option<String>,
-    /// New login name of the account; `None` keeps the present one.
+    /// New username of the account; `None` keeps the present one.
     pub login_name: Option<String>,
-    /// New real name of the account; `None` keeps the present one.
+    /// New full name of the account; `None` keeps the present one.
     pub real_name: Option<String>,
     /// Edits of other attributes of the account, applied in this order.
     pub edits: Vec<AttributeEdit>,

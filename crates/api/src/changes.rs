@@ -24,7 +24,7 @@ use crate::{
 /// Names an account or a group in a call that reads its history, restores it or purges it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HistoryOf {
-    /// An account. A deleted account is found by its id, and by its login name as long as it can be
+    /// An account. A deleted account is found by its id, and by its username as long as it can be
     /// restored.
     Account(AccountName),
     /// A group. A deleted group is found by its id, and by its name as long as it can be restored.

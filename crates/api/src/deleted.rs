@@ -1,4 +1,4 @@
-//! Calls about deleted accounts and groups, and about reserved login names.
+//! Calls about deleted accounts and groups, and about reserved usernames.
 
 use futures_util::Stream;
 use uuid::Uuid;
@@ -53,7 +53,7 @@ impl Client {
         self.write(request).await
     }
 
-    /// Streams the login names that are reserved for their last owners. The stream reads page by
+    /// Streams the usernames that are reserved for their last owners. The stream reads page by
     /// page, with the client's deadline for each page, and ends at the first error.
     pub fn reserved_names(
         &self,
@@ -70,14 +70,14 @@ impl Client {
         })
     }
 
-    /// Frees a reserved login name before its reservation ends.
+    /// Frees a reserved username before its reservation ends.
     pub async fn free_name(
         &self,
-        login_name: impl Into<String>,
+        username: impl Into<String>,
         request: Option<Uuid>,
     ) -> Result<(), Error> {
         let request = FreeNameRequest {
-            login_name: login_name.into(),
+            login_name: username.into(),
             request_id: request_id(request),
         };
         self.write(request).await

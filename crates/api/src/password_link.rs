@@ -21,7 +21,7 @@ pub struct NewPasswordLink {
     pub account: AccountName,
     /// Time until the password link expires, in whole seconds, at most a week. `None`: one day.
     pub lifetime: Option<Duration>,
-    /// Whether the page that the link opens also asks for the owner's real name and login name.
+    /// Whether the page that the link opens also asks for the owner's full name and username.
     /// Meant for new accounts.
     pub with_names: bool,
     /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
@@ -63,7 +63,7 @@ impl Client {
     }
 
     /// Creates the account of a new admin, and a link to a page on which that user enters a
-    /// login name, real name and password. Only for admins. The account becomes a member of the
+    /// username, full name and password. Only for admins. The account becomes a member of the
     /// group `operators`, which is created if necessary. The servers delete the account if the link
     /// expires unused.
     pub async fn create_operator_link(

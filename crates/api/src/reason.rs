@@ -45,11 +45,11 @@ macro_rules! reasons {
 }
 
 reasons! {
-    /// The login name belongs to another account or is reserved.
+    /// The username belongs to another account or is reserved.
     LoginNameTaken = "LOGIN_NAME_TAKEN",
     /// Another account or group has the requested value of a unique attribute.
     ValueTaken = "VALUE_TAKEN",
-    /// No account has the requested id or login name.
+    /// No account has the requested id or username.
     AccountNotFound = "ACCOUNT_NOT_FOUND",
     /// No group has the requested id or name.
     GroupNotFound = "GROUP_NOT_FOUND",
@@ -57,7 +57,7 @@ reasons! {
     DeletedNotFound = "DELETED_NOT_FOUND",
     /// No token has the requested id.
     TokenNotFound = "TOKEN_NOT_FOUND",
-    /// The login name to free is not reserved.
+    /// The username to free is not reserved.
     NotReserved = "NOT_RESERVED",
     /// The history has no change with the requested revision.
     ChangeNotFound = "CHANGE_NOT_FOUND",
@@ -108,9 +108,9 @@ reasons! {
     /// The request id begins with a revision that the directory has not reached, for example after
     /// a restore from a backup.
     RequestFromFuture = "REQUEST_FROM_FUTURE",
-    /// The login name has an invalid form.
+    /// The username has an invalid form.
     InvalidLoginName = "INVALID_LOGIN_NAME",
-    /// The real name has an invalid form.
+    /// The full name has an invalid form.
     InvalidRealName = "INVALID_REAL_NAME",
     /// No attribute has the requested name.
     UnknownAttribute = "UNKNOWN_ATTRIBUTE",

@@ -294,7 +294,7 @@ fn too_many(cli: &Command, words: &[String], at: usize) -> Option<String> {
     if word.contains('=') && has("set") && !is_value {
         return Some(format!("--set {word}"));
     }
-    // Suggest quotes only for values that can contain spaces. Login names, for example, cannot.
+    // Suggest quotes only for values that can contain spaces. Usernames, for example, cannot.
     let last = command.get_positionals().last()?.get_id().as_str();
     if !(is_value || ["real_name", "group_name", "new_group_name"].contains(&last)) {
         return None;

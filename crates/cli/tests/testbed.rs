@@ -60,9 +60,9 @@ fn files(directory: &Path) -> Vec<DirEntry> {
     all
 }
 
-fn new_account(login_name: &str) -> NewAccount {
+fn new_account(username: &str) -> NewAccount {
     NewAccount {
-        login_name: login_name.to_owned(),
+        login_name: username.to_owned(),
         real_name: "Ana".to_owned(),
         ..NewAccount::default()
     }

@@ -4,7 +4,7 @@
 //! the [`StateChangeEvent`]s to store. Servers that store the events of the same commands in the same order have identical states,
 //! byte for byte, because times and ids are part of each command.
 //!
-//! Values are parsed once, where they enter the server ([`LoginName::parse`] and similar functions). The parsed types
+//! Values are parsed once, where they enter the server ([`Username::parse`] and similar functions). The parsed types
 //! are valid by construction.
 
 mod accounts;
@@ -29,7 +29,7 @@ pub use accounts::{
     account_type::AccountType,
     dormancy::Dormancy,
     holds::{Hold, KEYCLOAK_SOURCE},
-    invitation::{INVITED_LOGIN_NAME_PREFIX, is_unused_invitation},
+    invitation::{INVITED_USERNAME_PREFIX, is_unused_invitation},
     last_login::should_store_login,
     login_alias::alias_key,
     name_confirmation::has_unconfirmed_name,
@@ -108,7 +108,7 @@ pub use history::{
         AttributeValuesChange, ChangeRecord, ClosedApp, GroupMemberChange, GroupWithChangedMembers,
         ObjectStamps, PasswordEffect,
     },
-    deleted::{ExpiringItem, Expiry, LoginNameReservation, OwnershipReason, Tombstone},
+    deleted::{ExpiringItem, Expiry, OwnershipReason, Tombstone, UsernameReservation},
     recorded::{DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingDiff},
     restore::Restore,
     retention::Retention,
@@ -129,7 +129,7 @@ pub use model::{
     },
     id::{InvalidObjectId, InvalidRequestId, ObjectId, RequestEpoch, RequestId},
     invalid_name::{CharacterError, InvalidNameReason, NameKind},
-    name::{GroupName, LoginName, RealName},
+    name::{FullName, GroupName, Username},
     numbers::NUMBERS_FROM,
     object::{
         AccountBar, DirectoryObject, ObjectKind, SchemaViolation, SearchKey, UniqueValueKey,

@@ -306,7 +306,7 @@ pub struct ChangeMetadata {
 impl ChangeMetadata {
     /// The server as an author, for programs.
     pub const SERVER: &str = "server";
-    /// The server as an author, for people. It stands among login names, none of which has a space.
+    /// The server as an author, for people. It stands among usernames, none of which has a space.
     pub const SERVER_LABEL: &str = "the server";
 
     /// Whether a server has made the change by itself, for no client.

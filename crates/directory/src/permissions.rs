@@ -38,7 +38,7 @@
 //! In the first and the last column, an account is a user: user managers create services, and unauthenticated clients
 //! cannot change them.
 //!
-//! Only admins change the login name of a privileged account, although its owner can change other attributes of that
+//! Only admins change the username of a privileged account, although its owner can change other attributes of that
 //! kind. A directory is open if the server's configuration has `access = "open"`. In a closed directory, the server
 //! itself refuses what needs an open directory, and what the last column allows, because
 //! the state does not contain that configuration.

@@ -109,7 +109,7 @@ pub enum Permission {
     LocalLogins,
     /// It admits the guests of its tenant of Entra ID.
     Guests,
-    /// The login names of its new accounts are confirmed.
+    /// The usernames of its new accounts are confirmed.
     Names,
 }
 
@@ -171,7 +171,7 @@ pub enum Refusal {
          for that provider"
     )]
     Bound,
-    /// SSH keys would belong to a login name that a stranger has chosen.
+    /// SSH keys would belong to a username that a stranger has chosen.
     #[error(
         "SSH keys require a confirmed username; ask a user manager to set confirmed_login_name to this name, or \
          remove the keys"
@@ -190,7 +190,7 @@ pub fn followed_claims<'a>(
     provider: &'a DirectoryObject,
 ) -> impl Iterator<Item = (&'a str, &'a str)> {
     group.texts(FOLLOWS_CLAIM).filter_map(|text| {
-        text.strip_prefix(provider.login_name())?
+        text.strip_prefix(provider.username())?
             .strip_prefix(':')?
             .split_once('=')
     })

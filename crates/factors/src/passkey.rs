@@ -43,9 +43,9 @@ pub struct RelyingParty {
 pub struct PasskeyOwner<'a> {
     /// Account id. The authenticator stores it as the user handle.
     pub id: [u8; 16],
-    /// Login name, which the browser shows in its list of passkeys.
+    /// Username, which the browser shows in its list of passkeys.
     pub login_name: &'a str,
-    /// Full name of the user. If it is empty, the login name is used.
+    /// Full name of the user. If it is empty, the username is used.
     pub display_name: &'a str,
 }
 

@@ -60,13 +60,13 @@ impl TotpSeed {
 
     /// The `otpauth://` URI that an authenticator app reads from a QR code. Colons in the names become spaces, because
     /// apps split the label at a colon even if it is escaped.
-    pub fn uri(&self, organisation: &str, login_name: &str) -> Zeroizing<String> {
+    pub fn uri(&self, organisation: &str, username: &str) -> Zeroizing<String> {
         let escape = |name: &str| utf8_percent_encode(&name.replace(':', " "), ESCAPED).to_string();
-        let (organisation, login_name) = (escape(organisation), escape(login_name));
+        let (organisation, username) = (escape(organisation), escape(username));
         let (label, issuer) = if organisation.is_empty() {
-            (login_name, String::new())
+            (username, String::new())
         } else {
-            let label = format!("{organisation}:{login_name}");
+            let label = format!("{organisation}:{username}");
             (label, format!("&issuer={organisation}"))
         };
         let head = format!("otpauth://totp/{label}?secret=");

@@ -36,17 +36,17 @@ pub fn is_automatic_number(attribute: &Attribute) -> bool {
 pub struct ParsedAccount {
     /// Id of an existing account that the import updates.
     pub id: Option<Uuid>,
-    /// Login name of the account. Empty if the line of the import file has none.
+    /// Username of the account. Empty if the line of the import file has none.
     pub login_name: String,
     /// Whether the username was derived from other fields. It then names a new account, but must
     /// neither select nor rename an existing one.
     pub has_derived_name: bool,
-    /// Real name of the account. `None` if the line of the import file has none.
+    /// Full name of the account. `None` if the line of the import file has none.
     pub real_name: Option<String>,
     /// Whether the account is a service account. `None` if the line of the import file does not state the kind of
     /// account.
     pub service: Option<bool>,
-    /// Attributes of the account other than the login name and the real name.
+    /// Attributes of the account other than the username and the full name.
     pub attributes: Vec<Attribute>,
     /// Whether the server assigns the next free POSIX number, if the account has none.
     pub assign_posix_number: bool,
@@ -370,14 +370,14 @@ impl ParsedAccount {
         self.service.unwrap_or_default()
     }
 
-    /// Real name with which the import creates the account: the stated one, or else the login name.
-    pub fn new_real_name(&self) -> String {
-        self.stated_real_name()
+    /// Full name with which the import creates the account: the stated one, or else the username.
+    pub fn new_full_name(&self) -> String {
+        self.stated_full_name()
             .unwrap_or_else(|| self.login_name.clone())
     }
 
-    /// Real name in the line of the file. If it has none, the given name and family name are joined.
-    pub fn stated_real_name(&self) -> Option<String> {
+    /// Full name in the line of the file. If it has none, the given name and family name are joined.
+    pub fn stated_full_name(&self) -> Option<String> {
         if self.is_new_service() {
             return self.real_name.clone().or(Some(String::new()));
         }

@@ -79,7 +79,7 @@ const OTHER_NAMES: [(&str, &[&str]); 13] = [
     ),
 ];
 
-/// Column of Google Workspace with the address that is also the login name.
+/// Column of Google Workspace with the address that is also the username.
 pub(super) const GOOGLE_LOGIN: &str = "Email Address [Required]";
 
 /// Parts of the names of columns that may say who must not log in.

@@ -26,7 +26,7 @@ use super::{
 /// Account field that a column of an import file provides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AccountField<'s> {
-    /// Account field that is an attribute of the schema, such as the login name.
+    /// Account field that is an attribute of the schema, such as the username.
     Attribute(&'s SchemaAttribute),
     /// Password in clear text.
     Password,
@@ -205,7 +205,7 @@ pub struct ImportColumnRules<'s> {
     ignored: Vec<String>,
     /// Unknown columns that the import has ignored so far. `None` if an unknown column is an error.
     others: Option<Arc<Mutex<BTreeSet<String>>>>,
-    /// Whether the import updates existing accounts. If so, the file may have account ids, and needs no real names.
+    /// Whether the import updates existing accounts. If so, the file may have account ids, and needs no full names.
     pub update: bool,
     preset: Option<Arc<Layout>>,
     conventions: Arc<Conventions>,
@@ -682,8 +682,8 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
             return Err(format!("{advice}{}", unknown_names("column", &unknown)));
         }
         let of = |name: &str| fields.iter().find(|(field, _)| field.name() == name);
-        let login_name = of("login_name").map(|(_, index)| *index);
-        if login_name.is_none() && of("id").is_none() {
+        let username = of("login_name").map(|(_, index)| *index);
+        if username.is_none() && of("id").is_none() {
             self.check_derivable(|name| of(name).is_some(), has_skipped)?;
         }
         // An ignored column may have the names.
@@ -697,7 +697,7 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
             count: cells.len(),
             fields,
             unnamed,
-            name: login_name,
+            name: username,
         })
     }
 }
@@ -822,7 +822,7 @@ mod tests {
     }
 
     #[test]
-    fn an_update_needs_an_id_or_a_login_name_and_no_real_name() {
+    fn an_update_needs_an_id_or_a_username_and_no_full_name() {
         let columns = ImportColumnRules::new(Schema::builtin(), Vec::new(), Vec::new(), true)
             .expect("no options");
         for (text, expected) in [

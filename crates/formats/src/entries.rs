@@ -10,7 +10,7 @@ mod tracking;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-use quorid_directory::{AttributeSyntax, LoginName, ObjectKind};
+use quorid_directory::{AttributeSyntax, ObjectKind, Username};
 
 use super::{
     FilePosition,
@@ -97,8 +97,8 @@ pub(super) struct LdifAccounts {
 
 /// Why it is unknown which users to delete.
 #[derive(Debug)]
-pub enum LdifLoginNamesError {
-    /// The invalid entry at this line has no readable login name, so it could belong to anybody.
+pub enum LdifUsernamesError {
+    /// The invalid entry at this line has no readable username, so it could belong to anybody.
     Nameless(u64),
     /// There is no valid account, which suggests a wrong filter or missing permissions.
     Empty,
@@ -141,7 +141,7 @@ impl LdifContent {
     }
 
     /// Makes the import delete all users who are not in the LDIF file.
-    pub fn delete_others(&mut self) -> Result<(), LdifLoginNamesError> {
+    pub fn delete_others(&mut self) -> Result<(), LdifUsernamesError> {
         let mut nameless = None;
         let mut has_account = false;
         let read = self.accounts.lines.for_each(|line| match &line.content {
@@ -149,12 +149,12 @@ impl LdifContent {
             Err(bad) if bad.login_name.is_empty() => nameless = nameless.or(Some(line.number)),
             Err(_) => {}
         });
-        read.map_err(LdifLoginNamesError::Unreadable)?;
+        read.map_err(LdifUsernamesError::Unreadable)?;
         if let Some(line) = nameless {
-            return Err(LdifLoginNamesError::Nameless(line));
+            return Err(LdifUsernamesError::Nameless(line));
         }
         if !has_account {
-            return Err(LdifLoginNamesError::Empty);
+            return Err(LdifUsernamesError::Empty);
         }
         self.others.deletes_others = true;
         Ok(())
@@ -162,7 +162,7 @@ impl LdifContent {
 }
 
 impl LdifAccounts {
-    /// Returns the accounts, with login names instead of DNs in their references. DNs of unknown accounts stay, and the
+    /// Returns the accounts, with usernames instead of DNs in their references. DNs of unknown accounts stay, and the
     /// import leaves them out.
     pub(super) fn into_lines(
         self,
@@ -188,10 +188,10 @@ impl LdifAccounts {
     }
 }
 
-/// Converts a login name to the form in which accounts store it. An invalid name is returned unchanged.
+/// Converts a username to the form in which accounts store it. An invalid name is returned unchanged.
 #[must_use]
 pub fn normal_name(name: &str) -> String {
-    LoginName::parse(name).map_or_else(|_| name.to_owned(), |login| login.as_str().to_owned())
+    Username::parse(name).map_or_else(|_| name.to_owned(), |login| login.as_str().to_owned())
 }
 
 /// Group of an import file. The members of an LDIF group are DNs, which must be resolved first.
@@ -388,7 +388,7 @@ impl<'s> LdifImportConverter<'s> {
         } else {
             ObjectKind::User
         };
-        let account = if self.has_login_name(&said) {
+        let account = if self.has_username(&said) {
             self.read_account(position, &said, kind)
         } else if said.has_class(&PEOPLE) {
             let why = format!(
@@ -412,7 +412,7 @@ impl<'s> LdifImportConverter<'s> {
     /// Whether an entry has the class `person` only because Active Directory derives its class
     /// from that. A contact is a user if `--map` gives it a username.
     fn is_false_user(&self, entry: &ParsedLdifEntry<'_>) -> bool {
-        let is_contact = || entry.has_class(&["contact"]) && !self.has_login_name(entry);
+        let is_contact = || entry.has_class(&["contact"]) && !self.has_username(entry);
         entry.has_class(&["computer"])
             || self.names.is_active_directory()
                 && (active_directory::is_system_account(entry) || is_contact())

@@ -25,7 +25,7 @@ pub struct ParsedGroup {
     /// Attributes of the group, except its name and members.
     #[serde(default)]
     pub attributes: BTreeMap<String, Vec<String>>,
-    /// Login names of the accounts that are members of the group.
+    /// Usernames of the accounts that are members of the group.
     #[serde(default)]
     pub members: Vec<String>,
     /// Names of the groups that are members of this group.
@@ -43,7 +43,7 @@ pub enum GroupField<'s> {
     Name,
     /// An attribute of the group other than its name and members.
     Attribute(&'s SchemaAttribute),
-    /// Login names of the members that are accounts.
+    /// Usernames of the members that are accounts.
     Members,
     /// Names of the members that are groups.
     MemberGroups,
@@ -182,7 +182,7 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
     fn values_in(field: GroupField<'s>, cell: &str) -> Vec<String> {
         let cell = values::without_text_mark(cell.trim());
         match field {
-            // No login name has one of these characters.
+            // No username has one of these characters.
             GroupField::Members => split_cell(cell, &['\n', ',', ';', '|']),
             GroupField::Attribute(attribute) if attribute.values_max == 1 => {
                 vec![values::usual(attribute, cell)]

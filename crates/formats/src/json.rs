@@ -65,8 +65,8 @@ pub(super) fn line(
     if columns.reads_nested() {
         members = nested::flatten(members, &|path| columns.skips(path));
     }
-    let login_name = members.login_name(columns);
-    let bad = |message: String| InvalidImportLine::invalid(&login_name, message);
+    let username = members.username(columns);
+    let bad = |message: String| InvalidImportLine::invalid(&username, message);
     let advice = advice.map_err(bad)?;
     let origin = Origin::detect(|name| members.0.iter().any(|(key, _)| key == name));
     let mut keys = BTreeSet::new();
@@ -108,7 +108,7 @@ pub(super) fn line(
     if columns.update {
         return Ok(line);
     }
-    // Only JSON objects that lack the key for the login name are refused here. Empty names are
+    // Only JSON objects that lack the key for the username are refused here. Empty names are
     // left for the server to refuse.
     if line.login_name.is_empty() && !line.has_derived_name && !given.contains("login_name") {
         return Err(bad(format!("`login_name` is missing; {DERIVE}")));
@@ -203,14 +203,14 @@ fn texts(key: &str, value: &Value) -> Result<Vec<String>, String> {
 }
 
 impl JsonObjectMembers {
-    /// Login name in the JSON object, for error messages. Empty if the object has none.
-    fn login_name(&self, columns: &ImportColumnRules<'_>) -> String {
-        let is_login_name = |key: &str| {
+    /// Username in the JSON object, for error messages. Empty if the object has none.
+    fn username(&self, columns: &ImportColumnRules<'_>) -> String {
+        let is_username = |key: &str| {
             let fields = columns.fields(key).unwrap_or_default();
             fields.iter().any(|field| field.name() == "login_name")
         };
         let mut members = self.0.iter();
-        let found = members.find(|(key, _)| is_login_name(key));
+        let found = members.find(|(key, _)| is_username(key));
         let text = found.and_then(|(_, value)| value.as_str());
         text.unwrap_or_default().to_owned()
     }

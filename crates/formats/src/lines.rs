@@ -140,7 +140,7 @@ pub struct CsvHeader<F> {
     /// Indexes of CSV columns without a name. Such columns come from separators at the end of each line and must be
     /// empty.
     pub(super) unnamed: Vec<usize>,
-    /// Index of the column with the login name or the group name.
+    /// Index of the column with the username or the group name.
     pub(super) name: Option<usize>,
 }
 
@@ -158,7 +158,7 @@ pub struct ParsedImportLine<L = ParsedAccount> {
 /// Invalid line of an import file.
 #[derive(Debug, PartialEq, Eq)]
 pub struct InvalidImportLine {
-    /// Login name or group name in the invalid line. Empty if it could not be read.
+    /// Username or group name in the invalid line. Empty if it could not be read.
     pub login_name: String,
     /// Description of the error in the line of the import file.
     pub message: String,
@@ -167,10 +167,10 @@ pub struct InvalidImportLine {
 }
 
 impl InvalidImportLine {
-    /// Creates the error for an invalid line of an import file. `login_name` is empty if it could not be read.
-    pub fn invalid(login_name: &str, message: impl Into<String>) -> Self {
+    /// Creates the error for an invalid line of an import file. `username` is empty if it could not be read.
+    pub fn invalid(username: &str, message: impl Into<String>) -> Self {
         Self {
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             message: message.into(),
             source_id: String::new(),
         }

@@ -1,6 +1,6 @@
 //! Usernames for files that have none, from a template such as `{given_name}.{family_name}`.
 
-use quorid_directory::LoginName;
+use quorid_directory::Username;
 use unicode_normalization::{UnicodeNormalization as _, char::decompose_canonical};
 
 use super::account::ParsedAccount;
@@ -92,7 +92,7 @@ impl Template {
                 }
             }
         }
-        match LoginName::parse(&name) {
+        match Username::parse(&name) {
             Ok(name) => Ok(Some(name.as_str().to_owned())),
             Err(why) => Err(format!("the derived username `{name}` is invalid: {why}")),
         }

@@ -62,15 +62,15 @@ pub fn caller_of(
     Ok(caller)
 }
 
-/// Parses an `authorization` header: `Basic` with login name and password, or `Bearer` with an access token. `Basic`
+/// Parses an `authorization` header: `Basic` with username and password, or `Bearer` with an access token. `Basic`
 /// may also have a token as the password.
 pub fn login(header: &str) -> Result<LoginCredentials, AccessDenied> {
     let (scheme, credentials) = header.split_once(' ').ok_or(AccessDenied::MalformedLogin)?;
     if scheme.eq_ignore_ascii_case("bearer") {
         let token = PresentedToken::parse(credentials.trim()).ok_or(AccessDenied::WrongToken)?;
-        let login_name = None;
+        let username = None;
         return Ok(LoginCredentials::Token {
-            login_name,
+            login_name: username,
             token,
             purpose: TokenPurpose::Program,
         });
@@ -81,24 +81,24 @@ pub fn login(header: &str) -> Result<LoginCredentials, AccessDenied> {
         }
         let bytes = Zeroizing::new(STANDARD.decode(credentials.trim()).ok()?);
         let text = std::str::from_utf8(&bytes).ok()?;
-        let (login_name, password) = text.split_once(':')?;
-        Some((login_name.to_owned(), Zeroizing::new(password.to_owned())))
+        let (username, password) = text.split_once(':')?;
+        Some((username.to_owned(), Zeroizing::new(password.to_owned())))
     };
-    let (login_name, password) = decode().ok_or(AccessDenied::MalformedLogin)?;
-    // An invalid login name or password cannot belong to an account, so the client gets the same error as for a wrong
+    let (username, password) = decode().ok_or(AccessDenied::MalformedLogin)?;
+    // An invalid username or password cannot belong to an account, so the client gets the same error as for a wrong
     // password.
     match (
-        LoginCredentials::parse_name(&login_name),
+        LoginCredentials::parse_name(&username),
         ClearTextPassword::presented(&password),
     ) {
-        (Some(login_name), Ok(password)) => Ok(LoginCredentials::new(login_name, password)),
+        (Some(username), Ok(password)) => Ok(LoginCredentials::new(username, password)),
         (None, _) | (_, Err(_)) => Err(AccessDenied::WrongPassword),
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use quorid_directory::{LoginName, TokenId, TokenSecret};
+    use quorid_directory::{TokenId, TokenSecret, Username};
 
     use super::*;
 
@@ -107,13 +107,13 @@ mod tests {
         let header = |text: &str| format!("Basic {}", STANDARD.encode(text));
         let ana = login(&header("ana:a:b")).expect("valid");
         let LoginCredentials::Password {
-            login_name,
+            login_name: username,
             password,
         } = ana
         else {
             panic!("{ana:?}")
         };
-        assert_eq!((login_name.as_str(), password.expose()), ("ana", "a:b"));
+        assert_eq!((username.as_str(), password.expose()), ("ana", "a:b"));
         assert!(login(&header("ana:secret").replace("Basic", "basic")).is_ok());
         let table = [
             ("Bearer abc".to_owned(), AccessDenied::WrongToken),
@@ -141,12 +141,14 @@ mod tests {
         ];
         for (header, expected) in headers {
             let Ok(LoginCredentials::Token {
-                login_name, token, ..
+                login_name: username,
+                token,
+                ..
             }) = login(&header)
             else {
                 panic!("{header}")
             };
-            assert_eq!(login_name.as_ref().map(LoginName::as_str), expected);
+            assert_eq!(username.as_ref().map(Username::as_str), expected);
             assert_eq!((token.id, token.digest), (id, secret.digest()));
         }
     }

@@ -111,7 +111,7 @@ impl Frontend {
 pub struct ClusterWideSettings {
     /// Access mode of the directory: whether clients without a login may read and change it.
     pub access: AccessMode,
-    /// True if accounts without a role may change their own login names in a closed directory.
+    /// True if accounts without a role may change their own usernames in a closed directory.
     pub self_rename: bool,
     /// Heartbeat interval and election time-outs of Raft.
     pub timing: Timing,

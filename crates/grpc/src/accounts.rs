@@ -161,7 +161,7 @@ impl GrpcCall<'_> {
     ) -> GrpcResult<proto::Account> {
         let name = request.name.strip_prefix("accounts/login:");
         let account = match name.and_then(LoginCredentials::parse_name) {
-            Some(name) => ObjectSelector::LoginName(name),
+            Some(name) => ObjectSelector::Username(name),
             None => convert::account_name(&request.name)?,
         };
         let password = convert::needed_password(&mut request.password)?;

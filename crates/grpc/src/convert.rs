@@ -14,8 +14,8 @@ use prost_types::{FieldMask, Timestamp};
 use quorid_api::proto;
 use quorid_directory::{
     AttributeEdit, AttributeValue, ChangeAuthor, ChangeMetadata, ClearTextPassword, EditAction,
-    GROUP_NAME, LOGIN_NAME, LoginName, MalformedPasswordReason, ObjectKind, ObjectSelector,
-    REAL_NAME, RequestId, Revision, Schema, SchemaAttribute, SearchFilter, StoredHash, Time,
+    GROUP_NAME, LOGIN_NAME, MalformedPasswordReason, ObjectKind, ObjectSelector, REAL_NAME,
+    RequestId, Revision, Schema, SchemaAttribute, SearchFilter, StoredHash, Time, Username,
     ValueError,
 };
 use quorid_passwords::given_hash;
@@ -179,8 +179,8 @@ pub(super) fn account_name(name: &str) -> Result<ObjectSelector, RequestError> {
         ))
     };
     let rest = name.strip_prefix("accounts/").ok_or_else(malformed)?;
-    if let Some(login_name) = rest.strip_prefix("login:") {
-        return Ok(ObjectSelector::LoginName(self::login_name(login_name)?));
+    if let Some(username) = rest.strip_prefix("login:") {
+        return Ok(ObjectSelector::Username(self::username(username)?));
     }
     let id = rest
         .parse()
@@ -202,8 +202,8 @@ fn shown(name: &str) -> String {
     shown
 }
 
-pub(super) fn login_name(text: &str) -> Result<LoginName, RequestError> {
-    Ok(LoginName::parse(text)?)
+pub(super) fn username(text: &str) -> Result<Username, RequestError> {
+    Ok(Username::parse(text)?)
 }
 
 /// Converts an attribute edit of a gRPC request.
@@ -252,8 +252,8 @@ fn set(schema: &Schema, name: &str, text: &str) -> Result<AttributeEdit, Request
 
 fn value(attribute: &SchemaAttribute, text: &str) -> Result<AttributeValue, RequestError> {
     attribute.syntax.parse(text).map_err(|why| match why {
-        ValueError::Name(why) if attribute.number == LOGIN_NAME => RequestError::LoginName(why),
-        ValueError::Name(why) => RequestError::RealName(why),
+        ValueError::Name(why) if attribute.number == LOGIN_NAME => RequestError::Username(why),
+        ValueError::Name(why) => RequestError::FullName(why),
         ValueError::Empty
         | ValueError::TooLong { .. }
         | ValueError::Character { .. }
@@ -439,7 +439,7 @@ pub(super) fn account(shown: &VisibleObject) -> proto::Account {
     proto::Account {
         name: format!("accounts/{}", account.id),
         id: account.id.to_string(),
-        login_name: account.login_name().to_owned(),
+        login_name: account.username().to_owned(),
         real_name: account.text(REAL_NAME).to_owned(),
         create_time: Some(timestamp(account.created.time)),
         create_address: address(shown, &account.created),
@@ -484,7 +484,7 @@ fn actors(shown: &VisibleObject) -> Vec<proto::ReferencedAccount> {
     named.collect()
 }
 
-/// Returns the accounts to which attributes of an object refer, with their login names. Accounts that no longer exist
+/// Returns the accounts to which attributes of an object refer, with their usernames. Accounts that no longer exist
 /// are left out.
 fn referenced(shown: &VisibleObject) -> Vec<proto::ReferencedAccount> {
     let accounts = shown.referenced.iter();

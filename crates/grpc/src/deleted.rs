@@ -1,4 +1,4 @@
-//! gRPC service `quorid.v1.Deleted`: deleted accounts and groups, and reserved login names.
+//! gRPC service `quorid.v1.Deleted`: deleted accounts and groups, and reserved usernames.
 
 use quorid_api::proto::{
     FreeNameRequest, ListDeletedRequest, ListDeletedResponse, ListReservedNamesRequest,
@@ -75,7 +75,7 @@ impl GrpcCall<'_> {
     }
 
     async fn free_name(self, request: FreeNameRequest) -> GrpcResult<()> {
-        let name = convert::login_name(&request.login_name)?;
+        let name = convert::username(&request.login_name)?;
         let id = convert::request_id(&request.request_id)?;
         Ok(self
             .service

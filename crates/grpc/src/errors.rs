@@ -35,9 +35,9 @@ const RETRY_AFTER: Duration = Duration::from_millis(200);
 )]
 pub enum RequestError {
     #[error(transparent)]
-    LoginName(#[from] InvalidNameReason),
+    Username(#[from] InvalidNameReason),
     #[error(transparent)]
-    RealName(InvalidNameReason),
+    FullName(InvalidNameReason),
     #[error(transparent)]
     Attribute(#[from] UnknownAttributeError),
     #[error("{}: {why}", .attribute.replace('_', " "))]
@@ -95,8 +95,8 @@ impl RequestError {
     #[must_use]
     pub fn reason(&self) -> Reason {
         match self {
-            Self::LoginName(_) => Reason::InvalidLoginName,
-            Self::RealName(_) => Reason::InvalidRealName,
+            Self::Username(_) => Reason::InvalidLoginName,
+            Self::FullName(_) => Reason::InvalidRealName,
             Self::Attribute(_) => Reason::UnknownAttribute,
             Self::Value { .. } => Reason::InvalidValue,
             Self::Definition(_) => Reason::InvalidAttribute,

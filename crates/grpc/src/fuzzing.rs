@@ -129,7 +129,7 @@ fn get(request: GetAccountRequest) -> Result<(), Status> {
     let account = convert::account_name(&request.name)?;
     let name = match &account {
         ObjectSelector::AccountId(id) => format!("accounts/{id}"),
-        ObjectSelector::LoginName(login_name) => format!("accounts/login:{login_name}"),
+        ObjectSelector::Username(username) => format!("accounts/login:{username}"),
         ObjectSelector::GroupId(_) | ObjectSelector::GroupName(_) => {
             panic!("{account} is no account")
         }
@@ -144,7 +144,7 @@ fn group(request: &GetGroupRequest) -> Result<(), Status> {
     let name = match &group {
         ObjectSelector::GroupId(id) => format!("groups/{id}"),
         ObjectSelector::GroupName(group_name) => format!("groups/name:{group_name}"),
-        ObjectSelector::AccountId(_) | ObjectSelector::LoginName(_) => {
+        ObjectSelector::AccountId(_) | ObjectSelector::Username(_) => {
             panic!("{group} is no group")
         }
     };

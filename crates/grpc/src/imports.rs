@@ -99,13 +99,10 @@ fn credentials(given: ImportedCredentials) -> Result<ForeignCredentials, Request
             TokenLabel::parse(&given_passkey.label).unwrap_or_default(),
         ))
     });
-    let links = given.links.into_iter().map(|link| {
-        Ok((
-            convert::login_name(&link.provider)?,
-            link.subject,
-            link.label,
-        ))
-    });
+    let links = given
+        .links
+        .into_iter()
+        .map(|link| Ok((convert::username(&link.provider)?, link.subject, link.label)));
     Ok(ForeignCredentials {
         seed,
         passkeys: passkeys.collect::<Result<_, RequestError>>()?,

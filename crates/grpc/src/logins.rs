@@ -45,9 +45,9 @@ impl GrpcCall<'_> {
             let logins =
                 page.entries
                     .into_iter()
-                    .map(|(id, login_name, logins)| proto::AccountLogins {
+                    .map(|(id, username, logins)| proto::AccountLogins {
                         account_id: id.to_string(),
-                        login_name,
+                        login_name: username,
                         entry: Some(entry(logins)),
                     });
             ListAllLoginsResponse {

@@ -30,9 +30,9 @@ pub enum ComparisonKind {
     Member,
     /// Compares a lookup of an account with all its groups with a lookup without them.
     Groups,
-    /// Compares a lookup by mail address with a lookup by login name.
+    /// Compares a lookup by mail address with a lookup by username.
     Mail,
-    /// Compares a search by title, which uses an index, with a lookup by login name.
+    /// Compares a search by title, which uses an index, with a lookup by username.
     Title,
 }
 
@@ -72,7 +72,7 @@ impl ComparisonKind {
         match self {
             Self::Member => BenchmarkRelativeCostLimit::Ratio(2.0),
             Self::Groups => BenchmarkRelativeCostLimit::Extra(Duration::from_millis(1)),
-            // A lookup by mail address should cost the same as one by login name. The limit is a tenth higher, because
+            // A lookup by mail address should cost the same as one by username. The limit is a tenth higher, because
             // of noise on a busy machine.
             Self::Mail => BenchmarkRelativeCostLimit::Ratio(1.1),
             // A search by title should cost as much as a lookup by mail address, plus one more row of the index.

@@ -54,7 +54,7 @@ pub trait LoadTestClient: Send + 'static {
     /// Sends a request that reads an account.
     fn lookup(
         &self,
-        login_name: String,
+        username: String,
     ) -> impl Future<Output = Result<(), FailedLoadTestRequest>> + Send;
 }
 
@@ -71,7 +71,7 @@ pub struct FailedLoadTestRequest {
 pub enum LoadTestRequestKind {
     /// Create accounts without password
     Create,
-    /// Look up accounts chosen at random by login name
+    /// Look up accounts chosen at random by username
     Lookup,
     /// Create and look up accounts
     Mixed,
@@ -88,7 +88,7 @@ pub struct LoadTestOptions {
     pub duration: Option<Duration>,
     /// Number of requests that the load test sends. `None` for no limit.
     pub count: Option<u64>,
-    /// Prefix for the login names of accounts that the load test creates.
+    /// Prefix for the usernames of accounts that the load test creates.
     pub prefix: String,
     /// Percentage of lookups if the load test mixes lookups and creates.
     pub reads_percent: u8,
@@ -107,7 +107,7 @@ struct LoadTestPlan {
     options: LoadTestOptions,
     /// Accounts that the load test creates.
     accounts: AccountSeries,
-    /// Login names of existing accounts, from which lookups choose.
+    /// Usernames of existing accounts, from which lookups choose.
     known: Vec<String>,
     pace: LoadTestProgress,
     /// Measurements of all clients. A histogram for each would take gigabytes with thousands of clients.
@@ -210,8 +210,8 @@ impl LoadTestResult {
 }
 
 impl<S: LoadTestClient> PreparedLoadTest<S> {
-    /// Prepares a load test with connected clients. Each client runs on the given thread. Lookups choose from the login
-    /// names in `known`.
+    /// Prepares a load test with connected clients. Each client runs on the given thread. Lookups choose from the usernames
+    /// in `known`.
     pub fn new(
         mut options: LoadTestOptions,
         sessions: Vec<(S, Handle)>,
@@ -268,7 +268,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
 }
 
 async fn work(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began: Instant) {
-    // Login names of accounts that this client has created. Mixed lookups choose from them, too.
+    // Usernames of accounts that this client has created. Mixed lookups choose from them, too.
     let mut made: Vec<String> = Vec::new();
     let options = &plan.options;
     while options
@@ -307,7 +307,7 @@ async fn work(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began: Inst
 }
 
 impl LoadTestPlan {
-    /// Login name of the account to look up next. `None` if the next request creates an account.
+    /// Username of the account to look up next. `None` if the next request creates an account.
     fn next_lookup(&self, made: &[String]) -> Option<String> {
         let mut random = rand::rng();
         let reads = match self.options.kind {

@@ -8,8 +8,8 @@ use ldap3_proto::{
     },
 };
 use quorid_directory::{
-    AttributeEdit, AttributeValue, DirectoryObject, GroupMemberEdits, LoginName, ObjectKind,
-    ObjectSelector, POSIX_NUMBER, Rejection, SearchFilter,
+    AttributeEdit, AttributeValue, DirectoryObject, GroupMemberEdits, ObjectKind, ObjectSelector,
+    POSIX_NUMBER, Rejection, SearchFilter, Username,
 };
 use quorid_formats::ldap::dn::eq_normalized;
 use quorid_service::{
@@ -318,8 +318,8 @@ impl LdapServerSession {
                     return Err(LdapError::new(LdapResultCode::UnwillingToPerform, why).into());
                 }
             },
-            Some(identity) => match LoginName::parse(identity.trim_start_matches("u:")) {
-                Ok(name) => ObjectSelector::LoginName(name),
+            Some(identity) => match Username::parse(identity.trim_start_matches("u:")) {
+                Ok(name) => ObjectSelector::Username(name),
                 Err(_) => self.object(identity.trim_start_matches("dn:"))?.1,
             },
         };
@@ -356,8 +356,8 @@ impl LdapServerSession {
         tree.object(tree.entry_kind(&parse(dn)?))
     }
 
-    /// Returns the account or group to which a DN refers. Fails if a DN below `ou=people` has the login name of a
-    /// service, or one below `ou=services` that of a user, because users and services share one set of login names.
+    /// Returns the account or group to which a DN refers. Fails if a DN below `ou=people` has the username of a
+    /// service, or one below `ou=services` that of a user, because users and services share one set of usernames.
     async fn resolve_dn(&self, dn: &str) -> Result<(OrgUnit, ObjectSelector), Failure> {
         let (unit, named) = self.object(dn)?;
         if unit != OrgUnit::Groups {

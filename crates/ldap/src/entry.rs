@@ -218,7 +218,7 @@ impl<'a> LdapEntryBuilder<'a> {
 /// Kind and name of a group member.
 type NamedMember = (ObjectKind, String);
 
-/// Formats a group member as a value of the LDAP attribute `attribute`: a login name for `memberUid`, else a DN.
+/// Formats a group member as a value of the LDAP attribute `attribute`: a username for `memberUid`, else a DN.
 fn member_value(tree: &LdapTreeLayout, attribute: &str, (kind, name): &NamedMember) -> String {
     match attribute {
         "memberUid" => name.clone(),
@@ -275,7 +275,7 @@ fn build_entry(
     streams_unsettled: bool,
 ) -> Result<ObjectEntry, ServiceError> {
     let name = match object.kind {
-        ObjectKind::User | ObjectKind::Service => object.login_name(),
+        ObjectKind::User | ObjectKind::Service => object.username(),
         ObjectKind::Group => object.group_name(),
     };
     let dn = || tree.entry(object.kind, name);
@@ -380,7 +380,7 @@ pub(super) fn default_value(object: &DirectoryObject, name: &str) -> Option<Stri
     let is = |other: &str| name.eq_ignore_ascii_case(other);
     let is_account = object.kind.is_account();
     let (attribute, rule) = match () {
-        // A stored family name may have several words, so the rest of the real name is not the given name then.
+        // A stored family name may have several words, so the rest of the full name is not the given name then.
         () if is("givenName") && lacks(GIVEN_NAME) && lacks(FAMILY_NAME) => DEFAULT_GIVEN_NAME,
         () if is("sn") && lacks(FAMILY_NAME) => DEFAULT_SURNAME,
         () if is("homeDirectory") && is_account && lacks(HOME) && !lacks(POSIX_NUMBER) => {

@@ -5,9 +5,9 @@ use std::ops::RangeInclusive;
 use ldap3_proto::proto::{LdapFilter, LdapMatchingRuleAssertion, LdapSubstringFilter};
 use quorid_directory::{
     AttributeNumber, AttributeSyntax, AttributeValue, DEFAULT_HOME_PREFIX,
-    DerivedAttributeTextRule, DirectoryObject, FAMILY_NAME, LOGIN_NAME, LoginName, ObjectId,
-    ObjectKind, ObjectSelector, POSIX_NUMBER, REAL_NAME, Revision, Schema, SchemaAttribute,
-    SearchFilter, Time, WildcardTextPattern, normalize_text,
+    DerivedAttributeTextRule, DirectoryObject, FAMILY_NAME, LOGIN_NAME, ObjectId, ObjectKind,
+    ObjectSelector, POSIX_NUMBER, REAL_NAME, Revision, Schema, SchemaAttribute, SearchFilter, Time,
+    Username, WildcardTextPattern, normalize_text,
 };
 use quorid_formats::ldap::{LOCKED_FOR_GOOD, dn::Dn, usual_attribute_name};
 use quorid_service::ServiceError;
@@ -22,7 +22,7 @@ use super::{
 const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
 
 /// Rules for the LDAP attributes `givenName`, `sn` and `homeDirectory` of accounts that have no stored value: the server
-/// computes the first two from the real name, and the last from the login name. The object classes require `sn` and
+/// computes the first two from the full name, and the last from the username. The object classes require `sn` and
 /// `homeDirectory`, and programs show `givenName` with `sn`.
 pub(super) const DEFAULT_GIVEN_NAME: (AttributeNumber, DerivedAttributeTextRule) =
     (REAL_NAME, DerivedAttributeTextRule::WithoutLastWord);
@@ -81,7 +81,7 @@ impl LdapFilterConverter<'_> {
         };
         Ok(match filter {
             LdapFilter::And(filters) => {
-                // In LDAP, `cn` is the group name of a group, but the real name of a user. A condition for
+                // In LDAP, `cn` is the group name of a group, but the full name of a user. A condition for
                 // `objectClass` in the same filter decides which one is meant.
                 let kinds = filters.iter().find_map(|filter| {
                     let LdapFilter::Equality(name, class) = filter else {
@@ -278,7 +278,7 @@ impl LdapFilterConverter<'_> {
             }
             ("member" | "uniquemember", Comparison::Equal) => self.has_member(value, false)?,
             ("memberuid", Comparison::Equal) => {
-                let named = LoginName::parse(value).ok().map(ObjectSelector::LoginName);
+                let named = Username::parse(value).ok().map(ObjectSelector::Username);
                 let found = named.map(|named| (self.find)(&named)).transpose()?;
                 found
                     .flatten()

@@ -54,7 +54,7 @@ fn look_at(tree: &LdapTreeLayout, op: &LdapOp) {
             let text = dn.to_string();
             assert_eq!(Dn::parse(&text).as_ref(), Ok(&dn), "{text}");
             tree.entry_kind(&dn);
-            tree.login_name(&dn);
+            tree.username(&dn);
         }
     }
     #[allow(

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use ldap3_proto::proto::LdapResultCode;
 use quorid_directory::{
-    GROUP_NAME, GroupMemberEdits, GroupName, LoginName, ObjectId, ObjectKind, ObjectSelector,
+    GROUP_NAME, GroupMemberEdits, GroupName, ObjectId, ObjectKind, ObjectSelector, Username,
 };
 use quorid_service::{Reader, ServiceError};
 
@@ -50,8 +50,8 @@ pub(super) fn named_members(
         .filter(|value| !value.trim().is_empty())
     {
         if change.name == BY_NAME {
-            let name = LoginName::parse(value).map_err(|error| invalid("memberUid", &error))?;
-            members.push(ObjectSelector::LoginName(name));
+            let name = Username::parse(value).map_err(|error| invalid("memberUid", &error))?;
+            members.push(ObjectSelector::Username(name));
             continue;
         }
         let dn = parse(value)?;
@@ -275,9 +275,9 @@ fn selector(kind: ObjectKind, name: String) -> Option<ObjectSelector> {
         ObjectKind::Group => GroupName::from_stored(name)
             .ok()
             .map(ObjectSelector::GroupName),
-        ObjectKind::User | ObjectKind::Service => LoginName::from_stored(name)
+        ObjectKind::User | ObjectKind::Service => Username::from_stored(name)
             .ok()
-            .map(ObjectSelector::LoginName),
+            .map(ObjectSelector::Username),
     }
 }
 

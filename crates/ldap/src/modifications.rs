@@ -376,7 +376,7 @@ impl<'a> LdapEntryDraft<'a> {
         Err(LdapError::new(LdapResultCode::NotALlowedOnRDN, why))
     }
 
-    /// Gives a new user whose `cn` is blank a real name. Stores the given name that an entry shows, if a new family
+    /// Gives a new user whose `cn` is blank a full name. Stores the given name that an entry shows, if a new family
     /// name would hide it.
     fn complete_names(&self, values: &mut BTreeMap<AttributeNumber, Vec<AttributeValue>>) {
         let text = |attribute| Some(values.get(&attribute)?.first()?.to_string());
@@ -391,7 +391,7 @@ impl<'a> LdapEntryDraft<'a> {
             }
             Some(before) if text(FAMILY_NAME).is_some() && !values.contains_key(&GIVEN_NAME) => {
                 let keeps_name =
-                    text(REAL_NAME).is_none_or(|real_name| real_name == before.text(REAL_NAME));
+                    text(REAL_NAME).is_none_or(|full_name| full_name == before.text(REAL_NAME));
                 if !keeps_name {
                     return;
                 }

@@ -146,8 +146,8 @@ fn policy(error: &ServiceError) -> Option<PolicyError> {
         })) => PolicyError::TooShort,
         ServiceError::Password(PasswordHashingError::Weak(
             WeakPasswordReason::Common
-            | WeakPasswordReason::LoginName
-            | WeakPasswordReason::RealName
+            | WeakPasswordReason::Username
+            | WeakPasswordReason::FullName
             | WeakPasswordReason::Email
             | WeakPasswordReason::SiteName
             | WeakPasswordReason::Predictable,

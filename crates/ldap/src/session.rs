@@ -423,12 +423,12 @@ impl LdapServerSession {
             LdapBindCred::Simple(password) => {
                 let password = ClearTextPassword::presented(&password).map_err(|_| wrong())?;
                 // Active Directory accepts `user@domain` and `DOMAIN\user` in place of a DN.
-                let login_name = if asked.dn.contains(['@', '\\']) && !asked.dn.contains('=') {
+                let username = if asked.dn.contains(['@', '\\']) && !asked.dn.contains('=') {
                     LoginCredentials::parse_name(&asked.dn)
                 } else {
-                    self.ldap.settings.tree.login_name(&parse(&asked.dn)?)
+                    self.ldap.settings.tree.username(&parse(&asked.dn)?)
                 };
-                let login = LoginCredentials::new(login_name.ok_or_else(wrong)?, password);
+                let login = LoginCredentials::new(username.ok_or_else(wrong)?, password);
                 let caller = caller(&self.remote, Interface::Ldap)?.with_login(Some(login));
                 let service = &self.ldap.frontend.service;
                 let verified = self.with_current_state(|consistency| {
@@ -521,7 +521,7 @@ impl LdapServerSession {
                     .reading()
                     .await?
                     .find(&ObjectSelector::AccountId(*account))?;
-                let account = account.map(|account| tree.entry(account.kind, account.login_name()));
+                let account = account.map(|account| tree.entry(account.kind, account.username()));
                 account.map_or_else(String::new, |dn| format!("dn:{dn}"))
             }
         })

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use ldap3_proto::proto::LdapResultCode;
-use quorid_directory::{GroupName, LoginName, ObjectKind, ObjectSelector};
+use quorid_directory::{GroupName, ObjectKind, ObjectSelector, Username};
 use quorid_formats::ldap::dn::{
     Dn, EscapedDnValue, InvalidDistinguishedName, RelativeDistinguishedName, eq_normalized,
 };
@@ -187,11 +187,11 @@ impl LdapTreeLayout {
         LdapError::new(LdapResultCode::NamingViolation, why)
     }
 
-    /// Returns the login name in the DN of an LDAP bind request. `uid=NAME` is accepted anywhere below the base DN,
+    /// Returns the username in the DN of an LDAP bind request. `uid=NAME` is accepted anywhere below the base DN,
     /// because some programs build the DN for a different tree.
-    pub(super) fn login_name(&self, dn: &Dn) -> Option<LoginName> {
+    pub(super) fn username(&self, dn: &Dn) -> Option<Username> {
         let own = dn.below(&self.base)?.first()?;
-        let name = LoginName::parse(&own.value).ok()?;
+        let name = Username::parse(&own.value).ok()?;
         (own.attribute == "uid").then_some(name)
     }
 }
@@ -211,7 +211,7 @@ fn is_unit(part: &RelativeDistinguishedName, unit: OrgUnit) -> bool {
 fn selector(unit: OrgUnit, name: &str) -> Option<ObjectSelector> {
     match unit {
         OrgUnit::People | OrgUnit::Services => {
-            LoginName::parse(name).ok().map(ObjectSelector::LoginName)
+            Username::parse(name).ok().map(ObjectSelector::Username)
         }
         OrgUnit::Groups => GroupName::parse(name).ok().map(ObjectSelector::GroupName),
     }
@@ -224,7 +224,7 @@ mod tests {
     #[test]
     fn every_dn_has_an_entry_type() {
         let tree = LdapTreeLayout::below("dc=example, dc=org").expect("valid");
-        let login = |name| ObjectSelector::LoginName(LoginName::parse(name).expect("valid"));
+        let login = |name| ObjectSelector::Username(Username::parse(name).expect("valid"));
         let nowhere = |matched: &str| DnTarget::Nowhere {
             matched: matched.to_owned(),
         };
@@ -268,8 +268,8 @@ mod tests {
     #[test]
     fn users_log_in_by_uid_anywhere_below_the_base() {
         let tree = LdapTreeLayout::below("dc=example,dc=org").expect("valid");
-        let name = |dn| tree.login_name(&Dn::parse(dn).expect("valid"));
-        let ana = LoginName::parse("ana").expect("valid");
+        let name = |dn| tree.username(&Dn::parse(dn).expect("valid"));
+        let ana = Username::parse("ana").expect("valid");
         for dn in [
             "uid=ana,ou=people,dc=example,dc=org",
             "uid=ANA,cn=users,cn=accounts,dc=example,dc=org",

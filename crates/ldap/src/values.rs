@@ -25,7 +25,7 @@ pub(super) fn format_value(
         LdapValueFormat::Account => match text.parse::<ObjectId>() {
             Ok(id) => {
                 let account = reading.find(&ObjectSelector::AccountId(id))?;
-                account.map(|account| tree.entry(account.kind, account.login_name()))
+                account.map(|account| tree.entry(account.kind, account.username()))
             }
             Err(_) => None,
         },
@@ -49,7 +49,7 @@ pub(super) fn parse_value(
 
 fn account_named(tree: &LdapTreeLayout, dn: &str) -> Option<String> {
     match tree.entry_kind(&Dn::parse(dn).ok()?) {
-        DnTarget::Object(_, ObjectSelector::LoginName(name)) => Some(name.to_string()),
+        DnTarget::Object(_, ObjectSelector::Username(name)) => Some(name.to_string()),
         DnTarget::Object(..)
         | DnTarget::Root
         | DnTarget::Schema

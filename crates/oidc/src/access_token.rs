@@ -246,13 +246,13 @@ impl OauthAccessTokenClaims {
     pub fn introspection(
         &self,
         issuer: &OidcIssuerUrl,
-        login_name: &str,
+        username: &str,
         mut answer: Map<String, Value>,
     ) -> Value {
         answer.extend(self.claims(issuer));
         answer.insert("active".to_owned(), json!(true));
         answer.insert("token_type".to_owned(), json!(self.token_type()));
-        answer.insert("username".to_owned(), json!(login_name));
+        answer.insert("username".to_owned(), json!(username));
         Value::Object(answer)
     }
 }

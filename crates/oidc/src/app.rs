@@ -4,7 +4,7 @@ use crate::{OauthScope, OauthScopeSet, redirect_uri::is_below};
 /// single sign-on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OidcAppRegistration {
-    /// Client id of the app, which is the login name of its service account, or an alias.
+    /// Client id of the app, which is the username of its service account, or an alias.
     pub client_id: String,
     /// Name of the app that users see.
     pub name: String,

@@ -48,7 +48,7 @@ pub(crate) const SECOND_FACTOR_ACR: &str = "mfa";
 pub struct OidcUserClaims {
     /// Identifier of the user: the account id, unless the app has chosen another one.
     pub sub: String,
-    /// Login name of the user.
+    /// Username of the user.
     pub preferred_username: String,
     /// Full name of the user.
     pub name: Option<String>,

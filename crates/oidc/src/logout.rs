@@ -23,7 +23,7 @@ pub struct OidcLogoutRequest {
     /// ID token of the user to log out. It is not verified; see [`crate::IdTokenHintClaims`]. Without it,
     /// the user must confirm the logout.
     pub id_token_hint: Option<String>,
-    /// The app's hint about who is logging out, such as a login name.
+    /// The app's hint about who is logging out, such as a username.
     pub logout_hint: Option<String>,
     /// Client id of the app. The ID token names the app too.
     pub client_id: Option<String>,

@@ -239,7 +239,7 @@ impl Dispatcher {
 pub struct Findings {
     /// The features that a SCIM target lacks.
     pub lacks: Features,
-    /// Login names of local users who have an active user there that is not managed from here.
+    /// Usernames of local users who have an active user there that is not managed from here.
     pub namesakes: Vec<String>,
     /// Whether the test has read all users, so that there are no further namesakes.
     pub is_whole: bool,

@@ -151,20 +151,20 @@ async fn report_lines<R: Report>(
             }
             LineOutcome::Stopped(failure) => return Err(failure.into()),
         };
-        let login_name = object.name.clone();
-        report.accepted(&login_name);
+        let username = object.name.clone();
+        report.accepted(&username);
         for warning in [object.warning.as_deref(), line.warning()]
             .into_iter()
             .flatten()
         {
-            report.warn(position, &login_name, warning);
+            report.warn(position, &username, warning);
         }
         for message in line.left_out {
-            report.left_out(position, &login_name, message)?;
+            report.left_out(position, &username, message)?;
         }
-        memberships.add(position, &login_name, line.groups);
+        memberships.add(position, &username, line.groups);
         // References of an earlier line of the account are set later, and must not replace those of this line.
-        if waiting_names.contains(&login_name) {
+        if waiting_names.contains(&username) {
             let mut own = line.attributes;
             own.retain(|attribute| {
                 difference::is_reference(schema, attribute) && !references.contains(attribute)
@@ -182,10 +182,10 @@ async fn report_lines<R: Report>(
             unreported = Some(object);
         }
         if !references.is_empty() {
-            waiting_names.insert(login_name.clone());
+            waiting_names.insert(username.clone());
             deferred.push(DeferredReferences {
                 position,
-                login_name,
+                login_name: username,
                 references,
                 unreported,
             });

@@ -24,7 +24,7 @@ pub struct Stranded {
     pub locked_out: Vec<LockedOutUser>,
     /// Number of those who have one of these.
     pub others: usize,
-    /// Login names of those among the others who have no password. Their codes are of no use without one.
+    /// Usernames of those among the others who have no password. Their codes are of no use without one.
     pub without_password: Vec<String>,
     /// Pending invitations whose link has another host.
     pub invitations: Vec<AccountInvitation>,
@@ -35,7 +35,7 @@ pub struct Stranded {
 pub struct LockedOutUser {
     /// Id of the account.
     pub id: String,
-    /// Its login name.
+    /// Its username.
     pub login_name: String,
     has_password: bool,
     has_address: bool,
@@ -153,7 +153,7 @@ impl Stranded {
         Ok(results)
     }
 
-    /// The first login names of those who are locked out.
+    /// The first usernames of those who are locked out.
     #[must_use]
     pub fn names(&self) -> String {
         first_of(self.locked_out.iter().map(|user| user.login_name.as_str()))

@@ -19,7 +19,7 @@ use crate::{
     names::{Names, usual_name},
 };
 
-/// Maximum number of login names in one warning.
+/// Maximum number of usernames in one warning.
 const NAMES_IN_WARNING_MAX: usize = 20;
 /// Number of accounts that are requested at the same time.
 const CONCURRENT_READS: usize = 16;
@@ -51,7 +51,7 @@ pub struct AffectedUser {
 pub struct Impact {
     requirement: LoginRequirement,
     is_of_app: bool,
-    /// The affected users, in the order of their login names.
+    /// The affected users, in the order of their usernames.
     pub users: Vec<AffectedUser>,
 }
 

@@ -20,9 +20,9 @@ use crate::{Error, Result, members::change_members, names::values, schema};
 /// The effect of a rule on the present members of a group.
 #[derive(Debug)]
 pub struct Plan {
-    /// Login names of the users who join, in ascending order.
+    /// Usernames of the users who join, in ascending order.
     pub joining: Vec<String>,
-    /// Login names of the users who leave, in ascending order.
+    /// Usernames of the users who leave, in ascending order.
     pub leaving: Vec<String>,
     /// Number of users who stay.
     pub staying: usize,

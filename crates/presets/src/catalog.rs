@@ -34,7 +34,7 @@ pub struct SsoAppPreset {
     pub settings: &'static str,
     /// How long a disabled user stays in. Completes the sentence "A disabled person".
     pub disabled: &'static str,
-    /// Settings by which an installation may know users by login name, unlike `settings`. It must keep them.
+    /// Settings by which an installation may know users by username, unlike `settings`. It must keep them.
     pub by_name: &'static str,
     /// Further advice for the admin.
     pub note: &'static str,

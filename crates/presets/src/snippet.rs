@@ -12,7 +12,7 @@ pub const PUBLIC_AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
 /// The facts about an app that a preset needs.
 #[derive(Clone, Copy)]
 pub struct SnippetValues<'a> {
-    /// Login name of the app. It must be [plain](crate::is_plain_name).
+    /// Username of the app. It must be [plain](crate::is_plain_name).
     pub name: &'a str,
     /// The first alias, or else the name.
     pub client_id: &'a str,

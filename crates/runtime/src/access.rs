@@ -41,7 +41,7 @@ impl AccessMode {
         self == Self::Open
     }
 
-    /// Returns true if an account without a role may change its own login name. This is the default
+    /// Returns true if an account without a role may change its own username. This is the default
     /// of the setting `self_rename`.
     #[must_use]
     pub fn owners_rename(self) -> bool {

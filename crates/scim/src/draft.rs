@@ -241,10 +241,10 @@ impl<'a> ScimResourceDraft<'a> {
         })
     }
 
-    /// Whether an attribute has no value that a client has chosen: it has none, or it is a real name that was derived.
+    /// Whether an attribute has no value that a client has chosen: it has none, or it is a full name that was derived.
     fn is_open(&self, row: &SchemaAttribute) -> bool {
         let is_derived = |before: &DirectoryObject| {
-            let derived = derived_real_name(|attribute| before.values(attribute));
+            let derived = derived_full_name(|attribute| before.values(attribute));
             derived.is_some_and(|name| {
                 row.syntax.parse(&name).ok().as_slice() == before.values(REAL_NAME)
             })
@@ -255,7 +255,7 @@ impl<'a> ScimResourceDraft<'a> {
                 && self.before.is_some_and(is_derived)
     }
 
-    /// Derives the real name of a user who has none, or whose real name was derived before.
+    /// Derives the full name of a user who has none, or whose full name was derived before.
     fn name(&mut self) -> Result<(), ScimError> {
         let Some(row) = self
             .schema
@@ -265,7 +265,7 @@ impl<'a> ScimResourceDraft<'a> {
             return Ok(());
         };
         let name =
-            derived_real_name(
+            derived_full_name(
                 |attribute| match (self.values.get(&attribute), self.before) {
                     (Some(values), _) => values,
                     (None, before) => before.map_or(&[], |object| object.values(attribute)),
@@ -558,7 +558,7 @@ impl<'a> ScimResourceDraft<'a> {
 }
 
 /// The given and family name of a user, or else the user name.
-fn derived_real_name<'v>(
+fn derived_full_name<'v>(
     values: impl Fn(AttributeNumber) -> &'v [AttributeValue],
 ) -> Option<String> {
     let text = |attribute| values(attribute).first().map(AttributeValue::to_string);
@@ -573,7 +573,7 @@ fn derived_real_name<'v>(
     }
 }
 
-/// Whether a SCIM request must have this attribute. The real name is not required, because the server computes a
+/// Whether a SCIM request must have this attribute. The full name is not required, because the server computes a
 /// missing one.
 fn is_needed(row: &SchemaAttribute) -> bool {
     row.required && row.number != REAL_NAME

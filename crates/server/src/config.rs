@@ -110,7 +110,7 @@ pub struct ValidatedServerConfig {
     pub tls: ServerTlsFilePaths,
     pub certificate_warning_days: u64,
     pub access: AccessMode,
-    /// True if accounts without a role may change their own login names in a closed directory.
+    /// True if accounts without a role may change their own usernames in a closed directory.
     pub self_rename: bool,
     /// True if the server offers the web console.
     pub console: bool,

@@ -72,7 +72,7 @@ pub struct BackupRestoreSummary {
     pub revision: u64,
     /// Folder to which the previous content of the data directory was moved, if there was any.
     pub replaced: Option<PathBuf>,
-    /// Restored accounts that cannot be found by login name, because the current version normalizes
+    /// Restored accounts that cannot be found by username, because the current version normalizes
     /// these names differently.
     pub unreachable: Vec<NonCanonicalAccount>,
     /// Whether single sign-on is set up in the restored directory.

@@ -26,7 +26,6 @@ pub(crate) mod forgotten_passwords;
 pub(crate) mod guard;
 pub(crate) mod keyed_lock;
 pub(crate) mod lock;
-pub(crate) mod login_names;
 pub(crate) mod logins;
 pub(crate) mod password_links;
 pub(crate) mod passwords;
@@ -34,6 +33,7 @@ pub(crate) mod recent_logins;
 pub(crate) mod rehash;
 pub(crate) mod sessions;
 pub(crate) mod tokens;
+pub(crate) mod usernames;
 
 use std::sync::Arc;
 

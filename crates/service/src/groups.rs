@@ -25,7 +25,7 @@ pub struct GroupMember {
     pub kind: ObjectKind,
     /// Object id of the group's member.
     pub id: ObjectId,
-    /// Login name of the member if it is an account, or group name if it is a group.
+    /// Username of the member if it is an account, or group name if it is a group.
     pub name: String,
     /// End of the membership; `None` if it is permanent.
     pub end: Option<Time>,

@@ -66,7 +66,7 @@ pub use self::{
             Logins, RecentLogins,
         },
         sessions::{BrowserSessionTimeLimits, SessionUser, Sessions},
-        tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName, Tokens},
+        tokens::{NewTokenWithSecret, TokenCreationRequest, TokenWithUsername, Tokens},
     },
     cluster::{
         Cluster, ClusterWatch, RevocationTimesByHolder, ServerReplacementRequest,
@@ -90,7 +90,7 @@ pub use self::{
             DirectoryChangesPage, FoundChanges, ObjectChangesPage, ObjectHistoryCursor,
             VisibleChange,
         },
-        deleted::{ReservedLoginName, VisibleTombstone},
+        deleted::{ReservedUsername, VisibleTombstone},
     },
     model::{
         Objects,
@@ -142,7 +142,7 @@ const LOOKED_AT_MAX: usize = 1_000;
 pub struct DirectoryService {
     node: RaftNode,
     access: AccessMode,
-    /// Whether accounts without a role may change their own login names. With `AccessMode::Open`,
+    /// Whether accounts without a role may change their own usernames. With `AccessMode::Open`,
     /// they always may.
     self_rename: bool,
     admission: Admission,

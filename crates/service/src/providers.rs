@@ -16,8 +16,8 @@ mod workloads;
 use std::sync::Arc;
 
 use quorid_directory::{
-    AccountToken, DirectoryObject, LoginName, ObjectSelector, ObjectView as _, Operation,
-    PROVIDER_ISSUER, Principal, Rejection, StateView as _, TokenPurpose,
+    AccountToken, DirectoryObject, ObjectSelector, ObjectView as _, Operation, PROVIDER_ISSUER,
+    Principal, Rejection, StateView as _, TokenPurpose, Username,
     providers::{Refusal, Step, is_provider},
 };
 pub use quorid_oidc::provider::{Error as ProtocolError, Preset, Quirk, Settings};
@@ -126,7 +126,7 @@ impl From<Fault> for Error {
 /// A provider that the login page offers.
 #[derive(Debug)]
 pub struct Offer {
-    /// Login name of the provider.
+    /// Username of the provider.
     pub name: String,
     /// Name that users see.
     pub label: String,
@@ -154,11 +154,11 @@ impl Provider {
     }
 
     fn find(view: &ReadView, name: &str) -> Result<Option<Self>, Fault> {
-        let Ok(name) = LoginName::parse(name) else {
+        let Ok(name) = Username::parse(name) else {
             return Ok(None);
         };
         let account = view
-            .find(&ObjectSelector::LoginName(name))?
+            .find(&ObjectSelector::Username(name))?
             .ok()
             .filter(is_provider);
         account.map(|account| Self::read(view, account)).transpose()

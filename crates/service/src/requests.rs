@@ -2,9 +2,9 @@
 
 use quorid_directory::{
     AttributeEdit, AttributeNumber, ChangeAuthor, ChangeMetadata, ClearTextPassword, ClientAddress,
-    CommonName, DirectoryObject, EditAction, GroupMemberEdits, LOGIN_NAME, LoginName, ObjectId,
-    ObjectKind, ObjectSelector, ObjectView as _, PasswordAction, PresentedToken, Principal,
-    RequestId, Revision, Schema, StoredHash, Time, TokenPurpose,
+    CommonName, DirectoryObject, EditAction, GroupMemberEdits, LOGIN_NAME, ObjectId, ObjectKind,
+    ObjectSelector, ObjectView as _, PasswordAction, PresentedToken, Principal, RequestId,
+    Revision, Schema, StoredHash, Time, TokenPurpose, Username,
 };
 use quorid_node::{Freshness, IfNotLeader};
 use quorid_passwords::Scope;
@@ -123,18 +123,18 @@ impl Caller {
 /// Credentials for an account that a client sent. They are not verified yet.
 #[derive(Debug, Clone)]
 pub enum LoginCredentials {
-    /// Login with a login name and a password.
+    /// Login with a username and a password.
     Password {
-        /// Login name that the client claims.
-        login_name: LoginName,
+        /// Username that the client claims.
+        login_name: Username,
         /// Password that the client sent. The server has not verified it yet.
         password: ClearTextPassword,
     },
     /// Login with an access token instead of a password.
     Token {
-        /// Login name of the account to which the token must belong. None if it may belong to any
+        /// Username of the account to which the token must belong. None if it may belong to any
         /// account.
-        login_name: Option<LoginName>,
+        login_name: Option<Username>,
         /// Access token with its secret.
         token: PresentedToken,
         /// Purpose that the token must have. It prevents that a browser's session token is accepted
@@ -152,29 +152,35 @@ pub enum LoginCredentials {
 }
 
 impl LoginCredentials {
-    /// Creates a login from a login name and a password. An access token may take the place of the
+    /// Creates a login from a username and a password. An access token may take the place of the
     /// password.
     #[must_use]
-    pub fn new(login_name: LoginName, password: ClearTextPassword) -> Self {
+    pub fn new(username: Username, password: ClearTextPassword) -> Self {
         match PresentedToken::parse(password.expose()) {
             Some(token) => Self::Token {
-                login_name: Some(login_name),
+                login_name: Some(username),
                 token,
                 purpose: TokenPurpose::Program,
             },
             None => Self::Password {
-                login_name,
+                login_name: username,
                 password,
             },
         }
     }
 
-    /// Returns the login name that the client claims, if there is one.
+    /// Returns the username that the client claims, if there is one.
     #[must_use]
-    pub fn login_name(&self) -> Option<&LoginName> {
+    pub fn username(&self) -> Option<&Username> {
         match self {
-            Self::Password { login_name, .. } => Some(login_name),
-            Self::Token { login_name, .. } => login_name.as_ref(),
+            Self::Password {
+                login_name: username,
+                ..
+            } => Some(username),
+            Self::Token {
+                login_name: username,
+                ..
+            } => username.as_ref(),
             Self::Verified { .. } => None,
         }
     }
@@ -252,9 +258,9 @@ impl CreateRequest {
         }
     }
 
-    /// Returns the login name of the new account, if the request has one.
+    /// Returns the username of the new account, if the request has one.
     #[must_use]
-    pub fn login_name(&self) -> Option<String> {
+    pub fn username(&self) -> Option<String> {
         self.text(LOGIN_NAME)
     }
 
@@ -368,7 +374,7 @@ pub struct VisibleObject {
     pub schema: Schema,
     /// Accounts to which attributes of the object refer, at most 16. Deleted accounts are missing.
     pub referenced: Vec<ReferencedAccount>,
-    /// Login names of the accounts that created the object and last changed it. `None` for other authors, and for deleted
+    /// Usernames of the accounts that created the object and last changed it. `None` for other authors, and for deleted
     /// accounts.
     pub actors: [Option<String>; 2],
 }
@@ -380,11 +386,11 @@ pub struct ReferencedAccount {
     pub attribute: AttributeNumber,
     /// Id of the account to which the attribute refers.
     pub id: ObjectId,
-    /// Login name of the account to which the attribute refers, or the name of the group.
+    /// Username of the account to which the attribute refers, or the name of the group.
     pub login_name: String,
 }
 
-/// Maximum number of login names that the server looks up for the references of one object. Each
+/// Maximum number of usernames that the server looks up for the references of one object. Each
 /// look-up is a read, and a page may have a thousand objects.
 const REFERENCED_MAX: usize = 16;
 
@@ -397,7 +403,7 @@ impl VisibleObject {
             || self.object.references(&self.schema).next().is_some()
     }
 
-    /// Login name of the account that made a change of this object, if it exists.
+    /// Username of the account that made a change of this object, if it exists.
     pub(super) fn actor_name(
         &self,
         view: &ReadView,
@@ -405,14 +411,14 @@ impl VisibleObject {
     ) -> Result<Option<String>, Fault> {
         match stamp.actor {
             ChangeAuthor::Account(id) if id == self.object.id => {
-                Ok(Some(self.object.login_name().to_owned()))
+                Ok(Some(self.object.username().to_owned()))
             }
             ChangeAuthor::Account(id) => view.text_of(&id, LOGIN_NAME),
             ChangeAuthor::Unauthenticated | ChangeAuthor::Admin(_) => Ok(None),
         }
     }
 
-    /// Adds the login names of the accounts to which the object refers.
+    /// Adds the usernames of the accounts to which the object refers.
     pub(super) fn with_references(mut self, view: &ReadView) -> Result<Self, Fault> {
         self.actors = [
             self.actor_name(view, &self.object.created)?,

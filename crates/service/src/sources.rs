@@ -143,7 +143,7 @@ impl<'a> Sources<'a> {
             next = users.last().map(|last| last.id);
             for user in users.iter().filter(|user| user.may_log_in(now)) {
                 if lacks_stored_password(&view, user, source)? {
-                    names.push(user.login_name().to_owned());
+                    names.push(user.username().to_owned());
                 }
             }
         }

@@ -9,8 +9,8 @@
 
 use quorid_directory::{
     AttributeNumber, ClientAddress, CommonName, DirectoryLimit, DirectorySetting, FeatureLevel,
-    GroupName, Irreversible, LoginName, ObjectChangeKind, ObjectId, ObjectKind, RequestId,
-    Revision, Role, StoredHash, Time,
+    GroupName, Irreversible, ObjectChangeKind, ObjectId, ObjectKind, RequestId, Revision, Role,
+    StoredHash, Time, Username,
 };
 use quorid_storage::{Fault, IntoStorageFault as _};
 
@@ -185,7 +185,7 @@ stored! {
     RequestId as Vec<u8>: |id| id.as_bytes().to_vec(), |field| request_id(&field);
 
     CommonName as String: |name| name.as_str().to_owned(), |field| Ok(Self::of_certificate(&field));
-    LoginName as String:
+    Username as String:
         |name| name.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored \
             username");
     GroupName as String:

@@ -12,11 +12,11 @@ use std::{fs, os::unix::fs::MetadataExt as _, sync::Arc};
 use proptest::prelude::*;
 use quorid_directory::{
     AttributeEdit, AttributeNumber, AttributeProperties, AttributeValue, ClientAddress, Command,
-    CommonName, Definition, DirectorySetting, EditAction, GroupMemberEdits, GroupName, HashChange,
-    HolderName, HolderRevocation, LoginName, MemoryState, NewTokenSpec, ObjectId, ObjectKind,
-    ObjectSelector, ObjectView as _, Operation, Principal, ReadAccess, RealName, RequestId,
-    Revision, Schema, SearchFilter, SettingChange, StoredHash, Time, TokenId, TokenLabel,
-    TokenPurpose, TokenScope, TokenSecretDigest, TokenSelector, WriteAccess,
+    CommonName, Definition, DirectorySetting, EditAction, FullName, GroupMemberEdits, GroupName,
+    HashChange, HolderName, HolderRevocation, MemoryState, NewTokenSpec, ObjectId, ObjectKind,
+    ObjectSelector, ObjectView as _, Operation, Principal, ReadAccess, RequestId, Revision, Schema,
+    SearchFilter, SettingChange, StoredHash, Time, TokenId, TokenLabel, TokenPurpose, TokenScope,
+    TokenSecretDigest, TokenSelector, Username, WriteAccess,
 };
 use quorid_storage::{
     DataDirectory, Disk, RaftLogPosition, StateStoreOptions, StateTableReader as _,
@@ -44,8 +44,8 @@ fn object_id(number: u8) -> ObjectId {
     ObjectId::new(Uuid::from_u128(u128::from(number) + 1))
 }
 
-fn login_name(number: u8) -> LoginName {
-    LoginName::parse(&format!("name{number}")).expect("valid")
+fn username(number: u8) -> Username {
+    Username::parse(&format!("name{number}")).expect("valid")
 }
 
 fn admin() -> Principal {
@@ -67,8 +67,8 @@ fn create(id: u8, name: u8, verifier: bool) -> Operation {
         id: object_id(id),
         kind: ObjectKind::User,
         edits: vec![
-            AttributeEdit::login_name(&login_name(name)),
-            AttributeEdit::real_name(&RealName::parse("Some One").expect("valid")),
+            AttributeEdit::username(&username(name)),
+            AttributeEdit::full_name(&FullName::parse("Some One").expect("valid")),
         ],
         verifier: verifier.then(|| StoredHash::parse("$argon2id$v=19$x$y").expect("valid")),
         members: Vec::new(),
@@ -145,7 +145,7 @@ fn edits() -> impl Strategy<Value = Vec<AttributeEdit>> {
     };
     let mail = |n: u8| AttributeValue::Text(format!("{n}@example.org"));
     let edit = prop_oneof![
-        (0_u8..6).prop_map(|name| AttributeEdit::login_name(&login_name(name))),
+        (0_u8..6).prop_map(|name| AttributeEdit::username(&username(name))),
         (0_u8..4, 0_u8..4, 0_u8..4).prop_map(move |(action, one, other)| {
             let values = vec![mail(one), mail(other)];
             let action = match action {
@@ -158,7 +158,7 @@ fn edits() -> impl Strategy<Value = Vec<AttributeEdit>> {
             AttributeEdit { attribute, action }
         }),
         (0_u8..6).prop_map(move |name| {
-            let name = login_name(name).as_str().to_owned();
+            let name = username(name).as_str().to_owned();
             AttributeEdit::set(number("manager"), AttributeValue::Text(name))
         }),
         (0_u8..3).prop_map(move |value| {
@@ -181,7 +181,7 @@ fn edits() -> impl Strategy<Value = Vec<AttributeEdit>> {
 fn operations() -> impl Strategy<Value = Vec<(u8, Principal, Operation)>> {
     let selector = prop_oneof![
         (0_u8..6).prop_map(|id| ObjectSelector::AccountId(object_id(id))),
-        (0_u8..6).prop_map(|name| ObjectSelector::LoginName(login_name(name))),
+        (0_u8..6).prop_map(|name| ObjectSelector::Username(username(name))),
         (0_u8..6).prop_map(|id| ObjectSelector::GroupId(object_id(id))),
         (0_u8..4).prop_map(|name| ObjectSelector::GroupName(group_name(name))),
     ];
@@ -220,7 +220,7 @@ fn operations() -> impl Strategy<Value = Vec<(u8, Principal, Operation)>> {
             1 => (0_u32..3).prop_map(define),
             2 => selector.clone().prop_map(|target| Operation::Restore { target }),
             1 => selector.clone().prop_map(|target| Operation::Purge { target }),
-            1 => (0_u8..6).prop_map(|name| Operation::FreeName { name: login_name(name) }),
+            1 => (0_u8..6).prop_map(|name| Operation::FreeName { name: username(name) }),
             1 => (0_usize..2, proptest::sample::select(&[0, 3, 8][..])).prop_map(|(which, ms)| {
                 let which = [DirectorySetting::Tombstones, DirectorySetting::ReservedNames][which];
                 Operation::Configure(vec![SettingChange::new(which, Some(ms)).expect("taken")])

@@ -108,7 +108,7 @@ impl<'a> LoginForms<'a> {
         self
     }
 
-    /// Creates the page that asks for login name and password, and offers passkeys and providers.
+    /// Creates the page that asks for username and password, and offers passkeys and providers.
     pub(crate) fn first_page(&self, name: &str) -> Page {
         self.password_page(name, false)
     }
@@ -333,7 +333,7 @@ impl<'a> LoginForms<'a> {
         Ok(self.logged_in(caller, &browser, session).await)
     }
 
-    /// Checks a login name or mail address and a password. Begins a session, or returns the page for the second factor.
+    /// Checks a username or mail address and a password. Begins a session, or returns the page for the second factor.
     async fn check_password(
         &self,
         caller: &Caller,
@@ -342,18 +342,17 @@ impl<'a> LoginForms<'a> {
         password: &str,
     ) -> Result<LoginFormOutcome, SecondFactorError> {
         let service = &self.web.service;
-        // An invalid login name or password cannot belong to an account, so the visitor gets the same error as for a
+        // An invalid username or password cannot belong to an account, so the visitor gets the same error as for a
         // wrong password. Phones add a space after a word that they have completed.
         let parsed = service
             .authenticator()
-            .resolve_login_name(caller, name.trim())
+            .resolve_username(caller, name.trim())
             .await?;
         let parsed = parsed.zip(ClearTextPassword::presented(password).ok());
-        let (login_name, password) =
-            parsed.ok_or(ServiceError::from(AccessDenied::WrongPassword))?;
+        let (username, password) = parsed.ok_or(ServiceError::from(AccessDenied::WrongPassword))?;
         let by_password = caller
             .clone()
-            .with_login(Some(LoginCredentials::new(login_name, password)));
+            .with_login(Some(LoginCredentials::new(username, password)));
         let outcome = service
             .factors()
             .begin_session(&by_password, browser)

@@ -14,9 +14,9 @@ pub use follower::{
     ChangesReceivedBySubscriber, TestSubscriberChangeBatch, TestSubscriberChangeSequence,
 };
 pub use operation::{
-    AccountOrGroupSeenByTestClient, LoginNameWithAlternateSpelling, RecordedClientOperation,
-    TestClientCredentials, TestClientReadConsistency, TestClientRequest, TestClientResponse,
-    TestRequestAccountSelector, shown,
+    AccountOrGroupSeenByTestClient, RecordedClientOperation, TestClientCredentials,
+    TestClientReadConsistency, TestClientRequest, TestClientResponse, TestRequestAccountSelector,
+    UsernameWithAlternateSpelling, shown,
 };
 pub use worker::{
     LoggedInTestClient, PASSWORDS, STAFF, StaleReadProbeCounts, StaleReadProber, TestClient,

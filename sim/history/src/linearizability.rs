@@ -22,7 +22,7 @@ pub enum UnacknowledgedChangeEffect {
     Deleted(String),
 }
 
-/// Checks the history of each cell (a separate set of login names) for linearizability, and returns the violations.
+/// Checks the history of each cell (a separate set of usernames) for linearizability, and returns the violations.
 /// `effect` looks up in the log what a request changed. The search stops after `patience`; with `None`, it runs until
 /// it has a result.
 pub fn check(
@@ -61,8 +61,8 @@ pub fn check(
     wrong
 }
 
-/// Sequential model of the directory for porcupine. Its state has the accounts of one cell (a separate set of login
-/// names), by login name.
+/// Sequential model of the directory for porcupine. Its state has the accounts of one cell (a separate set of usernames),
+/// by username.
 #[derive(Clone, Debug)]
 struct SequentialDirectoryModel;
 
@@ -82,7 +82,7 @@ enum LinearizabilityModelStep {
     /// A login with the correct password was refused. In these tests, this is correct only for a disabled account.
     LoginRefused(ModelAccountIdOrName),
     NotFound(ModelAccountIdOrName),
-    /// The creation or renaming of an account was refused because another account has the login name. The first field
+    /// The creation or renaming of an account was refused because another account has the username. The first field
     /// is the account to rename, `None` for a creation.
     NameTaken(Option<ModelAccountIdOrName>, String),
 }
@@ -195,7 +195,7 @@ fn without(
 }
 
 /// Converts an operation into a step of the linearizability check's sequential model. Returns `None` if the operation
-/// says nothing about the linear order. `keeps` is true if the history changes for how long released login names stay
+/// says nothing about the linear order. `keeps` is true if the history changes for how long released usernames stay
 /// reserved.
 fn step(
     operation: &RecordedClientOperation,
@@ -347,7 +347,7 @@ fn rejected(
     keeps: bool,
 ) -> Option<LinearizabilityModelStep> {
     match (reason, asked) {
-        // Skips this refusal: the login name may be reserved for its last owner, and only the
+        // Skips this refusal: the username may be reserved for its last owner, and only the
         // replay of the committed log can check reservations.
         (Reason::LoginNameTaken, _) if keeps => None,
         (
@@ -364,9 +364,16 @@ fn rejected(
         (Reason::WrongPassword, TestClientRequest::LogIn { account, .. }) => Some(
             LinearizabilityModelStep::LoginRefused(ModelAccountIdOrName::from_selector(account)),
         ),
-        (Reason::LoginNameTaken, TestClientRequest::Create { login_name, .. }) => Some(
-            LinearizabilityModelStep::NameTaken(None, login_name.login_name.as_str().to_owned()),
-        ),
+        (
+            Reason::LoginNameTaken,
+            TestClientRequest::Create {
+                login_name: username,
+                ..
+            },
+        ) => Some(LinearizabilityModelStep::NameTaken(
+            None,
+            username.login_name.as_str().to_owned(),
+        )),
         (Reason::LoginNameTaken, TestClientRequest::Rename { account, to, .. }) => {
             Some(LinearizabilityModelStep::NameTaken(
                 Some(ModelAccountIdOrName::from_selector(account)),
@@ -380,10 +387,10 @@ fn rejected(
 
 #[cfg(test)]
 mod tests {
-    use quorid_directory::{LoginName, Revision};
+    use quorid_directory::{Revision, Username};
 
     use super::*;
-    use crate::operation::LoginNameWithAlternateSpelling;
+    use crate::operation::UsernameWithAlternateSpelling;
 
     /// A history of client operations that a unit test specifies directly.
     #[derive(Default)]
@@ -420,17 +427,17 @@ mod tests {
         RequestId::new(Revision(0), number)
     }
 
-    fn name(text: &str) -> LoginNameWithAlternateSpelling {
-        LoginNameWithAlternateSpelling {
-            login_name: LoginName::parse(text).unwrap(),
+    fn name(text: &str) -> UsernameWithAlternateSpelling {
+        UsernameWithAlternateSpelling {
+            login_name: Username::parse(text).unwrap(),
             spelled: text.to_owned(),
         }
     }
 
-    fn account(id: &str, login_name: &str, version: &str) -> AccountOrGroupSeenByTestClient {
+    fn account(id: &str, username: &str, version: &str) -> AccountOrGroupSeenByTestClient {
         AccountOrGroupSeenByTestClient {
             id: id.to_owned(),
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             real_name: "Somebody".to_owned(),
             version: version.to_owned(),
             attributes: BTreeMap::new(),

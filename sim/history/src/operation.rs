@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use quorid_api::Reason;
-use quorid_directory::{GroupName, LoginName, RequestId};
+use quorid_directory::{GroupName, RequestId, Username};
 
 /// One call of the client library, including its retries, and the answer.
 #[derive(Debug, Clone)]
@@ -14,7 +14,7 @@ pub struct RecordedClientOperation {
     pub login: Option<TestClientCredentials>,
     /// Request that the client sent.
     pub request: TestClientRequest,
-    /// Number of the cell, which is the set of login names that the operation uses. Operations of different cells
+    /// Number of the cell, which is the set of usernames that the operation uses. Operations of different cells
     /// cannot affect each other.
     pub cell: u64,
     /// Time at which the client called the library, as a logical timestamp that orders the events of all clients.
@@ -29,10 +29,10 @@ pub struct RecordedClientOperation {
     pub answer: TestClientResponse,
 }
 
-/// Login name and password that a client sends with a request.
+/// Username and password that a client sends with a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TestClientCredentials {
-    /// Login name of the account as which the test client logs in.
+    /// Username of the account as which the test client logs in.
     pub login_name: &'static str,
     /// Password that the test client sends. It may be wrong: another account's, or a replaced one.
     pub password: &'static str,
@@ -45,21 +45,21 @@ pub enum TestClientRequest {
     Create {
         /// Id of the request, which is the same for all retries.
         request: RequestId,
-        /// Login name of the new account.
-        login_name: LoginNameWithAlternateSpelling,
-        /// Real name of the new account.
+        /// Username of the new account.
+        login_name: UsernameWithAlternateSpelling,
+        /// Full name of the new account.
         real_name: String,
         /// Whether the new account gets a POSIX number.
         numbered: bool,
     },
-    /// Change the login name of an account.
+    /// Change the username of an account.
     Rename {
         /// Id of the request, which is the same for all retries.
         request: RequestId,
         /// Account to rename.
         account: TestRequestAccountSelector,
-        /// New login name of the account.
-        to: LoginNameWithAlternateSpelling,
+        /// New username of the account.
+        to: UsernameWithAlternateSpelling,
     },
     /// Delete an account.
     Delete {
@@ -145,20 +145,20 @@ pub enum TestClientRequest {
         /// Deleted account to erase.
         account: TestRequestAccountSelector,
     },
-    /// End the reservation of a login name that its last owner gave up.
+    /// End the reservation of a username that its last owner gave up.
     FreeName {
         /// Id of the request, which is the same for all retries.
         request: RequestId,
-        /// Login name whose reservation ends.
-        name: LoginNameWithAlternateSpelling,
+        /// Username whose reservation ends.
+        name: UsernameWithAlternateSpelling,
     },
-    /// Change the retention settings for deleted objects and for released login names.
+    /// Change the retention settings for deleted objects and for released usernames.
     ChangeRetention {
         /// Id of the request, which is the same for all retries.
         request: RequestId,
         /// Time in ms during which deleted objects can be restored.
         tombstones_ms: u64,
-        /// Time in ms during which a released login name stays reserved for its last owner.
+        /// Time in ms during which a released username stays reserved for its last owner.
         names_ms: u64,
     },
     /// Raise the feature level of the directory to the highest one that all servers support.
@@ -179,29 +179,29 @@ pub enum TestClientRequest {
     },
 }
 
-/// A login name in canonical form, and one of its equivalent spellings. The server normalises upper case and full-width
+/// A username in canonical form, and one of its equivalent spellings. The server normalises upper case and full-width
 /// letters.
 #[derive(Clone, PartialEq, Eq)]
-pub struct LoginNameWithAlternateSpelling {
-    /// Canonical form of the login name, as the directory stores it.
-    pub login_name: LoginName,
-    /// Spelling of the login name that the client sends.
+pub struct UsernameWithAlternateSpelling {
+    /// Canonical form of the username, as the directory stores it.
+    pub login_name: Username,
+    /// Spelling of the username that the client sends.
     pub spelled: String,
 }
 
-impl fmt::Debug for LoginNameWithAlternateSpelling {
+impl fmt::Debug for UsernameWithAlternateSpelling {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:?}", self.spelled)
     }
 }
 
-/// Reference to an account in a request, by UUID or by login name.
+/// Reference to an account in a request, by UUID or by username.
 #[derive(Debug, Clone)]
 pub enum TestRequestAccountSelector {
     /// UUID of the account that the request refers to, as text.
     Id(String),
-    /// Login name of the account that the request refers to.
-    Name(LoginNameWithAlternateSpelling),
+    /// Username of the account that the request refers to.
+    Name(UsernameWithAlternateSpelling),
 }
 
 /// Read consistency that a client asks for.
@@ -268,9 +268,9 @@ pub enum TestClientResponse {
 pub struct AccountOrGroupSeenByTestClient {
     /// UUID of the account or group, as text.
     pub id: String,
-    /// Login name of the account, or name of the group.
+    /// Username of the account, or name of the group.
     pub login_name: String,
-    /// Real name of the account. Empty for a group.
+    /// Full name of the account. Empty for a group.
     pub real_name: String,
     /// Etag of the account or group, which is the revision of its last change in hexadecimal.
     pub version: String,

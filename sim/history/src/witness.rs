@@ -121,7 +121,7 @@ fn shown(account: &DirectoryObject) -> AccountOrGroupSeenByTestClient {
     AccountOrGroupSeenByTestClient {
         id: account.id.to_string(),
         login_name: match account.kind {
-            ObjectKind::User | ObjectKind::Service => account.login_name().to_owned(),
+            ObjectKind::User | ObjectKind::Service => account.username().to_owned(),
             ObjectKind::Group => account.group_name().to_owned(),
         },
         real_name: account.text(REAL_NAME).to_owned(),

@@ -1,4 +1,4 @@
-//! Test clients that compete for a few login names, with many changes and with retries by the client library.
+//! Test clients that compete for a few usernames, with many changes and with retries by the client library.
 
 mod call;
 mod staff;
@@ -6,7 +6,7 @@ mod staff;
 use std::{fmt, time::Duration};
 
 use quorid_api::{Client, Error, Reason};
-use quorid_directory::{LoginName, RequestId, Revision};
+use quorid_directory::{RequestId, Revision, Username};
 use tokio::time::sleep;
 
 use self::call::{TestClientRequestSender, TestClientSuccessResponse};
@@ -14,13 +14,13 @@ pub use self::staff::{LoggedInTestClient, PASSWORDS, STAFF};
 use crate::{
     chance::SeededRandomGenerator,
     operation::{
-        AccountOrGroupSeenByTestClient, LoginNameWithAlternateSpelling, RecordedClientOperation,
-        TestClientReadConsistency, TestClientRequest, TestClientResponse,
-        TestRequestAccountSelector,
+        AccountOrGroupSeenByTestClient, RecordedClientOperation, TestClientReadConsistency,
+        TestClientRequest, TestClientResponse, TestRequestAccountSelector,
+        UsernameWithAlternateSpelling,
     },
 };
 
-/// Login names that all test clients use. There are few, so that requests conflict.
+/// Usernames that all test clients use. There are few, so that requests conflict.
 const NAMES: [&str; 6] = ["ana", "bruno", "clara", "dino", "ema", "filip"];
 
 /// Group names that all test clients use. There are few, so that requests conflict.
@@ -43,7 +43,7 @@ pub trait TestClientEnvironment {
     fn next_timestamp(&self) -> u64;
     /// Returns the highest log index that any server considers committed, or `u64::MAX` if that cannot be observed.
     fn highest_committed(&self) -> u64;
-    /// Returns the number of the current cell, which is a set of login names. Operations of different cells cannot
+    /// Returns the number of the current cell, which is a set of usernames. Operations of different cells cannot
     /// conflict.
     fn cell(&self) -> u64;
     /// Records a finished operation of the test client for the checks after the run.
@@ -76,10 +76,10 @@ pub struct TestClient<W> {
     habits: TestClientOptions,
     /// Deadlines for a request in ms. Each request uses one at random.
     patience_ms: &'static [u64],
-    /// Number of the cell, which is the set of login names that the test client uses now.
+    /// Number of the cell, which is the set of usernames that the test client uses now.
     cell: u64,
     /// UUIDs of the accounts that the test client received last, for requests by UUID. The list is cleared when the
-    /// client switches to other login names.
+    /// client switches to other usernames.
     ids: Vec<String>,
     /// Highest revision of the directory that the test client has received.
     revision: u64,
@@ -154,9 +154,10 @@ impl<W: TestClientEnvironment> TestClient<W> {
         while there_is_time() {
             let asked = self.choose();
             let named = match &asked {
-                TestClientRequest::Create { login_name, .. } => {
-                    TestRequestAccountSelector::Name(login_name.clone())
-                }
+                TestClientRequest::Create {
+                    login_name: username,
+                    ..
+                } => TestRequestAccountSelector::Name(username.clone()),
                 TestClientRequest::Rename { to, .. } => {
                     TestRequestAccountSelector::Name(to.clone())
                 }
@@ -192,7 +193,7 @@ impl<W: TestClientEnvironment> TestClient<W> {
     }
 
     /// Chooses the next request of the test client at random. Most requests are about accounts from
-    /// a small set of login names that all clients share.
+    /// a small set of usernames that all clients share.
     fn choose(&mut self) -> TestClientRequest {
         let cell = self.world.cell();
         if cell != self.cell {
@@ -206,14 +207,14 @@ impl<W: TestClientEnvironment> TestClient<W> {
         match self.chance.in_range(0..=99) {
             0..=29 => TestClientRequest::Create {
                 request,
-                login_name: self.login_name(),
+                login_name: self.username(),
                 real_name: format!("Person {}", self.chance.in_range(0..=999)),
                 numbered: self.habits.as_admin && self.chance.percent(50),
             },
             30..=49 => TestClientRequest::Rename {
                 request,
                 account: self.which(),
-                to: self.login_name(),
+                to: self.username(),
             },
             50..=63 => TestClientRequest::Delete {
                 request,
@@ -239,7 +240,7 @@ impl<W: TestClientEnvironment> TestClient<W> {
             },
             120..=123 => TestClientRequest::FreeName {
                 request,
-                name: self.login_name(),
+                name: self.username(),
             },
             124..=127 => self.keep(request),
             100..=102 => TestClientRequest::DefineAttribute {
@@ -296,7 +297,7 @@ impl<W: TestClientEnvironment> TestClient<W> {
         }
     }
 
-    /// Chooses for how long deleted objects are kept and released login names stay reserved. The times are so short
+    /// Chooses for how long deleted objects are kept and released usernames stay reserved. The times are so short
     /// that both end within a test run.
     fn keep(&mut self, request: RequestId) -> TestClientRequest {
         let times_ms = [0, 200, 1000, 4000];
@@ -320,12 +321,12 @@ impl<W: TestClientEnvironment> TestClient<W> {
         quorid_directory::GroupName::parse(name).expect("the names are valid")
     }
 
-    /// Switches to the cell (set of login names) that another test client uses.
+    /// Switches to the cell (set of usernames) that another test client uses.
     fn follow_cell_of(&mut self, other: &Self) {
         self.cell = other.cell;
     }
 
-    fn login_name(&mut self) -> LoginNameWithAlternateSpelling {
+    fn username(&mut self) -> UsernameWithAlternateSpelling {
         let name = *self.chance.choose(&NAMES);
         let text = match self.cell {
             0 => name.to_owned(),
@@ -336,9 +337,9 @@ impl<W: TestClientEnvironment> TestClient<W> {
             1 => text.chars().map(full_width).collect(),
             _ => text.clone(),
         };
-        let login_name = LoginName::parse(&text).expect("the names are valid");
-        LoginNameWithAlternateSpelling {
-            login_name,
+        let username = Username::parse(&text).expect("the names are valid");
+        UsernameWithAlternateSpelling {
+            login_name: username,
             spelled,
         }
     }
@@ -347,7 +348,7 @@ impl<W: TestClientEnvironment> TestClient<W> {
         if !self.ids.is_empty() && self.chance.percent(40) {
             return TestRequestAccountSelector::Id(self.chance.choose(&self.ids).clone());
         }
-        TestRequestAccountSelector::Name(self.login_name())
+        TestRequestAccountSelector::Name(self.username())
     }
 
     async fn ask(&mut self, asked: TestClientRequest) -> TestClientResponse {

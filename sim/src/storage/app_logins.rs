@@ -5,10 +5,10 @@ use std::iter;
 
 use quorid_directory::{
     ApiAccess, AttributeEdit, AttributeNumber, AttributeValue, CommonName, HashChange,
-    LOGOUT_NOTICE_ADDRESS, LoginName, LoginPageAppearance, NewTokenSpec, OPEN_TO, OauthAppGrant,
-    ObjectId, ObjectKind, ObjectSelector, Operation, Principal, REAL_NAME, REDIRECT_URI, Revision,
+    LOGOUT_NOTICE_ADDRESS, LoginPageAppearance, NewTokenSpec, OPEN_TO, OauthAppGrant, ObjectId,
+    ObjectKind, ObjectSelector, Operation, Principal, REAL_NAME, REDIRECT_URI, Revision,
     SsoConfiguration, SsoSigningKey, StoredHash, Time, TokenId, TokenLabel, TokenPurpose,
-    TokenScope, TokenSecretDigest, TokenSelector,
+    TokenScope, TokenSecretDigest, TokenSelector, Username,
 };
 use quorid_history::chance::SeededRandomGenerator;
 
@@ -180,17 +180,17 @@ impl RandomSsoCommandGenerator {
 fn create(
     id: ObjectId,
     kind: ObjectKind,
-    login_name: &str,
+    username: &str,
     attributes: &[(AttributeNumber, &str)],
 ) -> Operation {
-    let login_name = LoginName::parse(login_name).expect("a valid name");
+    let username = Username::parse(username).expect("a valid name");
     let edits = attributes.iter().map(|(attribute, text)| {
         AttributeEdit::set(*attribute, AttributeValue::Text((*text).to_owned()))
     });
     Operation::Create {
         id,
         kind,
-        edits: iter::once(AttributeEdit::login_name(&login_name))
+        edits: iter::once(AttributeEdit::username(&username))
             .chain(edits)
             .collect(),
         verifier: None,

@@ -5,10 +5,10 @@ use bytes::Bytes;
 use quorid_directory::{
     AttributeEdit, AttributeNumber, AttributeProperties, AttributeSyntax, AttributeValue,
     ClientAddress, Command, CommonName, Definition, DirectorySetting, EditAction, FeatureLevel,
-    GroupMemberEdits, GroupName, HashChange, HolderName, HolderRevocation, LoginName, NUMBERS_FROM,
-    NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, Operation, Principal, ReadAccess, RealName,
+    FullName, GroupMemberEdits, GroupName, HashChange, HolderName, HolderRevocation, NUMBERS_FROM,
+    NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, Operation, Principal, ReadAccess,
     RequestId, Revision, Role, Schema, SchemaAttribute, SettingChange, StoredHash, Time, TokenId,
-    TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest, TokenSelector, WriteAccess,
+    TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest, TokenSelector, Username, WriteAccess,
 };
 use quorid_history::chance::SeededRandomGenerator;
 use quorid_state::encode_command;
@@ -23,7 +23,7 @@ use super::{
 /// Time of the first generated command, in ms of Unix time.
 const BEGINNING_MS: u64 = 1_750_000_000_000;
 
-/// Number of different login names in generated commands. It is small, so that commands conflict.
+/// Number of different usernames in generated commands. It is small, so that commands conflict.
 const NAMES: u64 = 12;
 const GROUPS: u64 = 5;
 const SITE_ATTRIBUTES: u64 = 3;
@@ -133,7 +133,7 @@ impl RandomRaftLogEntryGenerator {
 
     fn operation(&mut self) -> Operation {
         if self.made.is_empty() {
-            // The first generated command sets short retention times. Otherwise the few login names would stay reserved
+            // The first generated command sets short retention times. Otherwise the few usernames would stay reserved
             // for long.
             let settings = [
                 DirectorySetting::Tombstones,
@@ -169,7 +169,7 @@ impl RandomRaftLogEntryGenerator {
                 target: self.member(),
             },
             22 => Operation::FreeName {
-                name: self.login_name(),
+                name: self.username(),
             },
             23 => Operation::Revoke(HolderRevocation {
                 holder: HolderName::Admin(CommonName::of_certificate("olga")),
@@ -215,15 +215,15 @@ impl RandomRaftLogEntryGenerator {
                     ObjectKind::User
                 },
                 edits: vec![
-                    AttributeEdit::login_name(&self.login_name()),
-                    AttributeEdit::real_name(&self.real_name()),
+                    AttributeEdit::username(&self.username()),
+                    AttributeEdit::full_name(&self.full_name()),
                     self.edit(),
                 ],
                 verifier: self.chance.percent(30).then(|| self.verifier()),
                 members: Vec::new(),
             },
             5..=7 => Operation::Change {
-                target: ObjectSelector::LoginName(self.login_name()),
+                target: ObjectSelector::Username(self.username()),
                 expected_version: None,
                 edits: (0..self.chance.in_range(0..=3))
                     .map(|_| self.edit())
@@ -364,9 +364,9 @@ impl RandomRaftLogEntryGenerator {
                 return AttributeValue::Number(NUMBERS_FROM + self.chance.in_range(0..=NAMES));
             }
             AttributeSyntax::LoginName | AttributeSyntax::Reference => {
-                self.login_name().as_str().to_owned()
+                self.username().as_str().to_owned()
             }
-            AttributeSyntax::RealName => self.real_name().as_str().to_owned(),
+            AttributeSyntax::RealName => self.full_name().as_str().to_owned(),
             AttributeSyntax::GroupName | AttributeSyntax::GroupReference => {
                 self.group_name().as_str().to_owned()
             }
@@ -401,7 +401,7 @@ impl RandomRaftLogEntryGenerator {
 
     fn member(&mut self) -> ObjectSelector {
         if self.chance.percent(70) {
-            ObjectSelector::LoginName(self.login_name())
+            ObjectSelector::Username(self.username())
         } else {
             ObjectSelector::GroupName(self.group_name())
         }
@@ -412,14 +412,14 @@ impl RandomRaftLogEntryGenerator {
         GroupName::parse(&name).expect("a valid name")
     }
 
-    fn login_name(&mut self) -> LoginName {
+    fn username(&mut self) -> Username {
         let name = format!("name{}", self.chance.in_range(1..=NAMES));
-        LoginName::parse(&name).expect("a valid name")
+        Username::parse(&name).expect("a valid name")
     }
 
-    fn real_name(&mut self) -> RealName {
+    fn full_name(&mut self) -> FullName {
         let words = usize::try_from(self.chance.in_range(1..=12)).expect("few");
-        RealName::parse("Somebody ".repeat(words).trim()).expect("a valid name")
+        FullName::parse("Somebody ".repeat(words).trim()).expect("a valid name")
     }
 
     fn verifier(&mut self) -> StoredHash {

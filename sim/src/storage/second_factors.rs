@@ -2,10 +2,10 @@
 //! are used, get wrong codes, and are replaced or removed.
 
 use quorid_directory::{
-    AttributeEdit, CommonName, FactorCredential, LoginName, NewSecondFactor, NewTokenSpec,
-    ObjectId, ObjectKind, ObjectSelector, Operation, Principal, RealName, Revision,
+    AttributeEdit, CommonName, FactorCredential, FullName, NewSecondFactor, NewTokenSpec, ObjectId,
+    ObjectKind, ObjectSelector, Operation, Principal, Revision,
     SecondFactorKind::{self, Passkey, RecoveryCode, Totp},
-    SecondFactorLogin, SecondFactorProof, StoredHash, TokenId, TokenLabel, TokenPurpose,
+    SecondFactorLogin, SecondFactorProof, StoredHash, TokenId, TokenLabel, TokenPurpose, Username,
 };
 use quorid_history::chance::SeededRandomGenerator;
 
@@ -187,8 +187,8 @@ pub(super) fn create_user(id: ObjectId, chance: &mut SeededRandomGenerator) -> O
         id,
         kind: ObjectKind::User,
         edits: vec![
-            AttributeEdit::login_name(&LoginName::parse(&name).expect("a valid name")),
-            AttributeEdit::real_name(&RealName::parse(&name).expect("a valid name")),
+            AttributeEdit::username(&Username::parse(&name).expect("a valid name")),
+            AttributeEdit::full_name(&FullName::parse(&name).expect("a valid name")),
         ],
         verifier: Some(StoredHash::parse(&hash).expect("a valid verifier")),
         members: Vec::new(),

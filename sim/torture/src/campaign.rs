@@ -40,7 +40,7 @@ const ENOUGH: u64 = 20;
 /// Maximum number of faults for one cluster. After them, its answers are checked, and a new cluster is started. This
 /// keeps the Raft log and the duration of the check small.
 const STRIKES_MAX: usize = 50;
-/// Time limit for the linearizability search in one cell (a separate set of login names). It normally takes
+/// Time limit for the linearizability search in one cell (a separate set of usernames). It normally takes
 /// milliseconds.
 const VERDICT_MAX: Duration = Duration::from_secs(60);
 /// Value for the settings that limit the Raft log. With it, servers keep the whole log, because the checks need it.

@@ -25,7 +25,7 @@ use crate::{
     under_load::{self, CLIENTS, LeaderKillTestPlan, TestWriteProgressCounters},
 };
 
-/// Login name of the account that the test creates last. Subscribers to the change stream stop when they receive it.
+/// Username of the account that the test creates last. Subscribers to the change stream stop when they receive it.
 const LAST: &str = "the-last-one";
 
 /// A change of an account that the cluster acknowledged.
@@ -49,7 +49,7 @@ pub(crate) async fn run(
     kills: u64,
 ) -> anyhow::Result<TestRunReport> {
     let mut cluster = under_load::cluster(servers, campaign::with_whole_log).await?;
-    // Test clients use the same login names again, so deleted accounts must not reserve them.
+    // Test clients use the same usernames again, so deleted accounts must not reserve them.
     cluster.disable_retention(PATIENCE).await?;
     let begun = Instant::now();
     let progress = Arc::new(TestWriteProgressCounters::default());
@@ -242,9 +242,9 @@ async fn step(
     acknowledged(Done::Changed, client.update_account(change).await?)
 }
 
-fn new_account(login_name: &str) -> NewAccount {
+fn new_account(username: &str) -> NewAccount {
     NewAccount {
-        login_name: login_name.to_owned(),
+        login_name: username.to_owned(),
         real_name: "Followed".to_owned(),
         ..NewAccount::default()
     }

@@ -122,8 +122,8 @@ pub(crate) fn compare(
 mod tests {
     use bytes::Bytes;
     use quorid_directory::{
-        AttributeEdit, ClientAddress, Command, CommonName, LoginName, ObjectId, ObjectKind,
-        Operation as Change, Principal, RealName, RequestId, Revision, Time,
+        AttributeEdit, ClientAddress, Command, CommonName, FullName, ObjectId, ObjectKind,
+        Operation as Change, Principal, RequestId, Revision, Time, Username,
     };
     use quorid_history::{
         AccountOrGroupSeenByTestClient, RecordedClientOperation, TestClientRequest,
@@ -136,8 +136,8 @@ mod tests {
 
     const NOW_MS: u64 = 1_750_000_000_000;
 
-    fn login_name(number: u8) -> LoginName {
-        LoginName::parse(&format!("name-{number}")).unwrap()
+    fn username(number: u8) -> Username {
+        Username::parse(&format!("name-{number}")).unwrap()
     }
 
     fn create(number: u8) -> Command {
@@ -151,8 +151,8 @@ mod tests {
                 id: ObjectId::from_bytes([number; 16]),
                 kind: ObjectKind::User,
                 edits: vec![
-                    AttributeEdit::login_name(&login_name(number)),
-                    AttributeEdit::real_name(&RealName::parse("Somebody").unwrap()),
+                    AttributeEdit::username(&username(number)),
+                    AttributeEdit::full_name(&FullName::parse("Somebody").unwrap()),
                 ],
                 verifier: None,
                 members: Vec::new(),
@@ -194,11 +194,11 @@ mod tests {
         let Change::Create { id, .. } = command.operation else {
             panic!("it is a creation");
         };
-        let login_name = login_name(number);
+        let username = username(number);
         let index = u64::from(number);
-        let name = quorid_history::LoginNameWithAlternateSpelling {
-            spelled: login_name.as_str().to_owned(),
-            login_name,
+        let name = quorid_history::UsernameWithAlternateSpelling {
+            spelled: username.as_str().to_owned(),
+            login_name: username,
         };
         RecordedClientOperation {
             login: None,

@@ -77,9 +77,9 @@ async fn make(
         if account >= accounts {
             return (made, failed);
         }
-        let login_name = format!("numbered-{account}");
+        let username = format!("numbered-{account}");
         let new = NewAccount {
-            login_name: login_name.clone(),
+            login_name: username.clone(),
             real_name: "Numbered".to_owned(),
             assign_posix_number: true,
             ..NewAccount::default()
@@ -91,7 +91,7 @@ async fn make(
             }
             // Every failed request is a violation: the client retries until its deadline, which is longer than any
             // election.
-            Err(error) => failed.push(format!("creating {login_name}: {error}")),
+            Err(error) => failed.push(format!("creating {username}: {error}")),
         }
     }
 }
@@ -160,10 +160,10 @@ fn check(
 mod tests {
     use super::*;
 
-    fn account(login_name: &str, number: &str) -> AccountWithPosixNumber {
+    fn account(username: &str, number: &str) -> AccountWithPosixNumber {
         AccountWithPosixNumber {
-            login_name: login_name.to_owned(),
-            id: format!("id of {login_name}"),
+            login_name: username.to_owned(),
+            id: format!("id of {username}"),
             number: number.to_owned(),
         }
     }

@@ -32,7 +32,7 @@ struct RecordedTortureTestEvents {
 }
 
 impl TortureTestRecorder {
-    /// Switches the test clients to new login names. Each fault has its own names, so that the linearizability search
+    /// Switches the test clients to new usernames. Each fault has its own names, so that the linearizability search
     /// stays small.
     pub(crate) fn next_cell(&self) {
         self.0.cell.fetch_add(1, Ordering::SeqCst);

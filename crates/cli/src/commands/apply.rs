@@ -154,7 +154,7 @@ pub(crate) async fn run_with(
         }
     }
     let dangers = plan
-        .dangers(context.login_name().await?.as_deref(), &context.client)
+        .dangers(context.username().await?.as_deref(), &context.client)
         .await?;
     if document.declares_whole() && !args.force && !dangers.is_empty() {
         return Err(

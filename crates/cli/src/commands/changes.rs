@@ -168,7 +168,7 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
     context.out.flush()
 }
 
-/// Parses the name of an account or group on the command line: a login name, `group:` with the name of a group, or a
+/// Parses the name of an account or group on the command line: a username, `group:` with the name of a group, or a
 /// UUID. A UUID is returned as that of an account, although it may be that of a group.
 pub(crate) fn parse_object_name(of: &str) -> HistoryOf {
     if let Some(group) = of.strip_prefix("group:") {
@@ -543,7 +543,7 @@ mod tests {
     }
 
     #[test]
-    fn login_names_group_names_and_uuids_are_told_apart() {
+    fn usernames_group_names_and_uuids_are_told_apart() {
         let id = "0199e0f2-7c3a-7b52-9a4e-0c5f3f1f2a10";
         let uuid = Uuid::try_parse(id).expect("a UUID");
         for (of, expected) in [

@@ -1,4 +1,4 @@
-//! `quorid restore`, `quorid purge` and `quorid free-name`, and the lists of deleted objects and reserved login names.
+//! `quorid restore`, `quorid purge` and `quorid free-name`, and the lists of deleted objects and reserved usernames.
 
 use std::{io::IsTerminal as _, path::Path};
 
@@ -156,14 +156,11 @@ pub(crate) async fn list(read: Read, context: &Context) -> CommandResult {
     context.out.list(objects, DeletedObjectJson::to_text).await
 }
 
-/// Prints the reserved login names, one per line.
+/// Prints the reserved usernames, one per line.
 pub(crate) async fn list_reserved(read: Read, context: &Context) -> CommandResult {
     let names = context.client.reserved_names(read);
-    let names = names.map_ok(ReservedLoginNameJson::from);
-    context
-        .out
-        .list(names, ReservedLoginNameJson::to_text)
-        .await
+    let names = names.map_ok(ReservedUsernameJson::from);
+    context.out.list(names, ReservedUsernameJson::to_text).await
 }
 
 /// JSON output for a deleted account or group. The fields have the same names as in the API.
@@ -236,17 +233,17 @@ impl DeletedObjectJson {
     }
 }
 
-/// JSON output for a reserved login name. The fields have the same names as in the API.
+/// JSON output for a reserved username. The fields have the same names as in the API.
 #[derive(Debug, Serialize)]
-struct ReservedLoginNameJson {
+struct ReservedUsernameJson {
     login_name: String,
     owner_id: String,
-    /// Login name of the account that owns the reserved name. Empty if that account no longer exists.
+    /// Username of the account that owns the reserved name. Empty if that account no longer exists.
     owner_login_name: String,
     reserved_until: String,
 }
 
-impl From<ReservedName> for ReservedLoginNameJson {
+impl From<ReservedName> for ReservedUsernameJson {
     fn from(name: ReservedName) -> Self {
         Self {
             login_name: name.login_name,
@@ -257,7 +254,7 @@ impl From<ReservedName> for ReservedLoginNameJson {
     }
 }
 
-impl ReservedLoginNameJson {
+impl ReservedUsernameJson {
     fn to_text(&self) -> String {
         let owner = match self.owner_login_name.as_str() {
             "" => "an account that no longer exists".to_owned(),

@@ -1,4 +1,4 @@
-//! `quorid get`: lists accounts, groups, deleted objects or reserved login names.
+//! `quorid get`: lists accounts, groups, deleted objects or reserved usernames.
 
 use std::{collections::BTreeMap, pin::pin};
 
@@ -41,7 +41,7 @@ pub(crate) struct ListObjectsArgs {
 }
 
 impl ListObjectsArgs {
-    /// Arguments of `quorid get` that list the login names of the users who match a condition.
+    /// Arguments of `quorid get` that list the usernames of the users who match a condition.
     pub(crate) fn users(filter: Option<String>, read: ConsistencyOptions) -> Self {
         Self {
             what: ListedObjectKind::Users,
@@ -50,7 +50,7 @@ impl ListObjectsArgs {
         }
     }
 
-    /// Arguments of `quorid get` that list the login names of the service accounts that match a condition.
+    /// Arguments of `quorid get` that list the usernames of the service accounts that match a condition.
     pub(crate) fn services(filter: Option<String>, read: ConsistencyOptions) -> Self {
         Self {
             what: ListedObjectKind::Services,
@@ -82,7 +82,7 @@ pub(crate) async fn run(args: ListObjectsArgs, context: &Context) -> CommandResu
     let read = args.read.read(context)?;
     let filter = args.filter.as_deref().unwrap_or_default();
     let accounts = |kinds| context.client.accounts_of(kinds, filter, read);
-    let login_names = |kinds| {
+    let usernames = |kinds| {
         fields(
             accounts(kinds),
             context,
@@ -102,14 +102,14 @@ pub(crate) async fn run(args: ListObjectsArgs, context: &Context) -> CommandResu
         ListedObjectKind::Groups => group::list(read, context).await,
         ListedObjectKind::Deleted => deleted::list(read, context).await,
         ListedObjectKind::Reserved => deleted::list_reserved(read, context).await,
-        ListedObjectKind::Users => login_names(AccountKinds::Persons).await,
-        ListedObjectKind::Services => login_names(AccountKinds::Services).await,
+        ListedObjectKind::Users => usernames(AccountKinds::Persons).await,
+        ListedObjectKind::Services => usernames(AccountKinds::Services).await,
         ListedObjectKind::Uuids => fields(all(), context, |object| object.id, "id").await,
         ListedObjectKind::All => records(all(), context).await,
     }
 }
 
-/// Prints one field of each account, such as its login name.
+/// Prints one field of each account, such as its username.
 async fn fields(
     found: impl Stream<Item = Result<Account, Error>>,
     context: &Context,

@@ -291,7 +291,7 @@ impl MembershipArgs {
 }
 
 /// Parses a group member from the command line: `group:NAME` is a group, any other text an account.
-/// Login names cannot contain a colon.
+/// Usernames cannot contain a colon.
 fn member_name(text: &str) -> Result<MemberName, Infallible> {
     Ok(match text.strip_prefix("group:") {
         Some(group) => MemberName::Group(GroupName::meant_by(group)),

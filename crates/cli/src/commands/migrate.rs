@@ -7,7 +7,7 @@ use std::{
 
 use clap::{Args, Subcommand};
 use quorid_api::{Password, pem};
-use quorid_formats::entries::{LdifImportConverter, LdifLoginNamesError};
+use quorid_formats::entries::{LdifImportConverter, LdifUsernamesError};
 use quorid_plans::{
     import::sync::{Mode, Source},
     source::{
@@ -166,7 +166,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
     }
     if args.delete {
         found.delete_others().map_err(|error| match error {
-            LdifLoginNamesError::Nameless(entry) => {
+            LdifUsernamesError::Nameless(entry) => {
                 let why = format!(
                     "entry {entry} of {name} has no username, so Quorid cannot determine which \
                      users to delete"
@@ -176,7 +176,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
                     entry",
                 )
             }
-            LdifLoginNamesError::Empty => {
+            LdifUsernamesError::Empty => {
                 let why = format!(
                     "{name} returned no users under `{base}`, so --delete would delete all users"
                 );
@@ -185,7 +185,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
                     of the --bind user",
                 )
             }
-            LdifLoginNamesError::Unreadable(error) => {
+            LdifUsernamesError::Unreadable(error) => {
                 CommandFailure::input(format!("{name}: {error}"))
             }
         })?;

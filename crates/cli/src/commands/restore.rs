@@ -157,9 +157,13 @@ pub(crate) fn restore_as(
         lacks_secret,
         ..
     } = restored;
-    for NonCanonicalAccount { id, login_name } in unreachable {
+    for NonCanonicalAccount {
+        id,
+        login_name: username,
+    } in unreachable
+    {
         out.warn(&format!(
-            "account {id} cannot be found by its username, {login_name}, because usernames are now normalized \
+            "account {id} cannot be found by its username, {username}, because usernames are now normalized \
              differently; to rename it: quorid modify {id} NEW_USERNAME"
         ));
     }

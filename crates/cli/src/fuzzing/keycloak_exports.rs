@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, ops::ControlFlow, sync::Arc};
 
-use quorid_directory::{LoginName, Schema};
+use quorid_directory::{Schema, Username};
 use quorid_formats::{
     columns::ImportColumnRules,
     entries::normal_name,
@@ -35,7 +35,7 @@ fn survey(data: &[u8]) -> Survey {
     survey
 }
 
-/// Checks that each client and provider gets a valid login name that nobody else has, and values that the servers take.
+/// Checks that each client and provider gets a valid username that nobody else has, and values that the servers take.
 fn check_realm(realm: &Realm, survey: &Survey, users: &[User]) {
     let humans = users.iter().filter(|user| user.is_user());
     let mut names: BTreeSet<_> = humans.map(|user| normal_name(&user.username)).collect();
@@ -51,7 +51,7 @@ fn check_realm(realm: &Realm, survey: &Survey, users: &[User]) {
         .map(|client| &client.record)
         .chain(providers.clone())
     {
-        assert!(LoginName::parse(name).is_ok(), "`{name}` is invalid");
+        assert!(Username::parse(name).is_ok(), "`{name}` is invalid");
         assert!(names.insert(name.clone()), "`{name}` is taken");
         for (number, values) in attributes {
             let row = Schema::builtin().by_number(*number).expect("built in");

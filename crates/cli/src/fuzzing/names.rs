@@ -4,8 +4,8 @@
 use std::{fmt::Debug, str::FromStr};
 
 use quorid_directory::{
-    ClearTextPassword, ClientAddress, LoginName, ObjectId, PresentedToken, RealName, RequestEpoch,
-    RequestId, Schema, StoredHash,
+    ClearTextPassword, ClientAddress, FullName, ObjectId, PresentedToken, RequestEpoch, RequestId,
+    Schema, StoredHash, Username,
 };
 
 const LOGIN_CHARS_MAX: usize = 64;
@@ -24,8 +24,8 @@ pub fn check(data: &[u8]) {
         return;
     };
     match kind % 8 {
-        0 => login_name(text),
-        1 => real_name(text),
+        0 => username(text),
+        1 => full_name(text),
         2 => password(text),
         3 => as_given(text, ClientAddress::parse(text), ClientAddress::as_str, 64),
         4 => as_given(text, StoredHash::parse(text), StoredHash::as_str, 256),
@@ -46,20 +46,17 @@ fn token(text: &str) {
     }
 }
 
-fn login_name(text: &str) {
-    let name = match LoginName::parse(text) {
+fn username(text: &str) {
+    let name = match Username::parse(text) {
         Ok(name) => name,
         Err(error) => return assert_ne!(error.to_string(), ""),
     };
     let normal = name.as_str();
     assert!((1..=LOGIN_CHARS_MAX).contains(&normal.chars().count()));
     assert!(!normal.contains(|c: char| c.is_whitespace() || c.is_control()));
-    assert!(!normal.contains(|c: char| LoginName::RESERVED.contains(c)));
-    assert_eq!(LoginName::parse(normal).as_ref(), Ok(&name));
-    assert_eq!(
-        LoginName::from_stored(normal.to_owned()).as_ref(),
-        Ok(&name)
-    );
+    assert!(!normal.contains(|c: char| Username::RESERVED.contains(c)));
+    assert_eq!(Username::parse(normal).as_ref(), Ok(&name));
+    assert_eq!(Username::from_stored(normal.to_owned()).as_ref(), Ok(&name));
     assert!(normal.parse::<ObjectId>().is_err(), "it is taken for an id");
 }
 
@@ -84,8 +81,8 @@ fn attribute(text: &str) {
     assert_eq!(syntax.key(&again), syntax.key(&value));
 }
 
-fn real_name(text: &str) {
-    let name = match RealName::parse(text) {
+fn full_name(text: &str) {
+    let name = match FullName::parse(text) {
         Ok(name) => name,
         Err(error) => return assert_ne!(error.to_string(), ""),
     };
@@ -93,8 +90,8 @@ fn real_name(text: &str) {
     assert!((1..=REAL_CHARS_MAX).contains(&normal.chars().count()));
     assert!(!normal.contains(char::is_control) && !normal.contains("  "));
     assert_eq!(normal.trim(), normal);
-    assert_eq!(RealName::parse(normal).as_ref(), Ok(&name));
-    assert_eq!(RealName::from_stored(normal.to_owned()).as_ref(), Ok(&name));
+    assert_eq!(FullName::parse(normal).as_ref(), Ok(&name));
+    assert_eq!(FullName::from_stored(normal.to_owned()).as_ref(), Ok(&name));
 }
 
 fn password(text: &str) {

@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn a_real_name_is_not_taken_for_an_assignment() {
+    fn a_full_name_is_not_taken_for_an_assignment() {
         for (text, is_assignment) in [
             ("mail=ana@example.org", true),
             ("employee-number=", true),

@@ -52,8 +52,8 @@ struct RecordWithRevision<T> {
 }
 
 impl Context {
-    /// The login name of the account by whose password or token this client has its rights.
-    pub(crate) async fn login_name(&self) -> CommandResult<Option<String>> {
+    /// The username of the account by whose password or token this client has its rights.
+    pub(crate) async fn username(&self) -> CommandResult<Option<String>> {
         let Some(credentials) = &self.config.credentials else {
             return Ok(None);
         };
@@ -259,19 +259,19 @@ fn load_tls(settings: &ResolvedCliClientSettings) -> CommandResult<ClientTls> {
 fn credentials(
     settings: &ResolvedCliClientSettings,
 ) -> Result<Option<Credentials>, CommandFailure> {
-    let Some(login_name) = settings.user.clone() else {
+    let Some(username) = settings.user.clone() else {
         return Ok(None);
     };
     let password = match &settings.user_password {
         CliLoginPasswordSource::Known(password) => password.clone(),
         CliLoginPasswordSource::File(path) => password::from_file(path)?,
         CliLoginPasswordSource::Ask => password::ask(
-            &format!("Password for {login_name}: "),
+            &format!("Password for {username}: "),
             "--user-password-file or QUORID_USER_PASSWORD",
         )?,
     };
     Ok(Some(Credentials {
-        login_name,
+        login_name: username,
         password,
     }))
 }

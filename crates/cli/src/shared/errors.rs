@@ -72,7 +72,7 @@ pub(crate) struct CommandFailure {
     pub(crate) message: String,
     /// Suggestions for the user after a failed command, such as the next command to run.
     pub(crate) hints: Vec<String>,
-    /// Details of the failure for programs, such as the login name that is taken.
+    /// Details of the failure for programs, such as the username that is taken.
     metadata: BTreeMap<String, String>,
     /// Whether a change may have been made although the command failed.
     outcome_unknown: bool,

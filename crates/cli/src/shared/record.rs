@@ -22,9 +22,9 @@ use crate::shared::{
 pub(crate) struct AccountCliOutput {
     login_name: String,
     real_name: String,
-    /// Values of each attribute except the login name and the real name, by the name of the attribute.
+    /// Values of each attribute except the username and the full name, by the name of the attribute.
     attributes: BTreeMap<String, Vec<String>>,
-    /// Login names of the accounts to which this account's attributes refer. Text output has them in place of ids.
+    /// Usernames of the accounts to which this account's attributes refer. Text output has them in place of ids.
     #[serde(skip)]
     referenced: Vec<ReferencedAccount>,
     /// Accounts that created the account and last changed it.
@@ -257,7 +257,7 @@ impl Fields {
     }
 
     /// Adds the attributes of an account or group to the printed record, in the order of the schema, then those that
-    /// only a newer server knows. References to accounts are shown as login names, if these are known.
+    /// only a newer server knows. References to accounts are shown as usernames, if these are known.
     pub(crate) fn attributes(
         &mut self,
         attributes: &BTreeMap<String, Vec<String>>,
@@ -300,12 +300,12 @@ impl Fields {
 pub(crate) mod tests {
     use super::*;
 
-    pub(crate) fn account(login_name: &str, real_name: &str) -> Account {
+    pub(crate) fn account(username: &str, full_name: &str) -> Account {
         Account {
             name: "accounts/0199".to_owned(),
             id: "0199".to_owned(),
-            login_name: login_name.to_owned(),
-            real_name: real_name.to_owned(),
+            login_name: username.to_owned(),
+            real_name: full_name.to_owned(),
             create_time: Some(Timestamp {
                 seconds: 1_795_000_000,
                 nanos: 123_000_000,
@@ -360,7 +360,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn text_has_the_login_names_of_accounts_that_are_there_and_json_their_ids() {
+    fn text_has_the_usernames_of_accounts_that_are_there_and_json_their_ids() {
         let account = Account {
             attributes: vec![Attribute {
                 name: "manager".to_owned(),

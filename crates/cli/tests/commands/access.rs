@@ -22,8 +22,8 @@ impl Site {
         let directory = CliTestCluster::start().await;
         directory.set_up_sso();
         let password = directory.write_file("password", PASSWORD);
-        for (name, real_name) in [("ana", "=1+<b>Ana"), ("ben", "Ben"), ("audrey", "Audrey")] {
-            directory.succeed(&["create", name, real_name, "--password-file", &password]);
+        for (name, full_name) in [("ana", "=1+<b>Ana"), ("ben", "Ben"), ("audrey", "Audrey")] {
+            directory.succeed(&["create", name, full_name, "--password-file", &password]);
         }
         let mut site = Self {
             directory,

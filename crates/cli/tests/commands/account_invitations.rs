@@ -48,7 +48,7 @@ fn import(site: &CliTestCluster, names: impl IntoIterator<Item = impl AsRef<str>
     site.succeed(&["import", &site.write_file("people.csv", &file)]);
 }
 
-/// Login name and state of everybody who has not answered.
+/// Username and state of everybody who has not answered.
 fn states(site: &CliTestCluster) -> Vec<String> {
     let listed = succeed(site, "invitation list --output json");
     let state = |line| {

@@ -15,15 +15,15 @@ const WRITERS: u64 = 6;
 const CHANGES: u64 = 80;
 
 /// Test client that creates an account and sets its title to 1, 2, 3 and so on, with one request for each.
-async fn write(client: Client, login_name: String, made: watch::Sender<u64>) {
+async fn write(client: Client, username: String, made: watch::Sender<u64>) {
     let new = NewAccount {
-        login_name: login_name.clone(),
+        login_name: username.clone(),
         real_name: "Somebody".to_owned(),
         ..NewAccount::default()
     };
     client.create_account(new).await.expect("created");
     for number in 1..=CHANGES {
-        let mut change = UpdateAccount::of(AccountName::Login(login_name.clone()));
+        let mut change = UpdateAccount::of(AccountName::Login(username.clone()));
         change.edits = vec![AttributeEdit::replace("title", [number.to_string()])];
         let changed = client.update_account(change).await.expect("changed");
         assert_eq!(changed.attributes[0].values, [number.to_string()]);
@@ -32,8 +32,8 @@ async fn write(client: Client, login_name: String, made: watch::Sender<u64>) {
 }
 
 /// All titles that an account has had, the oldest first, from the history of its changes.
-async fn titles(client: &Client, login_name: String) -> Vec<String> {
-    let of = HistoryOf::Account(AccountName::Login(login_name));
+async fn titles(client: &Client, username: String) -> Vec<String> {
+    let of = HistoryOf::Account(AccountName::Login(username));
     let history = client.list_history(&of, 1000, "", Read::Linearizable).await;
     let changes = history.expect("read").changes.into_iter().rev();
     let edits = changes.flat_map(|change| change.attributes);

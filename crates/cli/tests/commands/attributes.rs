@@ -20,10 +20,10 @@ const SSH_KEY: &str =
 
 const OTHER_CLIENT_KEY: &str = "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEtnmbXl7Jn6A7S/oYcKxk5DbJCE+H1S6exiV7cg3fUyXfE3c+QwveUMydGtY7wFK2tWa3v2ZZI3JPQyvQ+ryYLA==";
 
-/// Account ids of the test accounts to which reference attributes refer, by login name.
-struct TestAccountIdsByLoginName(BTreeMap<String, String>);
+/// Account ids of the test accounts to which reference attributes refer, by username.
+struct TestAccountIdsByUsername(BTreeMap<String, String>);
 
-impl TestAccountIdsByLoginName {
+impl TestAccountIdsByUsername {
     fn made(directory: &CliTestCluster) -> Self {
         let ids = ["boss", "chief"].map(|name| {
             let id = directory.succeed(&["create", name, "Boss"]);
@@ -32,7 +32,7 @@ impl TestAccountIdsByLoginName {
         Self(ids.into())
     }
 
-    /// Form of an attribute value in JSON and in exported files. References are account ids there, not login names.
+    /// Form of an attribute value in JSON and in exported files. References are account ids there, not usernames.
     fn id_of(&self, attribute: &SchemaAttribute, sample: &str) -> String {
         let refers = attribute.syntax == AttributeSyntax::Reference;
         let id = self.0.get(sample).filter(|_| refers);
@@ -41,7 +41,7 @@ impl TestAccountIdsByLoginName {
 }
 
 /// Two valid test values of an attribute, in normal form; they differ if the attribute can have
-/// several values. Values of a reference attribute are login names.
+/// several values. Values of a reference attribute are usernames.
 pub(crate) fn samples(attribute: &SchemaAttribute) -> Vec<String> {
     let key: String = CLIENT_KEY
         .lines()
@@ -165,7 +165,7 @@ async fn every_attribute_of_the_schema_works_in_every_interface() {
     let schema = with_attributes_of_site(&directory);
     let of_accounts = || of_accounts(&schema);
     assert!(of_accounts().any(|row| row.number.is_site_attribute()));
-    let bosses = TestAccountIdsByLoginName::made(&directory);
+    let bosses = TestAccountIdsByUsername::made(&directory);
     directory.succeed(&["create", "ana", "Ana Lima"]);
     for attribute in of_accounts() {
         for value in samples(attribute) {
@@ -303,7 +303,7 @@ async fn the_attributes_of_providers_are_exported_and_imported() {
 /// Tries all attributes of services but the omitted ones, since none is both a client and a provider.
 async fn export_and_import_service(omitted: &[&str]) {
     let directory = CliTestCluster::start().await;
-    let bosses = TestAccountIdsByLoginName::made(&directory);
+    let bosses = TestAccountIdsByUsername::made(&directory);
     let rows = Schema::builtin().rows().iter();
     let of_services =
         rows.filter(|row| row.kinds == [ObjectKind::Service] && !omitted.contains(&&*row.name));
@@ -361,7 +361,7 @@ async fn groups_have_attributes_of_the_site_and_files_of_groups_too() {
             .iter()
             .filter(|row| row.number.is_site_attribute())
     };
-    let bosses = TestAccountIdsByLoginName::made(&directory);
+    let bosses = TestAccountIdsByUsername::made(&directory);
     directory.succeed(&["group", "create", "staff"]);
     for attribute in of_site() {
         for value in samples(attribute) {

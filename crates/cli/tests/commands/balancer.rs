@@ -93,9 +93,9 @@ async fn clients_of_the_balancer_continue_when_the_leader_is_killed() {
     // Each of the three clients opens one connection, and the load balancer passes each connection
     // to a different server.
     let clients = [client(), client(), client()];
-    let create = async |client: &Client, login_name: String| {
+    let create = async |client: &Client, username: String| {
         let new = NewAccount {
-            login_name,
+            login_name: username,
             real_name: "Somebody".to_owned(),
             ..NewAccount::default()
         };

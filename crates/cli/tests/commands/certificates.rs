@@ -302,16 +302,16 @@ async fn work(name: String, config: ClientConfig, stop: Arc<AtomicBool>) -> (u32
     for turn in 0.. {
         let client = Client::new(config.clone()).expect("a client");
         for number in 0..5 {
-            let login_name = format!("{name}-{turn}-{number}");
+            let username = format!("{name}-{turn}-{number}");
             let account = NewAccount {
-                login_name: login_name.clone(),
+                login_name: username.clone(),
                 real_name: "Ana Lima".to_owned(),
                 ..NewAccount::default()
             };
             let began = Instant::now();
             client.create_account(account).await.expect("created");
             slowest = slowest.max(began.elapsed());
-            let account = AccountName::Login(login_name);
+            let account = AccountName::Login(username);
             let began = Instant::now();
             let found = client.get_account(&account, Read::Linearizable).await;
             found.expect("found");

@@ -1,4 +1,4 @@
-//! Tests that list, restore and purge deleted accounts and groups, and that free reserved login names.
+//! Tests that list, restore and purge deleted accounts and groups, and that free reserved usernames.
 
 use serde_json::Value;
 
@@ -140,7 +140,7 @@ async fn a_group_comes_back_with_its_members_by_name_and_by_id() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_former_login_name_is_reserved_until_it_is_freed_or_its_time_is_over() {
+async fn a_former_username_is_reserved_until_it_is_freed_or_its_time_is_over() {
     let directory = CliTestCluster::start().await;
     directory.succeed(&["create", "ana", "Ana Lima"]);
     directory.succeed(&["modify", "ana", "anna"]);
@@ -162,7 +162,7 @@ async fn a_former_login_name_is_reserved_until_it_is_freed_or_its_time_is_over()
         directory.refuse(&["free-name", "ana"]),
         (Some(1), "NOT_RESERVED".to_owned())
     );
-    // Without a retention time, login names of deleted or renamed accounts are free at once.
+    // Without a retention time, usernames of deleted or renamed accounts are free at once.
     let settings = ["--set", "tombstones=0s", "--set", "reserved_names=0s"];
     directory.succeed(&[&["cluster", "settings"][..], &settings].concat());
     directory.succeed(&["modify", "ana", "ana2"]);

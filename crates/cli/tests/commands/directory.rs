@@ -73,10 +73,10 @@ impl CliTestCluster {
         command
     }
 
-    /// Runs a `quorid` command that authenticates by a login name and a password.
-    pub(crate) fn run_as(&self, login_name: &str, password: &str, arguments: &[&str]) -> Output {
+    /// Runs a `quorid` command that authenticates by a username and a password.
+    pub(crate) fn run_as(&self, username: &str, password: &str, arguments: &[&str]) -> Output {
         self.command(arguments)
-            .env("QUORID_USER", login_name)
+            .env("QUORID_USER", username)
             .env("QUORID_USER_PASSWORD", password)
             .output()
             .expect("the command runs")
@@ -102,23 +102,23 @@ impl CliTestCluster {
         String::from_utf8(output.stdout).expect("text")
     }
 
-    pub(crate) fn lookup(&self, login_name: &str) -> Value {
-        let json = self.succeed(&["lookup", login_name, "--output", "json"]);
+    pub(crate) fn lookup(&self, username: &str) -> Value {
+        let json = self.succeed(&["lookup", username, "--output", "json"]);
         serde_json::from_str(&json).expect("JSON")
     }
 
     /// Names of all groups of an account, sorted.
-    pub(crate) fn groups_of(&self, login_name: &str) -> Vec<String> {
-        let groups = self.lookup(login_name)["groups"].take();
+    pub(crate) fn groups_of(&self, username: &str) -> Vec<String> {
+        let groups = self.lookup(username)["groups"].take();
         let mut groups: Vec<String> = serde_json::from_value(groups).expect("names");
         groups.sort();
         groups
     }
 
     /// Deletes an account and then erases it, so that it cannot be restored.
-    pub(crate) fn erase(&self, login_name: &str) {
-        self.succeed(&["delete", login_name]);
-        self.succeed(&["purge", login_name, "--yes"]);
+    pub(crate) fn erase(&self, username: &str) {
+        self.succeed(&["delete", username]);
+        self.succeed(&["purge", username, "--yes"]);
     }
 
     /// Deletes a group and then erases it, so that it cannot be restored.

@@ -58,8 +58,8 @@ impl CliTestCluster {
         )
     }
 
-    fn attribute(&self, login_name: &str, name: &str) -> Value {
-        self.lookup(login_name)["attributes"][name][0].clone()
+    fn attribute(&self, username: &str, name: &str) -> Value {
+        self.lookup(username)["attributes"][name][0].clone()
     }
 }
 
@@ -249,9 +249,9 @@ async fn managers_may_come_later_or_in_a_circle_at_two_changes_for_a_line() {
     let (exit, summary, stderr) = directory.import_text("a.csv", &text, &[]);
     assert_eq!((exit, counts(&summary)), (0, [29, 1, 0, 0]), "{stderr}");
     assert!(revision() - before <= 2 * 30);
-    for (login_name, manager) in [("p7", "p8"), ("p29", "p0")] {
+    for (username, manager) in [("p7", "p8"), ("p29", "p0")] {
         assert_eq!(
-            directory.attribute(login_name, "manager"),
+            directory.attribute(username, "manager"),
             directory.lookup(manager)["id"]
         );
     }
@@ -278,7 +278,7 @@ async fn a_file_of_accounts_names_their_groups() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_update_changes_a_real_name_that_consists_of_the_names() {
+async fn an_update_changes_a_full_name_that_consists_of_the_names() {
     let directory = CliTestCluster::start().await;
     let text =
         "login_name,real_name,given_name,family_name\nana,,Ana,Lima\nben,Dr. Okri,Ben,Okri\n";

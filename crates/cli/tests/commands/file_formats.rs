@@ -42,13 +42,13 @@ async fn files_of_spreadsheets_and_programs_are_imported_as_they_are() {
             (Some(0), [created, 0, 0, 0]),
             "{name}"
         );
-        for (login_name, real_name) in accounts {
+        for (username, full_name) in accounts {
             assert_eq!(
-                directory.lookup(login_name)["real_name"],
-                *real_name,
+                directory.lookup(username)["real_name"],
+                *full_name,
                 "{name}"
             );
-            directory.erase(login_name);
+            directory.erase(username);
         }
     }
 }

@@ -10,8 +10,8 @@ const BCRYPT: &str = "$2y$04$3xypyRcnO/AHYkfcXckXzutTSTNyEN9T4Bl/TvUXGPoxCnHpSox
 const APR1: &str = "$apr1$iT2Sx3we$YyLT6nfn40g3va1fg9sHa/";
 
 impl CliTestCluster {
-    fn accepts_password(&self, login_name: &str) -> bool {
-        self.run_as(login_name, PASSWORD, &["lookup", login_name])
+    fn accepts_password(&self, username: &str) -> bool {
+        self.run_as(username, PASSWORD, &["lookup", username])
             .status
             .success()
     }

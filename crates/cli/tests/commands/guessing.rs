@@ -12,8 +12,8 @@ const PATIENCE: Duration = Duration::from_secs(60);
 pub(crate) const RIGHT: &str = "open millet";
 
 /// Result of a login by an unauthenticated client: `right`, or the reason of the refusal.
-pub(crate) async fn answer(stranger: &Client, login_name: &str, password: &str) -> String {
-    let name = AccountName::Login(login_name.to_owned());
+pub(crate) async fn answer(stranger: &Client, username: &str, password: &str) -> String {
+    let name = AccountName::Login(username.to_owned());
     let password = password.into();
     let checked = stranger.check_password(&name, &password, Read::Linearizable);
     match checked.await {
@@ -31,13 +31,13 @@ async fn an_account_is_locked_at_all_servers_until_an_admin_lifts_that() {
     directory.succeed(&["create", "ana", "Ana Lima", "--password-file", &password]);
     directory.succeed(&["cluster", "settings", "--set", "lockout_failures=3"]);
     let stranger = directory.cluster.client().expect("a client");
-    for login_name in ["ana", "nobody"] {
+    for username in ["ana", "nobody"] {
         for guess in ["123456", "password", "qwerty"] {
-            let answer = answer(&stranger, login_name, guess).await;
-            assert_eq!(answer, "WRONG_PASSWORD", "{login_name}: {guess}");
+            let answer = answer(&stranger, username, guess).await;
+            assert_eq!(answer, "WRONG_PASSWORD", "{username}: {guess}");
         }
-        let answer = answer(&stranger, login_name, RIGHT).await;
-        assert_eq!(answer, "TOO_MANY_FAILURES", "{login_name}");
+        let answer = answer(&stranger, username, RIGHT).await;
+        assert_eq!(answer, "TOO_MANY_FAILURES", "{username}");
     }
 
     let failed = |line: &ParsedServerLogLine| {

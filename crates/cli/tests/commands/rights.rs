@@ -147,7 +147,7 @@ async fn settings_of_the_directory_are_shown_changed_by_admins_and_put_back() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_account_that_an_admin_creates_does_not_get_the_real_name_of_the_admin() {
+async fn an_account_that_an_admin_creates_does_not_get_the_full_name_of_the_admin() {
     let directory = CliTestCluster::start().await;
     directory.succeed(&["create", "bob"]);
     assert_eq!(directory.lookup("bob")["real_name"], "bob");

@@ -151,9 +151,9 @@ async fn a_server_with_the_only_copy_stops_and_its_changes_are_brought_back() {
         }
         let ana = directory.succeed(&["lookup", "ana"]);
         assert!(ana.contains("Head") && ana.contains("222"), "{ana}");
-        for login_name in ["cleo", "bob"] {
-            let logged_in = directory.run_as(login_name, PASSWORD, &["lookup", login_name]);
-            assert!(logged_in.status.success(), "{login_name}");
+        for username in ["cleo", "bob"] {
+            let logged_in = directory.run_as(username, PASSWORD, &["lookup", username]);
+            assert!(logged_in.status.success(), "{username}");
         }
         assert!(directory.succeed(&["lookup", "dan"]).contains("cleo"));
         assert_eq!(directory.lookup("twin")["real_name"], "Other");

@@ -98,7 +98,7 @@ pub(crate) struct BackgroundCliTestClients {
 }
 
 impl BackgroundCliTestClients {
-    /// Starts one test client for each name. The login names of all accounts that the client
+    /// Starts one test client for each name. The usernames of all accounts that the client
     /// creates begin with this name.
     pub(crate) fn start(clients: impl IntoIterator<Item = (String, AdminCliTestRunner)>) -> Self {
         let mut all = Self {

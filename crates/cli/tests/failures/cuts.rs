@@ -282,16 +282,16 @@ impl IsolatedLeaderReadProber {
 async fn probe(
     writer: &Client,
     at_old: &Client,
-    login_name: String,
+    username: String,
     probed: &mut IsolatedLeaderReadProbeCounts,
 ) {
     let new = NewAccount {
-        login_name: login_name.clone(),
+        login_name: username.clone(),
         real_name: "Probe".to_owned(),
         ..NewAccount::default()
     };
     let account = writer.create_account(new).await.expect("created");
-    let name = AccountName::Login(login_name);
+    let name = AccountName::Login(username);
     let asked = at_old.with_deadline(QUESTION);
     match asked.get_account(&name, Read::Linearizable).await {
         Ok(found) => assert_eq!(found, account),

@@ -122,7 +122,7 @@ async fn nothing_acknowledged_is_lost_when_the_leader_is_killed_again_and_again(
 async fn nothing_acknowledged_is_lost_when_all_servers_are_killed_at_once() {
     let mut cluster = testbed().start().await.expect("a cluster");
     for round in 0..2 {
-        // The test clients of each round use the same login names again, so deleted accounts must not reserve them.
+        // The test clients of each round use the same usernames again, so deleted accounts must not reserve them.
         cluster.disable_retention(PATIENCE).await.expect("set");
         let workload = RunningTestWorkload::start(clients(&cluster, CLIENTS), round * 1000);
         workload.more(200, PATIENCE).await;

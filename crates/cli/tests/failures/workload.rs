@@ -1,6 +1,6 @@
 //! Test clients that create, rename, delete and look up accounts, and check every answer.
 //!
-//! Each client uses its own login names and sends one request after the other, so it always knows
+//! Each client uses its own usernames and sends one request after the other, so it always knows
 //! the correct answer. At the end, all accounts are compared, including their etags. An etag is the
 //! log index of the account's last change, so it reveals a change that was made twice.
 
@@ -32,7 +32,7 @@ const ACCOUNTS_MAX: usize = 40;
 pub(crate) struct TestClientObservations {
     /// Accounts that must exist according to the changes that were acknowledged, by id.
     pub(crate) accounts: BTreeMap<Uuid, Account>,
-    /// Login names that no account may have, because they were given up by a deletion or a change
+    /// Usernames that no account may have, because they were given up by a deletion or a change
     /// of name.
     pub(crate) freed: Vec<String>,
     /// Times at which the test client's changes were acknowledged.
@@ -172,15 +172,15 @@ impl TestWorkloadClient {
     }
 
     async fn create(&mut self) -> Result<(), Error> {
-        let login_name = self.new_name();
+        let username = self.new_name();
         let new = NewAccount {
-            login_name: login_name.clone(),
+            login_name: username.clone(),
             real_name: format!("Client {}", self.number),
             ..NewAccount::default()
         };
         let account = self.client.create_account(new).await?;
-        if account.login_name != login_name {
-            self.violation(format!("created {login_name}, got {}", account.login_name));
+        if account.login_name != username {
+            self.violation(format!("created {username}, got {}", account.login_name));
         }
         self.holds(account);
         Ok(())

@@ -179,7 +179,7 @@ impl DirectoryObject {
 
     /// Whether the SCIM client with this account created the user, or gave it an external ID.
     fn is_provisioned_by(&self, client: &Self) -> bool {
-        let prefix = format!("{}:", client.login_name());
+        let prefix = format!("{}:", client.username());
         client.kind == ObjectKind::Service
             && self.kind == ObjectKind::User
             && (self.created.actor == ChangeAuthor::Account(client.id)
@@ -200,7 +200,7 @@ pub(crate) fn is_own_hold<O: ObjectView>(
     };
     Ok(edit.attribute == HOLDS
         && objects.object(client)?.is_some_and(|client| {
-            let hold = Hold::Scim(client.login_name().to_owned());
+            let hold = Hold::Scim(client.username().to_owned());
             user.is_provisioned_by(&client) && [hold.add(), hold.lift()].contains(edit)
         }))
 }
@@ -275,7 +275,7 @@ fn writer_of<O: ObjectView>(
     };
     let client = objects.object(author)?;
     let client = client.filter(|client| account.is_provisioned_by(client));
-    Ok(client.map(|client| Hold::Scim(client.login_name().to_owned())))
+    Ok(client.map(|client| Hold::Scim(client.username().to_owned())))
 }
 
 /// Rejects a hold that would lock out the last admin. A client with an admin certificate is an

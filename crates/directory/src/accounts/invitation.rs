@@ -13,9 +13,9 @@ use crate::{
     model::{Time, id::ObjectId, object::DirectoryObject, schema::REAL_NAME},
 };
 
-/// Beginning of the login name of an account that waits for a new admin. Eight hexadecimal digits follow.
-pub const INVITED_LOGIN_NAME_PREFIX: &str = "operator-";
-const INVITED_REAL_NAME: &str = "New operator";
+/// Beginning of the username of an account that waits for a new admin. Eight hexadecimal digits follow.
+pub const INVITED_USERNAME_PREFIX: &str = "operator-";
+const INVITED_FULL_NAME: &str = "New operator";
 /// Time that a client has to create the link after it has created the account, in ms.
 const LINK_CREATED_WITHIN_MS: u64 = 10 * 60 * 1_000;
 
@@ -53,8 +53,8 @@ pub fn is_unused_invitation<V: StateView>(
 
 /// Whether an account still has the names with which it was created for a new admin.
 pub(crate) fn has_invited_names(account: &DirectoryObject) -> bool {
-    let digits = account.login_name().strip_prefix(INVITED_LOGIN_NAME_PREFIX);
-    account.text(REAL_NAME) == INVITED_REAL_NAME
+    let digits = account.username().strip_prefix(INVITED_USERNAME_PREFIX);
+    account.text(REAL_NAME) == INVITED_FULL_NAME
         && digits.is_some_and(|digit| {
             digit.len() == 8 && digit.bytes().all(|byte| byte.is_ascii_hexdigit())
         })

@@ -37,9 +37,9 @@ pub(crate) fn check_username<O: ObjectView>(
     before: Option<&DirectoryObject>,
     after: &DirectoryObject,
 ) -> Result<(), ExecutionError<O::Error>> {
-    let name = after.login_name();
+    let name = after.username();
     if !name.contains('@')
-        || before.is_some_and(|before| before.login_name() == name)
+        || before.is_some_and(|before| before.username() == name)
         || matches!(author, ChangeAuthor::Admin(admin) if is_source(admin))
     {
         return Ok(());

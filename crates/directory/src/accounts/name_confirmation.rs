@@ -1,4 +1,4 @@
-//! Login names that a stranger has chosen, at a provider or in an open directory. Hosts may have a local account with such a
+//! Usernames that a stranger has chosen, at a provider or in an open directory. Hosts may have a local account with such a
 //! name, so it gets no SSH keys until a manager has confirmed it. Nor does it open an app that
 //! identifies users by name.
 //!
@@ -23,13 +23,13 @@ use crate::{
     providers::{Refusal, creating_provider},
 };
 
-/// Whether a stranger may have chosen an account's login name, and no manager has confirmed it. Reads at most the account's
+/// Whether a stranger may have chosen an account's username, and no manager has confirmed it. Reads at most the account's
 /// creator. Always false below the feature level at which names can be confirmed.
 pub fn has_unconfirmed_name<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
 ) -> Result<bool, O::Error> {
-    Ok(account.text(CONFIRMED_LOGIN_NAME) != account.login_name()
+    Ok(account.text(CONFIRMED_LOGIN_NAME) != account.username()
         && needs_confirmation(objects, account)?)
 }
 
@@ -51,7 +51,7 @@ pub(crate) fn is_named_by_domain<O: ObjectView>(
             .or_else(|| rule.strip_prefix("email_domain="))
     });
     Ok(domains.any(|domain| {
-        let address = format!("{}@{domain}", account.login_name());
+        let address = format!("{}@{domain}", account.username());
         account
             .texts(MAIL)
             .any(|own| own.eq_ignore_ascii_case(&address))
@@ -66,7 +66,7 @@ fn needs_confirmation<O: ObjectView>(
         && (account.is_vouched == Some(false) || creating_provider(objects, account)?.is_some()))
 }
 
-/// The edit that confirms the login name which `edits` set.
+/// The edit that confirms the username which `edits` set.
 pub(crate) fn confirmation(edits: &[AttributeEdit]) -> Option<AttributeEdit> {
     let rename = edits.iter().rfind(|edit| {
         edit.attribute == LOGIN_NAME
@@ -111,7 +111,7 @@ pub(crate) fn check_ssh_keys<O: ObjectView>(
         return Ok(());
     }
     let unchanged = before.filter(|before| {
-        before.login_name() == after.login_name()
+        before.username() == after.username()
             && keys
                 .iter()
                 .all(|key| before.values(SSH_PUBLIC_KEY).contains(key))
@@ -122,7 +122,7 @@ pub(crate) fn check_ssh_keys<O: ObjectView>(
         }
         // In an open directory, a stranger can also edit an account without a password, which leaves no mark.
         None if before.is_some() && *author == ChangeAuthor::Unauthenticated => {
-            after.text(CONFIRMED_LOGIN_NAME) != after.login_name()
+            after.text(CONFIRMED_LOGIN_NAME) != after.username()
         }
         None => has_unconfirmed_name(objects, after)?,
     };

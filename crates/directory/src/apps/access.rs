@@ -121,7 +121,7 @@ pub enum Refusal {
     /// The target knows users by their mail address, and the account has none.
     #[error("the account has no email address, which the app uses to identify users")]
     NoSubject,
-    /// The target trusts login names, and the user has chosen theirs.
+    /// The target trusts usernames, and the user has chosen theirs.
     #[error("the username was chosen by the user and has not been confirmed by a user manager")]
     UnconfirmedName,
     /// A service has logged in with a password, which the help desk can set.

@@ -38,7 +38,7 @@ pub fn grant_value(service: &str, name: &str) -> String {
 
 /// Whether a name that a group grants at an API stands for this scope.
 pub(crate) fn grants_scope(api: &DirectoryObject, granted: &str, scope: &str) -> bool {
-    granted == scope || granted == short_scope(api.login_name(), scope)
+    granted == scope || granted == short_scope(api.username(), scope)
 }
 
 /// The scopes of the API `to` for which the API `from` may exchange a token that has `held`.
@@ -49,7 +49,7 @@ pub fn exchangeable_scopes(
     held: &[String],
     to: &DirectoryObject,
 ) -> Vec<String> {
-    let (own, other) = (from.login_name(), to.login_name());
+    let (own, other) = (from.username(), to.username());
     let held: Vec<_> = held
         .iter()
         .map(|scope| short_scope(other, short_scope(own, scope)))

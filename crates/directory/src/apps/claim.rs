@@ -30,8 +30,8 @@ pub enum Subject {
     Id,
     /// The first mail address.
     Mail,
-    /// The login name.
-    LoginName,
+    /// The username.
+    Username,
     /// The `sub` at an earlier identity server, or else the id.
     Former,
 }
@@ -41,7 +41,7 @@ impl Subject {
         match name {
             "id" => Some(Self::Id),
             "mail" => Some(Self::Mail),
-            "login_name" => Some(Self::LoginName),
+            "login_name" => Some(Self::Username),
             "former_subject" => Some(Self::Former),
             _ => None,
         }
@@ -59,8 +59,8 @@ impl Subject {
             Self::Mail if account.kind == ObjectKind::User => {
                 account.texts(MAIL).next().map(str::to_owned)
             }
-            Self::LoginName if account.kind == ObjectKind::User => {
-                Some(account.login_name().to_owned())
+            Self::Username if account.kind == ObjectKind::User => {
+                Some(account.username().to_owned())
             }
             Self::Former if !account.values(FORMER_SUBJECT).is_empty() => {
                 Some(account.text(FORMER_SUBJECT).to_owned())
@@ -68,7 +68,7 @@ impl Subject {
             Self::Former if !account.values(MACHINE_SUBJECT).is_empty() => {
                 Some(account.text(MACHINE_SUBJECT).to_owned())
             }
-            Self::Id | Self::Mail | Self::LoginName | Self::Former => Some(account.id.to_string()),
+            Self::Id | Self::Mail | Self::Username | Self::Former => Some(account.id.to_string()),
         }
     }
 }

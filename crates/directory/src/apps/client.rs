@@ -205,12 +205,12 @@ pub fn awaits_address(client: &DirectoryObject) -> bool {
     !is_app(client) && !client.values(REDIRECT_PATTERN).is_empty()
 }
 
-/// The client id by which a service knows itself: its first alias, or its login name.
+/// The client id by which a service knows itself: its first alias, or its username.
 pub fn usual_id(client: &DirectoryObject) -> &str {
     client
         .texts(CLIENT_ALIAS)
         .next()
-        .unwrap_or(client.login_name())
+        .unwrap_or(client.username())
 }
 
 /// Whether an app stands for other users's programs: it has a metadata document, or allows registration.

@@ -79,13 +79,13 @@ impl ClearTextPassword {
             }
         }
         for username in &context.usernames {
-            self.check_without_login_name(username)?;
+            self.check_without_username(username)?;
             if self.spells(username) {
-                return Err(WeakPasswordReason::LoginName);
+                return Err(WeakPasswordReason::Username);
             }
         }
         if context.full_names.iter().any(|name| self.spells(name)) {
-            return Err(WeakPasswordReason::RealName);
+            return Err(WeakPasswordReason::FullName);
         }
         if self.spells(context.site_name) || self.spells("quorid") {
             return Err(WeakPasswordReason::SiteName);
@@ -105,13 +105,13 @@ impl ClearTextPassword {
         }
     }
 
-    /// Refuses a new password that equals the account's login name in any case, or contains a login name of at least
+    /// Refuses a new password that equals the account's username in any case, or contains a username of at least
     /// four characters. Shorter names occur in many good passwords by chance.
-    fn check_without_login_name(&self, login_name: &str) -> Result<(), WeakPasswordReason> {
-        let (password, name) = (fold_case(&self.normal), fold_case(login_name));
-        let is_long = login_name.chars().count() >= CONTAINED_NAME_CHARS_MIN;
+    fn check_without_username(&self, username: &str) -> Result<(), WeakPasswordReason> {
+        let (password, name) = (fold_case(&self.normal), fold_case(username));
+        let is_long = username.chars().count() >= CONTAINED_NAME_CHARS_MIN;
         if password == name || is_long && password.contains(name.as_str()) {
-            Err(WeakPasswordReason::LoginName)
+            Err(WeakPasswordReason::Username)
         } else {
             Ok(())
         }
@@ -187,7 +187,7 @@ pub struct PasswordContext<'a> {
 static COMMON: LazyLock<Vec<&str>> =
     LazyLock::new(|| include_str!("common_passwords.txt").lines().collect());
 
-/// Minimum length of a login name that a password must not contain, in characters.
+/// Minimum length of a username that a password must not contain, in characters.
 const CONTAINED_NAME_CHARS_MIN: usize = 4;
 /// Minimum length of a text that a password may consist of by repetition, in characters.
 const REPEATED_UNIT_CHARS_MIN: usize = 8;
@@ -243,16 +243,16 @@ pub enum WeakPasswordReason {
          random words"
     )]
     Common,
-    /// The new password equals or contains the login name of its account.
+    /// The new password equals or contains the username of its account.
     #[error(
         "the new password contains the username and is easy to guess; choose another, such as four random words"
     )]
-    LoginName,
-    /// The new password is the real name of its account.
+    Username,
+    /// The new password is the full name of its account.
     #[error(
         "the new password is the user's name and is easy to guess; choose another, such as four random words"
     )]
-    RealName,
+    FullName,
     /// The new password contains an email address of its account.
     #[error(
         "the new password contains the email address and is easy to guess; choose another, such as four random words"
@@ -347,8 +347,8 @@ mod tests {
     }
 
     #[test]
-    fn a_password_is_weak_if_it_is_the_login_name_or_contains_a_long_one() {
-        for (login_name, text, is_weak) in [
+    fn a_password_is_weak_if_it_is_the_username_or_contains_a_long_one() {
+        for (username, text, is_weak) in [
             ("ana", "ANA", true),
             ("ana", "banana bread", false),
             ("olga", "four words of OLGA!", true),
@@ -359,8 +359,8 @@ mod tests {
             ("\u{e9}\u{e9}\u{e9}", "\u{e9}\u{e9}\u{e9} is short", false),
         ] {
             let password = ClearTextPassword::parse(text).expect("a password");
-            let expected = is_weak.then_some(WeakPasswordReason::LoginName);
-            let checked = password.check_without_login_name(login_name);
+            let expected = is_weak.then_some(WeakPasswordReason::Username);
+            let checked = password.check_without_username(username);
             assert_eq!(checked.err(), expected, "{text}");
         }
     }
@@ -387,7 +387,7 @@ mod tests {
 
     #[test]
     fn a_password_is_weak_if_it_is_a_name_of_its_user_or_site() {
-        use WeakPasswordReason::{Email, LoginName, RealName, SiteName};
+        use WeakPasswordReason::{Email, FullName, SiteName, Username};
         let context = PasswordContext {
             usernames: vec!["ana"],
             full_names: vec!["Ana Lima"],
@@ -395,8 +395,8 @@ mod tests {
             site_name: "Acme Tools",
         };
         for (text, expected) in [
-            ("ana.19840612.ana", Err(LoginName)),
-            ("AnaLima 1984-06-12", Err(RealName)),
+            ("ana.19840612.ana", Err(Username)),
+            ("AnaLima 1984-06-12", Err(FullName)),
             ("I am AL@example.org", Err(Email)),
             ("acme-tools-2026!", Err(SiteName)),
             ("Quorid 2026 Quorid!", Err(SiteName)),

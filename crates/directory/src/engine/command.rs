@@ -25,7 +25,7 @@ use crate::{
         definition::Definition,
         edit::{AttributeEdit, EditAction},
         id::{ObjectId, RequestId},
-        name::{GroupName, LoginName},
+        name::{GroupName, Username},
         object::{DirectoryObject, ObjectKind, UniqueValueKey},
         schema::{DISABLED, EXPIRES, GROUP_NAME, HOLDS, ROLE, SSH_PUBLIC_KEY},
         spelling::aliases,
@@ -145,10 +145,10 @@ pub enum Operation {
         /// The deleted object to erase.
         target: ObjectSelector,
     },
-    /// Ends the reservation of an account's former login name early.
+    /// Ends the reservation of an account's former username early.
     FreeName {
-        /// The reserved login name to free.
-        name: LoginName,
+        /// The reserved username to free.
+        name: Username,
     },
     /// Undoes an earlier change, unless a later change touched the same values.
     Revert {
@@ -346,8 +346,8 @@ impl Operation {
 pub enum ObjectSelector {
     /// Selects the account with this id.
     AccountId(ObjectId),
-    /// Selects the account that has this login name when the command is applied.
-    LoginName(LoginName),
+    /// Selects the account that has this username when the command is applied.
+    Username(Username),
     /// Selects the group with this id.
     GroupId(ObjectId),
     /// Selects the group that has this name when the command is applied.
@@ -366,7 +366,7 @@ impl ObjectSelector {
     /// Whether this selector can name objects of the given kind. An account id, for example, never names a group.
     pub fn can_name(&self, kind: ObjectKind) -> bool {
         match self {
-            Self::AccountId(_) | Self::LoginName(_) => kind.is_account(),
+            Self::AccountId(_) | Self::Username(_) => kind.is_account(),
             Self::GroupId(_) | Self::GroupName(_) => kind == ObjectKind::Group,
         }
     }
@@ -375,7 +375,7 @@ impl ObjectSelector {
     /// service.
     pub fn kind(&self) -> ObjectKind {
         match self {
-            Self::AccountId(_) | Self::LoginName(_) => ObjectKind::User,
+            Self::AccountId(_) | Self::Username(_) => ObjectKind::User,
             Self::GroupId(_) | Self::GroupName(_) => ObjectKind::Group,
         }
     }
@@ -385,7 +385,7 @@ impl ObjectSelector {
     fn matches(&self, object: &DirectoryObject) -> bool {
         match self {
             Self::AccountId(_) | Self::GroupId(_) => true,
-            Self::LoginName(name) => object.login_name() == name.as_str(),
+            Self::Username(name) => object.username() == name.as_str(),
             Self::GroupName(name) => {
                 let key = UniqueValueKey::group_name(name);
                 let mut keys = object.values(GROUP_NAME).iter();
@@ -414,17 +414,16 @@ impl ObjectSelector {
         })
     }
 
-    /// Like [`find`](Self::find), but a login name also leads to the account that has one of its [`aliases`].
+    /// Like [`find`](Self::find), but a username also leads to the account that has one of its [`aliases`].
     pub fn find_in<V: StateView>(
         &self,
         view: &V,
         mut object: impl FnMut(&ObjectId) -> Result<Option<DirectoryObject>, V::Error>,
     ) -> Result<Result<DirectoryObject, Rejection>, V::Error> {
         let found = self.find(|key| view.unique_value_owner(key), &mut object)?;
-        if let (Err(_), Self::LoginName(name)) = (&found, self) {
-            for (alias, owner) in aliases(view, &UniqueValueKey::login_name(name))? {
-                if let Some(account) = object(&owner)?.filter(|object| object.login_name() == alias)
-                {
+        if let (Err(_), Self::Username(name)) = (&found, self) {
+            for (alias, owner) in aliases(view, &UniqueValueKey::username(name))? {
+                if let Some(account) = object(&owner)?.filter(|object| object.username() == alias) {
                     return Ok(Ok(account));
                 }
             }
@@ -442,14 +441,14 @@ impl ObjectSelector {
     ) -> Result<Result<DirectoryObject, Rejection>, E> {
         let held = match self {
             Self::AccountId(_) | Self::GroupId(_) => None,
-            Self::LoginName(name) => holder(&UniqueValueKey::login_name(name))?,
+            Self::Username(name) => holder(&UniqueValueKey::username(name))?,
             Self::GroupName(name) => holder(&UniqueValueKey::group_name(name))?,
         };
         let found = match (self, &held) {
             (Self::AccountId(id) | Self::GroupId(id), _) | (_, Some(id)) => object(id)?,
             (_, None) => None,
         };
-        // The index of unique values also maps a reserved former login name to its last owner, so
+        // The index of unique values also maps a reserved former username to its last owner, so
         // check that the object still has the name.
         let found = found.filter(|object| self.matches(object));
         Ok(match found {
@@ -466,12 +465,12 @@ impl ObjectSelector {
     }
 }
 
-/// Formats the selector for messages: `account 0189...` or `` login name `ana` ``.
+/// Formats the selector for messages: `account 0189...` or `` username `ana` ``.
 impl fmt::Display for ObjectSelector {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::AccountId(id) => write!(f, "account {id}"),
-            Self::LoginName(name) => write!(f, "account named `{name}`"),
+            Self::Username(name) => write!(f, "account named `{name}`"),
             Self::GroupId(id) => write!(f, "group {id}"),
             Self::GroupName(name) => write!(f, "group `{name}`"),
         }

@@ -7,10 +7,10 @@ use crate::{
     AccountInvitation, AccountToken, Assertion, ChangeRecord, Command, CommandOutcome, Deadline,
     DirectoryHistoryReader, DirectoryObject, DirectorySetting, DueTask, Expiry, FeatureLevel,
     GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary, HolderName, LazyRules,
-    LoginNameReservation, LogoutNotice, ObjectId, ObjectKind, ObjectView, Operation, Rejection,
-    RequestId, Revision, RuleSet, Schema, SearchKey, SsoConfiguration, StagedChange,
-    StagedChangeId, StateChangeEvent, StateView, StoredHash, SweepCursor, Time, TokenId, Tombstone,
-    UniqueValueKey,
+    LogoutNotice, ObjectId, ObjectKind, ObjectView, Operation, Rejection, RequestId, Revision,
+    RuleSet, Schema, SearchKey, SsoConfiguration, StagedChange, StagedChangeId, StateChangeEvent,
+    StateView, StoredHash, SweepCursor, Time, TokenId, Tombstone, UniqueValueKey,
+    UsernameReservation,
     engine::{decide::decide, view::forward},
     groups::delegation,
     provisioning::{Checklist, Item, Line, ProvisioningTarget, RemoteCopy, TargetId},
@@ -335,7 +335,7 @@ impl<V: StateView> StateView for Draft<'_, V> {
         invitation(account: &ObjectId) -> Option<AccountInvitation>;
         has_unique_prefix(prefix: &UniqueValueKey) -> bool;
         next_number() -> u64;
-        reserved_until(reserved: &LoginNameReservation) -> Option<Time>;
+        reserved_until(reserved: &UsernameReservation) -> Option<Time>;
         reserved_of(owner: &ObjectId) -> Vec<(UniqueValueKey, Time)>;
         next_expirations(limit: usize) -> Vec<Expiry>;
         revoked_until(holder: &HolderName) -> Option<Time>;

@@ -21,7 +21,7 @@ use crate::{
     },
     history::{
         change_record::GroupMemberChange,
-        deleted::{LoginNameReservation, Tombstone},
+        deleted::{Tombstone, UsernameReservation},
         recorded::HistoryRecord,
     },
     model::{
@@ -184,28 +184,28 @@ pub enum StateChangeEvent {
         /// Id of the purged object.
         object: ObjectId,
     },
-    /// Reserves a login name for the account that had it last.
+    /// Reserves a username for the account that had it last.
     NameReserved {
-        /// The login name to reserve, and its last owner.
-        reserved: LoginNameReservation,
-        /// Time at which the reservation of the login name ends.
+        /// The username to reserve, and its last owner.
+        reserved: UsernameReservation,
+        /// Time at which the reservation of the username ends.
         until: Time,
     },
-    /// Removes the reservation of a login name because it expired or the former owner has the name again.
+    /// Removes the reservation of a username because it expired or the former owner has the name again.
     ReservationEnded {
-        /// The login name that is no longer reserved, and its last owner.
-        reserved: LoginNameReservation,
+        /// The username that is no longer reserved, and its last owner.
+        reserved: UsernameReservation,
     },
     /// Assigns a unique value to an object.
     UniqueValueAssigned {
-        /// The unique value, such as a login name.
+        /// The unique value, such as a username.
         key: UniqueValueKey,
         /// Id of the object that has the unique value.
         holder: ObjectId,
     },
     /// Removes a unique value from the index of unique values, so that any object can get it.
     UniqueValueFreed {
-        /// The unique value, such as a login name.
+        /// The unique value, such as a username.
         key: UniqueValueKey,
     },
     /// Stores the password verifier of an account.

@@ -64,7 +64,7 @@ impl FeatureLevel {
     pub(crate) const LAST_LOGINS: Self = Self(12);
     /// The account of an unused link for a new admin is deleted.
     pub(crate) const UNUSED_INVITATIONS: Self = Self(12);
-    /// All spellings of a login name or a mail address have one owner, and lead to it.
+    /// All spellings of a username or a mail address have one owner, and lead to it.
     pub(crate) const SPELLINGS: Self = Self(13);
     /// Objects with a POSIX number can have `.` in their names.
     pub(crate) const POSIX_DOTS: Self = Self(13);
@@ -91,7 +91,7 @@ impl FeatureLevel {
     pub(crate) const PROVIDERS: Self = Self(13);
     /// Accounts are bound to the provider that created them, and its refusal ends a user's logins.
     pub(crate) const BOUND_ACCOUNTS: Self = Self(14);
-    /// A login name that a stranger chose needs a confirmation before it gets SSH keys.
+    /// A username that a stranger chose needs a confirmation before it gets SSH keys.
     pub(crate) const CONFIRMED_NAMES: Self = Self(14);
     /// Admins import second factors, links and client secrets.
     pub(crate) const IMPORTS: Self = Self(13);

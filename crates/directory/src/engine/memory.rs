@@ -34,7 +34,7 @@ use crate::{
     },
     history::{
         change_record::{ChangeRecord, GroupMemberChange},
-        deleted::{ExpiringItem, Expiry, LoginNameReservation, Tombstone},
+        deleted::{ExpiringItem, Expiry, Tombstone, UsernameReservation},
         recorded::HistoryRecord,
         versions::DirectoryHistoryReader,
     },
@@ -72,7 +72,7 @@ pub struct MemoryState {
     deferred_redactions: BTreeMap<ObjectId, Revision>,
     tombstones: BTreeMap<ObjectId, Tombstone>,
     former: BTreeSet<(ObjectId, GroupMembership)>,
-    reserved: BTreeMap<LoginNameReservation, Time>,
+    reserved: BTreeMap<UsernameReservation, Time>,
     due: BTreeSet<Expiry>,
     outcomes: BTreeMap<RequestId, CommandOutcome>,
     timed_requests_floor: Time,
@@ -430,7 +430,7 @@ impl MemoryState {
         &self.objects
     }
 
-    /// The owner of each unique value, such as a login name.
+    /// The owner of each unique value, such as a username.
     pub fn unique(&self) -> &BTreeMap<UniqueValueKey, ObjectId> {
         &self.unique
     }
@@ -501,12 +501,12 @@ impl MemoryState {
         &self.former
     }
 
-    /// Reserved former login names, each with the time at which its reservation ends.
-    pub fn reserved(&self) -> &BTreeMap<LoginNameReservation, Time> {
+    /// Reserved former usernames, each with the time at which its reservation ends.
+    pub fn reserved(&self) -> &BTreeMap<UsernameReservation, Time> {
         &self.reserved
     }
 
-    /// Tombstones and login name reservations, in the order in which they expire.
+    /// Tombstones and username reservations, in the order in which they expire.
     pub fn all_due(&self) -> &BTreeSet<Expiry> {
         &self.due
     }
@@ -786,7 +786,7 @@ impl StateView for MemoryState {
         Ok(self.next_number)
     }
 
-    fn reserved_until(&self, reserved: &LoginNameReservation) -> Result<Option<Time>, Infallible> {
+    fn reserved_until(&self, reserved: &UsernameReservation) -> Result<Option<Time>, Infallible> {
         Ok(self.reserved.get(reserved).copied())
     }
 

@@ -7,9 +7,9 @@
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[doc(hidden)]
 pub enum PlantedBug {
-    /// Deliberate bug: the uniqueness of login names is not checked when an account is renamed.
+    /// Deliberate bug: the uniqueness of usernames is not checked when an account is renamed.
     RenameSkipsUniqueness,
-    /// Deliberate bug: login names are not normalised, so two spellings of a name are two names.
+    /// Deliberate bug: usernames are not normalised, so two spellings of a name are two names.
     NameNotNormalised,
     /// Deliberate bug: every change of an account gives it another id.
     UuidChanges,

@@ -8,7 +8,7 @@ use crate::{
     model::{
         Revision, Time,
         id::{ObjectId, RequestId},
-        name::LoginName,
+        name::Username,
         object::{ObjectKind, SchemaViolation},
         schema::AttributeLabel,
         value::AttributeValue,
@@ -36,7 +36,7 @@ pub enum Rejection {
         }
     )]
     ValueTaken {
-        /// The unique attribute, such as the login name.
+        /// The unique attribute, such as the username.
         attribute: AttributeLabel,
         /// The requested value, which another object has.
         value: AttributeValue,
@@ -62,7 +62,7 @@ pub enum Rejection {
     ReferenceInvalid {
         /// The attribute that refers to an account.
         attribute: AttributeLabel,
-        /// The requested login name or account id, which no account has.
+        /// The requested username or account id, which no account has.
         value: AttributeValue,
     },
     /// The schema already has an attribute with the name of the new one.
@@ -99,14 +99,14 @@ pub enum Rejection {
         /// The id or name by which the request selects the deleted object.
         object: ObjectSelector,
     },
-    /// The login name to free is not reserved: an account has it, or it is free already.
+    /// The username to free is not reserved: an account has it, or it is free already.
     #[error(
         "username `{name}` is not reserved: either it is available, or it belongs to an account \
          (possibly a deleted account that can be restored)"
     )]
     NotReserved {
-        /// The login name that the request wants to free.
-        name: LoginName,
+        /// The username that the request wants to free.
+        name: Username,
     },
     /// The requested id belongs to an object of another kind, for example to a group instead of an account.
     #[error("{id} is the ID of {}, but the request requires the ID of {}", indefinite(*actual), indefinite(*expected))]

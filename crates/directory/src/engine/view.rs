@@ -22,7 +22,7 @@ use crate::{
     },
     history::{
         change_record::{ChangeRecord, GroupMemberChange},
-        deleted::{Expiry, LoginNameReservation, Tombstone},
+        deleted::{Expiry, Tombstone, UsernameReservation},
         versions::DirectoryHistoryReader,
     },
     model::{
@@ -50,7 +50,7 @@ pub trait ObjectView {
     fn object(&self, id: &ObjectId) -> Result<Option<DirectoryObject>, Self::Error>;
 
     /// Id of the object to which a unique value is assigned. The object may be deleted, or the last owner of a reserved
-    /// login name.
+    /// username.
     fn unique_value_owner(&self, key: &UniqueValueKey) -> Result<Option<ObjectId>, Self::Error>;
 
     /// Ids of the groups that have this object as a direct member, in ascending order. Suspended memberships do not
@@ -242,13 +242,13 @@ pub trait StateView: DirectoryHistoryReader {
     /// Lowest POSIX number that the counter may assign next.
     fn next_number(&self) -> Result<u64, Self::Error>;
 
-    /// Time at which the reservation of a login name ends; `None` if the name is not reserved.
-    fn reserved_until(&self, reserved: &LoginNameReservation) -> Result<Option<Time>, Self::Error>;
+    /// Time at which the reservation of a username ends; `None` if the name is not reserved.
+    fn reserved_until(&self, reserved: &UsernameReservation) -> Result<Option<Time>, Self::Error>;
 
-    /// The former login names that are reserved for this account, each with the time at which its reservation ends.
+    /// The former usernames that are reserved for this account, each with the time at which its reservation ends.
     fn reserved_of(&self, owner: &ObjectId) -> Result<Vec<(UniqueValueKey, Time)>, Self::Error>;
 
-    /// The tombstones and login name reservations that expire first, in the order of their times, at most `limit`.
+    /// The tombstones and username reservations that expire first, in the order of their times, at most `limit`.
     fn next_expirations(&self, limit: usize) -> Result<Vec<Expiry>, Self::Error>;
 
     /// Issue time up to which certificates of this holder are revoked; `None` if none were revoked.

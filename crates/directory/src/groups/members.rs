@@ -57,7 +57,7 @@ pub enum DirectoryLimit {
     SiteAttributes,
     /// Total size of the attributes of one object, in bytes.
     ObjectBytes,
-    /// Number of former login names that are reserved for one account.
+    /// Number of former usernames that are reserved for one account.
     ReservedNames,
     /// Number of tokens of one account.
     Tokens,

@@ -42,7 +42,7 @@ pub struct ChangeRecord {
     pub id: ObjectId,
     /// Whether the changed object is a user, a service or a group.
     pub kind: ObjectKind,
-    /// Login name or group name after the change; for a deletion, the name before it. Empty if the object was erased.
+    /// Username or group name after the change; for a deletion, the name before it. Empty if the object was erased.
     pub name: String,
     /// Version of the object before the change. It is also the revision of the object's previous record, so these
     /// fields link the whole history of an object.

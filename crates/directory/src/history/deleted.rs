@@ -1,8 +1,8 @@
-//! Deleted objects and former login names.
+//! Deleted objects and former usernames.
 //!
 //! A deleted object leaves a tombstone for a limited time. Until the tombstone expires, no other object can get the
 //! unique values of the deleted one, and the object can be restored with its id, password, MFA
-//! methods, groups and POSIX number. An admin can erase it earlier. A login name that an account
+//! methods, groups and POSIX number. An admin can erase it earlier. A username that an account
 //! gives up also stays reserved for that account for a limited time, so that a new owner is not
 //! mistaken for the former one. The times in commands measure both periods, and later commands
 //! remove expired tombstones and reservations.
@@ -36,7 +36,7 @@ use crate::{
     model::{
         ChangeMetadata, Revision, StoredHash, Time,
         id::ObjectId,
-        name::LoginName,
+        name::Username,
         object::{DirectoryObject, ObjectKind, UniqueValueKey},
         schema::{DORMANCY_DEADLINE, LOGIN_NAME, MEMBER_RULE, PASSWORD_SOURCE, SECOND_FACTORS},
         spelling::aliases,
@@ -63,31 +63,31 @@ pub struct Tombstone {
     pub until: Time,
 }
 
-/// A login name that is reserved for the account that had it last.
+/// A username that is reserved for the account that had it last.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct LoginNameReservation {
-    /// Id of the account that had the login name last. The account may have been deleted.
+pub struct UsernameReservation {
+    /// Id of the account that had the username last. The account may have been deleted.
     pub owner: ObjectId,
-    /// The reserved login name, as a key of the index of unique values.
+    /// The reserved username, as a key of the index of unique values.
     pub key: UniqueValueKey,
 }
 
-/// A tombstone of a deleted object or a reservation of a login name, with the time at which it expires.
+/// A tombstone of a deleted object or a reservation of a username, with the time at which it expires.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Expiry {
     /// Time at which the tombstone or the reservation expires.
     pub time: Time,
-    /// The tombstone or the login name reservation that expires.
+    /// The tombstone or the username reservation that expires.
     pub item: ExpiringItem,
 }
 
-/// Stored data that expires: the tombstone of a deleted object or the reservation of a login name.
+/// Stored data that expires: the tombstone of a deleted object or the reservation of a username.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ExpiringItem {
     /// The tombstone of the object with this id.
     Tombstone(ObjectId),
-    /// The reservation of a former login name.
-    Reservation(LoginNameReservation),
+    /// The reservation of a former username.
+    Reservation(UsernameReservation),
 }
 
 /// Maximum number of expired tombstones and reservations that one command removes, so that no command is slow. A
@@ -124,7 +124,7 @@ pub(crate) fn tombstone<V: StateView>(
     }))
 }
 
-/// Events that free the unique values of an object that can no longer be restored. Its login name stays reserved for a
+/// Events that free the unique values of an object that can no longer be restored. Its username stays reserved for a
 /// period that began with the deletion.
 pub(crate) fn free_unique_values<V: StateView>(
     view: &V,
@@ -141,7 +141,7 @@ pub(crate) fn free_unique_values<V: StateView>(
         let reserved_until = reserved_until(view, &key, deleted)?.filter(|until| *until > now);
         events.push(match reserved_until {
             Some(until) => StateChangeEvent::NameReserved {
-                reserved: LoginNameReservation {
+                reserved: UsernameReservation {
                     owner: object.id,
                     key,
                 },
@@ -186,7 +186,7 @@ pub(crate) fn free_or_reserve<V: StateView>(
         DirectoryLimit::ReservedNames,
         (reserved + 1).saturating_sub(taken_back),
     )?;
-    let reserved = LoginNameReservation { owner, key };
+    let reserved = UsernameReservation { owner, key };
     Ok(StateChangeEvent::NameReserved { reserved, until })
 }
 
@@ -234,7 +234,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(Execution::object(object, record, events))
     }
 
-    /// Erases a deleted object: its tombstone, its reserved login names, and all names and values in its history.
+    /// Erases a deleted object: its tombstone, its reserved usernames, and all names and values in its history.
     pub(crate) fn purge(self, target: &ObjectSelector) -> RuleResult<V> {
         let view = self.view;
         let (object, deletion, mut events) = match target.find_deleted(view)? {
@@ -250,7 +250,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let id = object.id;
         for (key, _) in view.reserved_of(&id)? {
-            events.extend(end_reservation(LoginNameReservation { owner: id, key }));
+            events.extend(end_reservation(UsernameReservation { owner: id, key }));
         }
         events.extend(begin_redaction(self.retention, view, id, deletion)?);
         let record = ChangeRecord::of_purge(self.stamp, &object, deletion);
@@ -259,15 +259,15 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(Execution::object(erased, record, events))
     }
 
-    /// Ends the reservation of a login name, so that any account can have it.
-    pub(crate) fn free_name(self, name: &LoginName) -> RuleResult<V> {
-        let key = UniqueValueKey::login_name(name);
+    /// Ends the reservation of a username, so that any account can have it.
+    pub(crate) fn free_name(self, name: &Username) -> RuleResult<V> {
+        let key = UniqueValueKey::username(name);
         let exact = self.view.unique_value_owner(&key)?;
         let exact = exact.map(|owner| (name.to_string(), owner));
         let (mut change, mut events) = (None, Vec::new());
         for (text, owner) in exact.into_iter().chain(aliases(self.view, &key)?) {
             let key = key.with(&text);
-            let reserved = LoginNameReservation { owner, key };
+            let reserved = UsernameReservation { owner, key };
             if self.view.reserved_until(&reserved)?.is_some() {
                 change = Some(DirectoryWideChange::NameFreed { owner });
                 events.extend(end_reservation(reserved));
@@ -396,7 +396,7 @@ fn restore_memberships<V: StateView>(
     Ok(RestoredGroupMemberships { events, groups })
 }
 
-pub(crate) fn end_reservation(reserved: LoginNameReservation) -> [StateChangeEvent; 2] {
+pub(crate) fn end_reservation(reserved: UsernameReservation) -> [StateChangeEvent; 2] {
     let key = reserved.key.clone();
     [
         StateChangeEvent::ReservationEnded { reserved },
@@ -536,7 +536,7 @@ pub(crate) fn find_owner<V: StateView>(
         }
         return Ok(other(tombstone.object.kind, OwnershipReason::Deleted));
     }
-    let reserved = LoginNameReservation {
+    let reserved = UsernameReservation {
         owner: id,
         key: key.clone(),
     };
@@ -562,7 +562,7 @@ pub(crate) fn end_own_reservation<V: StateView>(
     object: &DirectoryObject,
     key: &UniqueValueKey,
 ) -> Result<Option<StateChangeEvent>, V::Error> {
-    let reserved = LoginNameReservation {
+    let reserved = UsernameReservation {
         owner: object.id,
         key: key.clone(),
     };

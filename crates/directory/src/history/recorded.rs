@@ -44,10 +44,10 @@ pub enum DirectoryWideChange {
         /// Feature level after the change.
         after: FeatureLevel,
     },
-    /// An admin ended the reservation of a former login name early. This record does not contain the name: the
+    /// An admin ended the reservation of a former username early. This record does not contain the name: the
     /// history of its owner has it, and a purge of the owner removes it there.
     NameFreed {
-        /// Id of the account for which the login name was reserved.
+        /// Id of the account for which the username was reserved.
         owner: ObjectId,
     },
     /// Certificates were revoked.

@@ -217,10 +217,10 @@ impl DirectoryObject {
         }
     }
 
-    /// Login name of an account, or name of a group.
+    /// Username of an account, or name of a group.
     pub fn name(&self) -> &str {
         match self.kind {
-            ObjectKind::User | ObjectKind::Service => self.login_name(),
+            ObjectKind::User | ObjectKind::Service => self.username(),
             ObjectKind::Group => self.group_name(),
         }
     }

@@ -1,7 +1,7 @@
 //! Edits of attributes, as requests and log entries contain them.
 
 use crate::model::{
-    name::{GroupName, LoginName, RealName},
+    name::{FullName, GroupName, Username},
     schema::{AttributeNumber, GROUP_NAME, LOGIN_NAME, POSIX_NUMBER, REAL_NAME},
     value::AttributeValue,
 };
@@ -31,13 +31,13 @@ pub enum EditAction {
 }
 
 impl AttributeEdit {
-    /// An edit that sets the login name.
-    pub fn login_name(name: &LoginName) -> Self {
+    /// An edit that sets the username.
+    pub fn username(name: &Username) -> Self {
         Self::set(LOGIN_NAME, AttributeValue::Text(name.as_str().to_owned()))
     }
 
-    /// An edit that sets the real name.
-    pub fn real_name(name: &RealName) -> Self {
+    /// An edit that sets the full name.
+    pub fn full_name(name: &FullName) -> Self {
         Self::set(REAL_NAME, AttributeValue::Text(name.as_str().to_owned()))
     }
 

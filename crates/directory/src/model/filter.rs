@@ -109,7 +109,7 @@ pub enum SearchFilter {
 }
 
 /// How LDAP or SCIM derives the text of one of its attributes from a stored attribute. For example,
-/// LDAP shows the last word of the real name as `sn`.
+/// LDAP shows the last word of the full name as `sn`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DerivedAttributeTextRule {
     /// An interface such as LDAP shows the text of the stored attribute unchanged.
@@ -225,7 +225,7 @@ impl SearchFilter {
         }))
     }
 
-    /// Replaces login names in references by account ids, and conditions on the members of groups by the ids of the
+    /// Replaces usernames in references by account ids, and conditions on the members of groups by the ids of the
     /// matching groups. After that, the evaluation of an object compares ids only. Adds other spellings of values.
     pub fn resolved<O: StateView>(self, objects: &O) -> Result<Self, O::Error> {
         let all = |filters: Vec<Self>| {
@@ -329,7 +329,7 @@ impl SearchFilter {
             };
             let row = schema.by_number(*attribute).filter(|row| row.unique)?;
             // The index of unique values ignores the case of ASCII letters only, so do not use it
-            // for other text. Login names are an exception, because they are stored in lower case.
+            // for other text. Usernames are an exception, because they are stored in lower case.
             if !folded.is_ascii() && row.syntax != AttributeSyntax::LoginName {
                 return None;
             }
@@ -449,7 +449,7 @@ fn any(object: &DirectoryObject, attribute: AttributeNumber, fits: impl Fn(&str)
     })
 }
 
-/// A real name in Unicode form KC, in which `Mª` equals `Ma`. Version 0.2 stored real names in that form.
+/// A full name in Unicode form KC, in which `Mª` equals `Ma`. Version 0.2 stored full names in that form.
 fn plain_form(attribute: AttributeNumber, text: &str) -> Option<String> {
     (attribute == REAL_NAME && !text.is_ascii()).then(|| text.nfkc().collect())
 }

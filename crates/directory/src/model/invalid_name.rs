@@ -1,13 +1,13 @@
-//! Errors for texts that are not valid login names or real names.
+//! Errors for texts that are not valid usernames or full names.
 
 use std::fmt;
 
-/// Whether a name is a login name or a real name. The kind determines the maximum length.
+/// Whether a name is a username or a full name. The kind determines the maximum length.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NameKind {
-    /// The name is a [`LoginName`](crate::LoginName).
+    /// The name is a [`Username`](crate::Username).
     Login,
-    /// The name is a [`RealName`](crate::RealName).
+    /// The name is a [`FullName`](crate::FullName).
     Real,
 }
 
@@ -44,11 +44,11 @@ impl fmt::Display for NameKind {
 /// Reason why a character is not allowed in a name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CharacterError {
-    /// The character is a space, which login names cannot contain.
+    /// The character is a space, which usernames cannot contain.
     Space,
     /// The character is a control character, such as a line break or a tab.
     Control,
-    /// Addresses, files or searches with login names use the character as a separator.
+    /// Addresses, files or searches with usernames use the character as a separator.
     Reserved,
     /// The character is allowed only next to certain letters, and the name has it elsewhere.
     Context,
@@ -77,7 +77,7 @@ pub enum InvalidNameReason {
     /// The name is empty or has only spaces.
     #[error("the {kind} is empty; it must be 1 to {} characters long", .kind.chars_max())]
     Empty {
-        /// Whether the text was parsed as a login name or as a real name.
+        /// Whether the text was parsed as a username or as a full name.
         kind: NameKind,
     },
     /// The text is too long to be normalised to a name.
@@ -86,7 +86,7 @@ pub enum InvalidNameReason {
         .kind.chars_max()
     )]
     Oversized {
-        /// Whether the text was parsed as a login name or as a real name.
+        /// Whether the text was parsed as a username or as a full name.
         kind: NameKind,
         /// Length of the text in bytes before it is normalised.
         bytes: usize,
@@ -97,7 +97,7 @@ pub enum InvalidNameReason {
         .kind.chars_max()
     )]
     TooLong {
-        /// Whether the text was parsed as a login name or as a real name.
+        /// Whether the text was parsed as a username or as a full name.
         kind: NameKind,
         /// Number of characters in the normalised name.
         chars: usize,
@@ -108,7 +108,7 @@ pub enum InvalidNameReason {
         remedy(*.kind)
     )]
     Character {
-        /// Whether the text was parsed as a login name or as a real name.
+        /// Whether the text was parsed as a username or as a full name.
         kind: NameKind,
         /// Unicode code point of the character that is not allowed.
         code_point: u32,
@@ -123,10 +123,10 @@ pub enum InvalidNameReason {
          letter or digit, and cannot contain left-to-right letters or two kinds of digits; use one script"
     )]
     Direction {
-        /// Whether the text was parsed as a login name or as a real name.
+        /// Whether the text was parsed as a username or as a full name.
         kind: NameKind,
     },
-    /// The login name has the form of a UUID, so it could be confused with an account id.
+    /// The username has the form of a UUID, so it could be confused with an account id.
     #[error(
         "the username looks like an account ID (a UUID) and would be mistaken for one; choose another one"
     )]
@@ -134,7 +134,7 @@ pub enum InvalidNameReason {
     /// The name changes each time it is normalised (RFC 8264, section 7).
     #[error("the {kind} has no stable Unicode normalization; use fewer unusual characters")]
     Unstable {
-        /// Whether the text was parsed as a login name or as a real name.
+        /// Whether the text was parsed as a username or as a full name.
         kind: NameKind,
     },
 }

@@ -11,30 +11,30 @@ use crate::{
     },
 };
 
-/// Login name of an account. Each login name belongs to one account only.
+/// Username of an account. Each username belongs to one account only.
 ///
 /// It has 1 to 64 characters of the profile UsernameCaseMapped (RFC 8265): letters and digits of any script and visible
-/// ASCII, but no spaces and none of [`LoginName::RESERVED`]. It does not have the form of a UUID. Spellings that differ
-/// only in case, width or Unicode form are the same login name. As an exception, it may have `#ext#` before its last
+/// ASCII, but no spaces and none of [`Username::RESERVED`]. It does not have the form of a UUID. Spellings that differ
+/// only in case, width or Unicode form are the same username. As an exception, it may have `#ext#` before its last
 /// `@`, as the guests of Microsoft Entra ID do.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct LoginName(String);
+pub struct Username(String);
 
-impl LoginName {
-    /// Characters that login names cannot have. `/` and `:` separate parts of account names (`accounts/login:ana`) and
+impl Username {
+    /// Characters that usernames cannot have. `/` and `:` separate parts of account names (`accounts/login:ana`) and
     /// addresses. The other characters separate parts of lists, CSV files, LDAP names and filters, and URLs.
     pub const RESERVED: &str = "/:,;\"\\<>()*?#%&=`|";
 
-    /// Normalises a login name, or returns the reason why the text is not one. Parsing a normalised name again returns
+    /// Normalises a username, or returns the reason why the text is not one. Parsing a normalised name again returns
     /// the same name.
     pub fn parse(text: &str) -> Result<Self, InvalidNameReason> {
         if is_planted(PlantedBug::NameNotNormalised) {
             return Self::from_stored(text.to_owned());
         }
-        profile::login_name(text).map(Self)
+        profile::username(text).map(Self)
     }
 
-    /// Reads back a login name that [`LoginName::parse`] returned earlier, on this server or another. Checks only its
+    /// Reads back a username that [`Username::parse`] returned earlier, on this server or another. Checks only its
     /// length: with the Unicode tables of another program version, a full check could refuse stored names, or make
     /// servers disagree.
     pub fn from_stored(text: String) -> Result<Self, InvalidNameReason> {
@@ -48,13 +48,13 @@ impl LoginName {
         Self(AttributeSyntax::LoginName.fold(&self.0))
     }
 
-    /// The login name in its normalised form.
+    /// The username in its normalised form.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-impl fmt::Display for LoginName {
+impl fmt::Display for Username {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
@@ -65,29 +65,29 @@ impl fmt::Display for LoginName {
 /// It has 1 to 128 characters of the profile Nickname (RFC 8266): any visible characters, with single spaces between
 /// them. It is in Unicode form C, so upper and lower case and compatibility forms (`ª`) are kept.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct RealName(String);
+pub struct FullName(String);
 
-impl RealName {
-    /// Normalises a real name, or returns the reason why the text is not one. Parsing a normalised name again returns
+impl FullName {
+    /// Normalises a full name, or returns the reason why the text is not one. Parsing a normalised name again returns
     /// the same name.
     pub fn parse(text: &str) -> Result<Self, InvalidNameReason> {
-        profile::real_name(text).map(Self)
+        profile::full_name(text).map(Self)
     }
 
-    /// Reads back a real name that [`RealName::parse`] returned earlier. Like [`LoginName::from_stored`], it checks
+    /// Reads back a full name that [`FullName::parse`] returned earlier. Like [`Username::from_stored`], it checks
     /// only the length.
     pub fn from_stored(text: String) -> Result<Self, InvalidNameReason> {
         profile::within_bounds(NameKind::Real, &text)?;
         Ok(Self(text))
     }
 
-    /// The real name in its normalised form.
+    /// The full name in its normalised form.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 }
 
-impl fmt::Display for RealName {
+impl fmt::Display for FullName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
@@ -107,7 +107,7 @@ impl GroupName {
         group_name(text).map(Self)
     }
 
-    /// Reads back a group name that [`GroupName::parse`] returned earlier. Like [`LoginName::from_stored`], it checks
+    /// Reads back a group name that [`GroupName::parse`] returned earlier. Like [`Username::from_stored`], it checks
     /// only the length.
     pub fn from_stored(text: String) -> Result<Self, ValueError> {
         AttributeSyntax::GroupName.within_bounds(&text)?;

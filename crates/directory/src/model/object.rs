@@ -46,7 +46,7 @@ impl ObjectKind {
     /// List of object kinds that contains only `Service`.
     pub const SERVICES: &[Self] = &[Self::Service];
 
-    /// Whether objects of this kind can log in. Users and services share one set of login names.
+    /// Whether objects of this kind can log in. Users and services share one set of usernames.
     pub fn is_account(self) -> bool {
         Self::ACCOUNTS.contains(&self)
     }
@@ -99,7 +99,7 @@ pub struct DirectoryObject {
     pub attributes: BTreeMap<AttributeNumber, Vec<AttributeValue>>,
 }
 
-/// Index key of an attribute value that only one object may have, such as a login name.
+/// Index key of an attribute value that only one object may have, such as a username.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct UniqueValueKey {
     /// The attribute to which the unique value belongs.
@@ -109,8 +109,8 @@ pub struct UniqueValueKey {
 }
 
 impl UniqueValueKey {
-    /// The unique index key of a login name.
-    pub fn login_name(name: &crate::LoginName) -> Self {
+    /// The unique index key of a username.
+    pub fn username(name: &crate::Username) -> Self {
         Self {
             attribute: LOGIN_NAME,
             key: name.as_str().as_bytes().to_vec(),
@@ -356,8 +356,8 @@ impl DirectoryObject {
             .filter_map(AttributeValue::as_text)
     }
 
-    /// Login name of the account; empty for a group.
-    pub fn login_name(&self) -> &str {
+    /// Username of the account; empty for a group.
+    pub fn username(&self) -> &str {
         self.text(LOGIN_NAME)
     }
 
@@ -395,7 +395,7 @@ impl DirectoryObject {
     }
 
     /// The edit that stores the default home directory of this account, if `edits` rename it to `after`. The default
-    /// follows the login name, but the files stay where they are. `None` if the edits decide the home directory, as
+    /// follows the username, but the files stay where they are. `None` if the edits decide the home directory, as
     /// those do that undo a renaming.
     pub(crate) fn home_to_keep(
         &self,
@@ -404,9 +404,9 @@ impl DirectoryObject {
     ) -> Option<AttributeEdit> {
         let has_default = !self.values(POSIX_NUMBER).is_empty() && self.values(HOME).is_empty();
         let keeps = has_default
-            && self.login_name() != after.login_name()
+            && self.username() != after.username()
             && edits.iter().all(|edit| edit.attribute != HOME);
-        let home = || AttributeValue::Text(format!("{DEFAULT_HOME_PREFIX}{}", self.login_name()));
+        let home = || AttributeValue::Text(format!("{DEFAULT_HOME_PREFIX}{}", self.username()));
         keeps.then(|| AttributeEdit::set(HOME, home()))
     }
 

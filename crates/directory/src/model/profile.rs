@@ -12,7 +12,7 @@
 //!   first.
 //! - The crate does not repeat UsernameCaseMapped until the result is stable (RFC 8264, section 7). Here, it is
 //!   repeated.
-//! - The profile Nickname has Unicode form KC, which turns `Mª` into `Ma`. Real names are only shown, so they get form C.
+//! - The profile Nickname has Unicode form KC, which turns `Mª` into `Ma`. Full names are only shown, so they get form C.
 
 use std::borrow::Cow;
 
@@ -27,23 +27,23 @@ use uuid::Uuid;
 
 use crate::model::{
     invalid_name::{CharacterError, InvalidNameReason, NameKind},
-    name::LoginName,
+    name::Username,
 };
 
 /// Mark in the names of the guests of Microsoft Entra ID: `ana_example.com#EXT#@example.onmicrosoft.com`.
 const GUEST_MARK: &str = "#ext#";
 const GUEST_PLACEHOLDER: &str = "_ext_";
 
-/// Normalises a login name.
-pub(crate) fn login_name(text: &str) -> Result<String, InvalidNameReason> {
+/// Normalises a username.
+pub(crate) fn username(text: &str) -> Result<String, InvalidNameReason> {
     const KIND: NameKind = NameKind::Login;
     within_input_bounds(KIND, text)?;
     // The mark of a guest has a reserved character, so a placeholder stands for it while the rest is checked.
     let guest = replace_before_domain(text, GUEST_MARK, GUEST_PLACEHOLDER);
     let text = guest.as_deref().unwrap_or(text);
-    let mut normal = match ascii_login_name(text) {
+    let mut normal = match ascii_username(text) {
         Some(normal) => normal,
-        None => until_stable(text, enforce_login_name)?
+        None => until_stable(text, enforce_username)?
             .ok_or(InvalidNameReason::Unstable { kind: KIND })?,
     };
     if guest.is_some() {
@@ -65,13 +65,13 @@ fn replace_before_domain(name: &str, old: &str, new: &str) -> Option<String> {
     (end.eq_ignore_ascii_case(old) && !stem.is_empty()).then(|| format!("{stem}{new}@{domain}"))
 }
 
-/// Normalises a real name.
-pub(crate) fn real_name(text: &str) -> Result<String, InvalidNameReason> {
+/// Normalises a full name.
+pub(crate) fn full_name(text: &str) -> Result<String, InvalidNameReason> {
     const KIND: NameKind = NameKind::Real;
     within_input_bounds(KIND, text)?;
-    let normal = match ascii_real_name(text) {
+    let normal = match ascii_full_name(text) {
         Some(normal) => normal,
-        None => until_stable(text, enforce_real_name)?
+        None => until_stable(text, enforce_full_name)?
             .ok_or(InvalidNameReason::Unstable { kind: KIND })?,
     };
     within_bounds(KIND, &normal)?;
@@ -116,24 +116,24 @@ pub(crate) fn until_stable<E>(
     Ok(None)
 }
 
-/// Normalises login names of visible ASCII only. A fast path with the same result as [`enforce_login_name`].
-fn ascii_login_name(text: &str) -> Option<String> {
+/// Normalises usernames of visible ASCII only. A fast path with the same result as [`enforce_username`].
+fn ascii_username(text: &str) -> Option<String> {
     let plain = |byte: u8| byte.is_ascii_graphic() && !is_reserved(char::from(byte));
     (!text.is_empty() && text.bytes().all(plain)).then(|| text.to_ascii_lowercase())
 }
 
-/// Normalises real names of ASCII words with single spaces between them. A fast path with the same result as
-/// [`enforce_real_name`].
-fn ascii_real_name(text: &str) -> Option<String> {
+/// Normalises full names of ASCII words with single spaces between them. A fast path with the same result as
+/// [`enforce_full_name`].
+fn ascii_full_name(text: &str) -> Option<String> {
     let word = |word: &str| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_graphic());
     text.split(' ').all(word).then(|| text.to_owned())
 }
 
 fn is_reserved(character: char) -> bool {
-    LoginName::RESERVED.contains(character)
+    Username::RESERVED.contains(character)
 }
 
-fn enforce_login_name(text: &str) -> Result<String, InvalidNameReason> {
+fn enforce_username(text: &str) -> Result<String, InvalidNameReason> {
     const KIND: NameKind = NameKind::Login;
     let profile = UsernameCaseMapped::new();
     let class = IdentifierClass::default();
@@ -171,7 +171,7 @@ fn enforce_login_name(text: &str) -> Result<String, InvalidNameReason> {
     Ok(normal.into_owned())
 }
 
-fn enforce_real_name(text: &str) -> Result<String, InvalidNameReason> {
+fn enforce_full_name(text: &str) -> Result<String, InvalidNameReason> {
     const KIND: NameKind = NameKind::Real;
     let composed = compose_hangul(text);
     let prepared = Nickname::prepare(composed.as_ref());
@@ -226,7 +226,7 @@ fn place_sigmas(text: &str) -> String {
         .collect()
 }
 
-/// Checks the bidi rule for login names (RFC 5893, section 2). Nonspacing marks are ignored, except at the beginning of
+/// Checks the bidi rule for usernames (RFC 5893, section 2). Nonspacing marks are ignored, except at the beginning of
 /// the name.
 fn directions_fit(profile: &UsernameCaseMapped, name: &str) -> bool {
     if profile.directionality_rule(name).is_ok() {

@@ -1,5 +1,5 @@
 //! References between objects: attributes whose values are accounts, such as `manager`. Requests name the account by
-//! login name or id; objects store the id. Therefore, renaming or deleting an account does not change the objects that
+//! username or id; objects store the id. Therefore, renaming or deleting an account does not change the objects that
 //! refer to it.
 
 use std::borrow::Cow;
@@ -10,7 +10,7 @@ use crate::{
     },
     model::{
         edit::{AttributeEdit, EditAction},
-        name::{GroupName, LoginName},
+        name::{GroupName, Username},
         object::{DirectoryObject, SchemaViolation},
         schema::{AttributeNumber, Schema, SchemaAttribute},
         syntax::{AttributeSyntax, referenced},
@@ -18,7 +18,7 @@ use crate::{
     },
 };
 
-/// Replaces login names in the edits of reference attributes by account ids. A reference that the object already has is
+/// Replaces usernames in the edits of reference attributes by account ids. A reference that the object already has is
 /// accepted even if its account was deleted, so that edits can keep or remove it.
 pub(crate) fn resolve<'e, V: StateView>(
     view: &V,
@@ -93,8 +93,8 @@ pub fn referenced_account<O: StateView>(
     };
     let named = match referenced(value) {
         Some(id) => ObjectSelector::AccountId(id),
-        None => match LoginName::from_stored(text.clone()) {
-            Ok(name) => ObjectSelector::LoginName(name),
+        None => match Username::from_stored(text.clone()) {
+            Ok(name) => ObjectSelector::Username(name),
             Err(_) => return Ok(None),
         },
     };

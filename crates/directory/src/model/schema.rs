@@ -136,7 +136,7 @@ impl Schema {
             .filter(|row| !row.number.yields_name())
     }
 
-    /// The attributes with this LDAP name, such as `uid`, without regard to case. There may be two: `cn` is the real
+    /// The attributes with this LDAP name, such as `uid`, without regard to case. There may be two: `cn` is the full
     /// name of an account and the name of a group.
     pub fn by_ldap_name(&self, name: &str) -> impl Iterator<Item = &SchemaAttribute> {
         self.rows.iter().filter(|row| row.has_ldap_name(name))

@@ -1,4 +1,4 @@
-//! Values with several spellings: a login name with `i` or with the lower case of `İ`, and a mail address whose domain
+//! Values with several spellings: a username with `i` or with the lower case of `İ`, and a mail address whose domain
 //! is in Unicode or in Punycode.
 //!
 //! Values are stored and indexed as they were given, because a directory may have two spellings with different owners
@@ -30,7 +30,7 @@ const ACE_PREFIX: &str = "xn--";
 const BRANCHES_MAX: usize = 64;
 
 impl AttributeSyntax {
-    /// The text that all spellings of a value share: a login name with plain `i`, a mail address with a Unicode domain.
+    /// The text that all spellings of a value share: a username with plain `i`, a mail address with a Unicode domain.
     pub fn fold(self, text: &str) -> String {
         let parts = parts(self, text);
         let is_mail = self == Self::Mail;

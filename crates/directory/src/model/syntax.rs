@@ -22,7 +22,7 @@ use crate::{
     model::{
         id::ObjectId,
         invalid_name::{InvalidNameReason, NameKind},
-        name::{LoginName, RealName},
+        name::{FullName, Username},
         profile::within_bounds,
         value::AttributeValue,
     },
@@ -33,9 +33,9 @@ use crate::{
 #[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum AttributeSyntax {
-    /// A login name: see [`LoginName`].
+    /// A username: see [`Username`].
     LoginName,
-    /// A display name: see [`RealName`].
+    /// A display name: see [`FullName`].
     RealName,
     /// A group name: see [`GroupName`](crate::GroupName).
     GroupName,
@@ -74,7 +74,7 @@ pub enum AttributeSyntax {
     Gecos,
     /// A line of an `authorized_keys` file without options: key type, key, comment.
     SshKey,
-    /// A reference to an account, stored as the account's id. A request can contain the login name instead; the state
+    /// A reference to an account, stored as the account's id. A request can contain the username instead; the state
     /// machine replaces it by the id when it applies the command.
     Reference,
     /// Like [`Reference`](Self::Reference), for a group: its id, or in a request its name.
@@ -96,7 +96,7 @@ pub enum AttributeSyntax {
 /// Error for a text that is not a valid value of an attribute. The error messages do not contain the text.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ValueError {
-    /// The text is not a valid login name or real name.
+    /// The text is not a valid username or full name.
     #[error(transparent)]
     Name(#[from] InvalidNameReason),
     /// The text is empty, which is not a valid value of an attribute.
@@ -217,8 +217,8 @@ impl AttributeSyntax {
             invisible::check_undamaged(text)?;
         }
         Ok(match self {
-            Self::LoginName => LoginName::parse(text)?.as_str().to_owned(),
-            Self::RealName => RealName::parse(invisible::trim(text))?.as_str().to_owned(),
+            Self::LoginName => Username::parse(text)?.as_str().to_owned(),
+            Self::RealName => FullName::parse(invisible::trim(text))?.as_str().to_owned(),
             Self::GroupName => invisible::check_visible(group_name(text)?)?,
             Self::Line { .. } => line()?,
             Self::Text { bytes_max } => plain(text, bytes_max, TEXT, |c| {
@@ -298,7 +298,7 @@ impl AttributeSyntax {
     }
 
     /// Whether an object can store the attribute value. This is stricter than [`accepts`](Self::accepts): a reference
-    /// must be an account id, not a login name.
+    /// must be an account id, not a username.
     pub(crate) fn can_store(self, value: &AttributeValue) -> bool {
         self.accepts(value) && (!self.is_reference() || referenced(value).is_some())
     }

@@ -220,7 +220,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         list.push(ObjectSelector::AccountId(account.id));
         let changes = RequestedObjectChanges {
             members: Some(&members),
-            origin: &crate::Origin::Provider(provider.login_name().to_owned()),
+            origin: &crate::Origin::Provider(provider.username().to_owned()),
             ..RequestedObjectChanges::of_attributes(&[])
         };
         change(view, self.revision, self.stamp, group, &changes)
@@ -376,7 +376,7 @@ pub(crate) fn check_edits<V: ObjectView>(
     let (attribute, violation) =
         if follows && (!object.values(ROLE).is_empty() || is_privileged(view, &object.id)?) {
             (FOLLOWS_CLAIM, SchemaViolation::PrivilegedGroup)
-        } else if is_provider(object) && !["", object.login_name()].contains(&former_name) {
+        } else if is_provider(object) && !["", object.username()].contains(&former_name) {
             (LOGIN_NAME, SchemaViolation::ProviderRenamed)
         } else {
             return Ok(());

@@ -45,7 +45,7 @@ pub struct OauthClient {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, EnumString, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum UserName {
-    /// The login name.
+    /// The username.
     #[default]
     LoginName,
     /// The first mail address.
@@ -106,7 +106,7 @@ impl Options {
         // An app that knows users by their mail address gets it as user name too.
         let usual_name = match Subject::chosen_by(app) {
             Subject::Mail => UserName::Mail,
-            Subject::Id | Subject::LoginName | Subject::Former => UserName::LoginName,
+            Subject::Id | Subject::Username | Subject::Former => UserName::LoginName,
         };
         let oauth = app
             .texts(SCIM_TOKEN_ADDRESS)

@@ -315,14 +315,14 @@ impl<'v, V: StateView> Scope<'v, V> {
 
     fn user_name(&self, user: &DirectoryObject) -> String {
         match self.user_name {
-            UserName::LoginName => user.login_name().to_owned(),
+            UserName::LoginName => user.username().to_owned(),
             UserName::Mail => user.text(MAIL).to_owned(),
         }
     }
 
     fn inactive(&self, user: &DirectoryObject, is_admitted: bool) -> Wanted {
-        let login_name = (self.user_name == UserName::LoginName).then(|| user.login_name());
-        let mut names: Vec<_> = login_name
+        let username = (self.user_name == UserName::LoginName).then(|| user.username());
+        let mut names: Vec<_> = username
             .into_iter()
             .chain(user.texts(MAIL))
             .map(str::to_owned)

@@ -45,7 +45,7 @@ settings! {
     /// Time for which deleted objects can be restored, in ms; 0 disables restoring.
     Tombstones: "tombstones", "how long deleted accounts and groups can be restored",
         unit: Milliseconds, default: 30 * DAY_MS, range: 0..=36_500 * DAY_MS, level: SETTINGS;
-    /// Time for which a former login name stays reserved for its account, in ms; 0 disables reservations.
+    /// Time for which a former username stays reserved for its account, in ms; 0 disables reservations.
     ReservedNames: "reserved_names", "how long a former username stays reserved for its account",
         unit: Milliseconds, default: 90 * DAY_MS, range: 0..=36_500 * DAY_MS, level: SETTINGS;
     /// Time for which an account stays locked after too many wrong passwords, in ms. The count of wrong passwords is

@@ -431,7 +431,7 @@ fn an_upgrade_keeps_client_credentials_only_for_an_app_in_a_group() {
     let flows = |name| {
         let found = narrowings
             .iter()
-            .find(|narrowing| narrowing.app.login_name() == name);
+            .find(|narrowing| narrowing.app.username() == name);
         found.map(|narrowing| (&narrowing.kept[..], &narrowing.lost[..]))
     };
     let (device, alone) = (Flow::DeviceCode, Flow::ClientCredentials);

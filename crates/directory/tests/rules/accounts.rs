@@ -3,7 +3,7 @@
 use crate::support::{
     CommandExecutingTestDirectory, START, TestCommandObjectChange, account_id, admin, by_login,
     change, change_verifier, create, create_with_password, delete, logged_in, number, rename,
-    request_at, set, set_real_name, value, verifier,
+    request_at, set, set_full_name, value, verifier,
 };
 use quorid_directory::{
     AttributeValue, DirectoryObject, HashChange, LOGIN_NAME, ObjectChangeKind, ObjectKind,
@@ -38,7 +38,7 @@ fn a_new_account_has_the_requested_values_and_a_stamp() {
     let mut log = CommandExecutingTestDirectory::new();
     let created = account(log.run(create_with_password(1, "ANA", "x")));
     assert_eq!(created.id, account_id(1));
-    assert_eq!(created.login_name(), "ana");
+    assert_eq!(created.username(), "ana");
     assert_eq!(created.version, Revision(1));
     assert_eq!(created.password_version, Some(Revision(1)));
     assert_eq!(created.created, created.changed);
@@ -103,12 +103,12 @@ fn renaming_needs_a_free_name() {
             None => assert!(result.is_ok(), "{operation:?}: {result:?}"),
         }
         let names = names.map(|(name, id)| (name, account_id(id)));
-        assert_eq!(log.login_names(), names, "{operation:?}");
+        assert_eq!(log.usernames(), names, "{operation:?}");
     }
 }
 
 #[test]
-fn login_name_is_free_at_once_where_the_directory_keeps_nothing() {
+fn username_is_free_at_once_where_the_directory_keeps_nothing() {
     for freeing in [rename(by_login("ana"), "anna"), delete(by_login("ana"))] {
         let mut log = ana_and_ben().that_keeps_nothing();
         log.run(freeing).expect("done");
@@ -127,7 +127,7 @@ fn names_can_be_swapped_by_way_of_a_third() {
             .expect("done");
     }
     assert_eq!(
-        log.login_names(),
+        log.usernames(),
         [("ana", account_id(2)), ("ben", account_id(1))]
     );
 }
@@ -138,7 +138,7 @@ fn modify_without_difference_changes_neither_account_nor_version() {
     let before = account(log.run(create_with_password(1, "ana", "x")));
     for operation in [
         rename(by_login("ana"), "ANA"),
-        set_real_name(by_login("ana"), Some(1), "Someone"),
+        set_full_name(by_login("ana"), Some(1), "Someone"),
         change_verifier(by_login("ana"), HashChange::Keep),
         change_verifier(by_login("ana"), HashChange::Set(verifier("x"))),
     ] {
@@ -154,7 +154,7 @@ fn modify_without_difference_changes_neither_account_nor_version() {
 fn modify_changes_what_is_given_and_keeps_the_rest() {
     let mut log = ana_and_ben();
     let before = log.directory.objects()[&account_id(1)].clone();
-    let after = account(log.run(set_real_name(by_login("ana"), None, "Ana María")));
+    let after = account(log.run(set_full_name(by_login("ana"), None, "Ana María")));
     let mut expected = before.clone();
     expected
         .attributes
@@ -170,7 +170,7 @@ fn unknown_accounts_are_not_found() {
         for operation in [
             rename(selector.clone(), "ana"),
             delete(selector.clone()),
-            set_real_name(selector.clone(), Some(1), "X"),
+            set_full_name(selector.clone(), Some(1), "X"),
         ] {
             let account = selector.clone();
             let expected = Err(Rejection::NotFound { object: account });
@@ -206,7 +206,7 @@ fn versions_must_be_as_expected() {
         (Some(2), false),
     ] {
         let mut log = ana_and_ben();
-        let result = log.run(set_real_name(by_login("ana"), expected_version, "Ana"));
+        let result = log.run(set_full_name(by_login("ana"), expected_version, "Ana"));
         if ok {
             assert_eq!(account(result).version, Revision(3));
         } else {
@@ -223,9 +223,9 @@ fn versions_must_be_as_expected() {
 #[test]
 fn one_of_two_writers_with_the_same_version_wins() {
     let mut log = ana_and_ben();
-    log.run(set_real_name(by_login("ana"), Some(1), "First"))
+    log.run(set_full_name(by_login("ana"), Some(1), "First"))
         .expect("done");
-    let second = log.run(set_real_name(by_login("ana"), Some(1), "Second"));
+    let second = log.run(set_full_name(by_login("ana"), Some(1), "Second"));
     assert!(
         matches!(second, Err(Rejection::VersionMismatch { .. })),
         "{second:?}"

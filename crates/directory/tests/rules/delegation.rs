@@ -115,12 +115,12 @@ pub(crate) fn configure(group: &str, attribute: &str, value: &str) -> Operation 
     change(by_group_name(group), vec![set(attribute, value)])
 }
 
-pub(crate) fn add(group: &str, login_name: &str) -> Operation {
-    members(group, vec![by_login(login_name)], vec![])
+pub(crate) fn add(group: &str, username: &str) -> Operation {
+    members(group, vec![by_login(username)], vec![])
 }
 
-pub(crate) fn remove(group: &str, login_name: &str) -> Operation {
-    members(group, vec![], vec![by_login(login_name)])
+pub(crate) fn remove(group: &str, username: &str) -> Operation {
+    members(group, vec![], vec![by_login(username)])
 }
 
 pub(crate) fn nest(group: &str, inner: &str) -> Operation {
@@ -144,10 +144,10 @@ pub(crate) fn ask(group: &str) -> Operation {
     })
 }
 
-pub(crate) fn answer(group: &str, login_name: &str, approves: bool) -> Operation {
+pub(crate) fn answer(group: &str, username: &str, approves: bool) -> Operation {
     Operation::Delegation(Step::Answer {
         group: by_group_name(group),
-        account: by_login(login_name),
+        account: by_login(username),
         approves,
     })
 }

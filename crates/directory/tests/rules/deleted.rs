@@ -1,4 +1,4 @@
-//! Tests of deleted objects, which can be restored or erased, and of reserved login names.
+//! Tests of deleted objects, which can be restored or erased, and of reserved usernames.
 
 use quorid_directory::{
     ChangeRecord, CommandOutcome, DirectoryHistoryReader as _, DirectoryLimit, Effect,
@@ -15,7 +15,7 @@ use crate::support::{
 
 /// Time for which deleted objects can be restored in these tests, in ms.
 const KEPT: u64 = 1_000;
-/// Time for which former login names are reserved in these tests, in ms.
+/// Time for which former usernames are reserved in these tests, in ms.
 const RESERVED: u64 = 3_000;
 
 /// Creates a directory with the accounts `ana` and `ben` and the groups `staff` and `dev`. `staff` contains `ben` and
@@ -152,7 +152,7 @@ fn unique_values_of_a_deleted_object_stay_taken_until_its_tombstone_ends() {
         assert_eq!(log.run(ben).map(|made| made.object), Err(taken), "{name}");
     }
     // The first command after the tombstone has expired removes it. Then all unique values of the
-    // deleted account are free, except the login name, which is reserved, and the POSIX number,
+    // deleted account are free, except the username, which is reserved, and the POSIX number,
     // which another object gets only if an admin chooses it.
     let title = |text| change(by_login("ben"), vec![set("title", text)]);
     run_at(&mut log, 100 + KEPT - 1, title("a")).expect("done");
@@ -176,7 +176,7 @@ fn unique_values_of_a_deleted_object_stay_taken_until_its_tombstone_ends() {
 }
 
 #[test]
-fn a_former_login_name_is_reserved_for_its_last_owner() {
+fn a_former_username_is_reserved_for_its_last_owner() {
     let mut log = log();
     run_at(&mut log, 100, rename(by_login("ana"), "anna")).expect("renamed");
     let by_old_name = run_at(&mut log, 101, delete(by_login("ana")));
@@ -184,7 +184,7 @@ fn a_former_login_name_is_reserved_for_its_last_owner() {
     assert_eq!(by_old_name, Err(Rejection::NotFound { object }));
     run_at(&mut log, 102, rename(by_login("ben"), "ana")).expect_err("reserved");
     run_at(&mut log, 103, create(9, "ana")).expect_err("reserved");
-    // An account can get its reserved former login name back. Then the name that it gives up is
+    // An account can get its reserved former username back. Then the name that it gives up is
     // reserved.
     run_at(&mut log, 104, rename(by_login("anna"), "ana")).expect("its own");
     run_at(&mut log, 105, rename(by_login("ben"), "anna")).expect_err("reserved");
@@ -252,7 +252,7 @@ fn a_purge_leaves_no_value_of_it_anywhere() {
     for word in ["anna", "ana@example.org", "Head"] {
         assert!(!all.contains(word), "{word}");
     }
-    // Erasing the account frees both of its former login names at once, and it cannot be restored.
+    // Erasing the account frees both of its former usernames at once, and it cannot be restored.
     log.run(create(8, "ana")).expect("free");
     log.run(create(9, "anna")).expect("free");
     let object = ObjectSelector::AccountId(account_id(1));

@@ -36,7 +36,7 @@ fn directory() -> MemoryState {
     log.directory
 }
 
-/// Login names of the accounts that match the filter.
+/// Usernames of the accounts that match the filter.
 fn found(filter: &SearchFilter, directory: &MemoryState) -> String {
     let objects = directory.objects().values();
     let found = objects.filter(|object| {
@@ -44,7 +44,7 @@ fn found(filter: &SearchFilter, directory: &MemoryState) -> String {
         fits
     });
     found
-        .map(DirectoryObject::login_name)
+        .map(DirectoryObject::username)
         .collect::<Vec<_>>()
         .join(" ")
 }
@@ -186,11 +186,11 @@ fn a_filter_with_a_unique_value_uses_the_unique_index() {
 }
 
 #[test]
-fn a_real_name_is_found_by_its_compatibility_forms() {
+fn a_full_name_is_found_by_its_compatibility_forms() {
     let mut log = CommandExecutingTestDirectory::new();
-    for (id, name, real_name) in [(1, "ana", "Mª"), (2, "ben", "Ma"), (3, "cleo", "Mo")] {
+    for (id, name, full_name) in [(1, "ana", "Mª"), (2, "ben", "Ma"), (3, "cleo", "Mo")] {
         log.run(create(id, name)).expect("created");
-        log.run(change(by_login(name), vec![set("real_name", real_name)]))
+        log.run(change(by_login(name), vec![set("real_name", full_name)]))
             .expect("changed");
     }
     for text in ["real_name=Mª", "real_name=Ma", "real_name=ma*"] {

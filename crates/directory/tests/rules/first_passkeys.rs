@@ -21,9 +21,9 @@ pub(crate) const SESSION: u8 = 12;
 const HOUR_MS: u64 = 3_600_000;
 
 /// Creates a user with a link.
-fn invited(name: &str, real_name: &str, password: Option<&str>) -> CommandExecutingTestDirectory {
+fn invited(name: &str, full_name: &str, password: Option<&str>) -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
-    let create = create_with(ANA, names(name, real_name), password.map(verifier));
+    let create = create_with(ANA, names(name, full_name), password.map(verifier));
     log.run(create).expect("made");
     log.run(create_token(by_login(name), password_link(LINK)))
         .expect("created");
@@ -140,7 +140,7 @@ fn a_new_admin_loses_the_random_password_and_is_not_swept() {
         .expect("decided");
     let Ok(olga) = log.directory.object(&account);
     let olga = olga.expect("kept");
-    assert_eq!((olga.login_name(), olga.password_version), ("olga", None));
+    assert_eq!((olga.username(), olga.password_version), ("olga", None));
 }
 
 #[test]

@@ -253,7 +253,7 @@ fn a_retry_gets_the_current_object_when_later_changes_are_not_in_the_history() {
     log.run(create(12, "zita")).expect("done");
     let Ok(object) = object_in_first_answer(&log.directory, &change);
     assert_eq!((object.id, object.version), (account_id(1), Revision(4)));
-    assert_eq!(object.login_name(), "", "nothing else is known");
+    assert_eq!(object.username(), "", "nothing else is known");
 }
 
 #[test]

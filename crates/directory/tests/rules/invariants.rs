@@ -37,7 +37,7 @@ const SMALL: Retention = Retention {
 fn selectors() -> impl Strategy<Value = ObjectSelector> {
     prop_oneof![
         3 => (0..40_u8).prop_map(|number| ObjectSelector::AccountId(account_id(number))),
-        3 => prop::sample::select(&NAMES[..]).prop_map(|name| ObjectSelector::LoginName(login(name))),
+        3 => prop::sample::select(&NAMES[..]).prop_map(|name| ObjectSelector::Username(login(name))),
         1 => groups(),
     ]
 }
@@ -124,10 +124,10 @@ fn operations() -> impl Strategy<Value = Operation> {
     let name = prop::sample::select(&NAMES[..]);
     let more = || prop::collection::vec(edits(), 0..3);
     let create = (name, "[AB]", more(), prop::option::of("[xy]")).prop_map(
-        |(login_name, real_name, more, salt)| Operation::Create {
+        |(username, full_name, more, salt)| Operation::Create {
             id: account_id(0),
             kind: ObjectKind::User,
-            edits: [names(login_name, &real_name), more].concat(),
+            edits: [names(username, &full_name), more].concat(),
             verifier: salt.map(|salt| verifier(&salt)),
             members: Vec::new(),
         },
@@ -211,7 +211,7 @@ fn operations() -> impl Strategy<Value = Operation> {
     ]
 }
 
-/// Generates settings that keep deleted objects and former login names for no time, for a few commands, or for the
+/// Generates settings that keep deleted objects and former usernames for no time, for a few commands, or for the
 /// whole test.
 fn kept() -> impl Strategy<Value = Operation> {
     let ms = || prop::sample::select(&[0, 15, 60, 1_000][..]);

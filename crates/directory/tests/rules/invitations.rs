@@ -5,7 +5,7 @@ use quorid_directory::{HashChange, Operation, Principal};
 use crate::{
     support::{
         CommandExecutingTestDirectory, account_id, admin, by_login, change_verifier, create_token,
-        create_with, names, rename, revoke_tokens, set_real_name, verifier,
+        create_with, names, rename, revoke_tokens, set_full_name, verifier,
     },
     tokens::{DAY_MS, ask_at, password_link},
 };
@@ -53,7 +53,7 @@ fn an_account_that_somebody_has_taken_over_stays() {
     for sign_of_use in [
         change_verifier(by_login(NAME), HashChange::Set(verifier("own"))),
         rename(by_login(NAME), "olga"),
-        set_real_name(by_login(NAME), None, "Olga"),
+        set_full_name(by_login(NAME), None, "Olga"),
         Operation::NoteLogin {
             account: account_id(1),
         },

@@ -158,7 +158,7 @@ fn a_renamed_account_keeps_its_default_home_from_level_10_on() {
         let revision: Revision = object(&log, 1).version;
         log.run(Operation::Revert { revision }).expect("undone");
         let ana = object(&log, 1);
-        assert_eq!((ana.login_name(), ana.text(HOME)), ("ana", ""));
+        assert_eq!((ana.username(), ana.text(HOME)), ("ana", ""));
     }
 }
 

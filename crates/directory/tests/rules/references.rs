@@ -43,7 +43,7 @@ fn id(of: u8) -> String {
 }
 
 #[test]
-fn an_account_is_named_by_login_name_or_id_and_kept_by_its_id() {
+fn an_account_is_named_by_username_or_id_and_kept_by_its_id() {
     let mut log = filled();
     for (of, by, expected) in [
         ("ana", "ben".to_owned(), 2),
@@ -143,7 +143,7 @@ fn a_reference_outlives_its_account_and_is_cleared_or_removed_like_others() {
 }
 
 #[test]
-fn a_search_finds_references_by_login_name_and_uses_the_index() {
+fn a_search_finds_references_by_username_and_uses_the_index() {
     let mut log = filled();
     let asked = vec![set("manager", "ben")];
     log.run(change(by_login("ana"), asked)).expect("changed");

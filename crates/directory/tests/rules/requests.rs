@@ -3,7 +3,7 @@
 use crate::support::{
     CommandExecutingTestDirectory, START, account_id, admin, by_login, change, change_verifier,
     command, create, create_with, create_with_password, delete, logged_in, members, names, number,
-    rename, request_at, request_seen, request_timed, set, set_real_name, value, verifier,
+    rename, request_at, request_seen, request_timed, set, set_full_name, value, verifier,
 };
 use quorid_directory::{
     AttributeEdit, ClientAddress, Command, EditAction, HashChange, ObjectId, ObjectSelector,
@@ -83,7 +83,7 @@ fn retry_gets_the_first_outcome_and_changes_nothing() {
         let mut log = CommandExecutingTestDirectory::new();
         log.run(create(9, "ana")).expect("done");
         let first = log.execute(&command(request_at(5, 0), 5, operation));
-        log.run(set_real_name(
+        log.run(set_full_name(
             ObjectSelector::AccountId(account_id(9)),
             None,
             "Changed",
@@ -458,7 +458,7 @@ fn back_pressure_never_delays_a_revocation() {
     };
     for (operation, is_deferrable) in [
         (create(1, "ana"), true),
-        (set_real_name(ana(), None, "Ana"), true),
+        (set_full_name(ana(), None, "Ana"), true),
         (members("staff", vec![ana()], vec![]), true),
         (members("staff", vec![], vec![ana()]), false),
         (change(ana(), vec![set("disabled", "true")]), false),

@@ -75,7 +75,7 @@ fn a_revert_restores_attributes_and_its_record_names_the_reverted_change() {
     assert_eq!(record.reverts, Some(Revision(6)));
     // A revert is a change, so it can be reverted too.
     let again = log.run(revert(7)).expect("8");
-    assert_eq!(again.object.login_name(), "anna");
+    assert_eq!(again.object.username(), "anna");
     assert_eq!(attributes(&again).len(), 4);
     log.directory.assert_invariants();
 }
@@ -137,7 +137,7 @@ fn a_creation_is_reverted_only_if_the_object_did_not_change_since() {
     assert_eq!(refused, since(3, 11, ObjectKind::Group, None, 4));
     let gone = log.run(revert(2)).expect("Ben is as he was made");
     assert_eq!(
-        (gone.done, gone.object.login_name()),
+        (gone.done, gone.object.username()),
         (ObjectChangeKind::Deleted, "ben")
     );
     let refused = log.run(revert(2)).expect_err("he is gone");

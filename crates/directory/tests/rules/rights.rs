@@ -63,8 +63,8 @@ fn log() -> CommandExecutingTestDirectory {
     ] {
         log.run(members(group, vec![member], vec![])).expect("made");
     }
-    let login_name = vec![set("login_name", "gitea")];
-    log.run(create_object(10, ObjectKind::Service, login_name))
+    let username = vec![set("login_name", "gitea")];
+    log.run(create_object(10, ObjectKind::Service, username))
         .expect("made");
     for id in 1..=6 {
         for (number, scope) in [(id, TokenScope::Write), (id + 100, TokenScope::Read)] {
@@ -173,14 +173,14 @@ fn rows_of_accounts() -> Vec<AuthorizationTestCase> {
         ("inez", None, ["oO", "oO", "oO", "oO", "oO"]),
     ] {
         let target = by_login(name);
-        let [owners, login_name, managers, password, all] = may;
+        let [owners, username, managers, password, all] = may;
         table.extend([
             ("phone", itself, edit(&target, "phone", "112"), owners),
             (
                 "login name",
                 itself,
                 edit(&target, "login_name", "renamed"),
-                login_name,
+                username,
             ),
             ("title", itself, edit(&target, "title", "Dr"), managers),
             (

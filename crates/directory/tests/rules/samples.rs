@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use quorid_directory::{ClearTextPassword, LoginName, PasswordContext, RealName};
+use quorid_directory::{ClearTextPassword, FullName, PasswordContext, Username};
 
 fn sample(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -26,10 +26,10 @@ fn rows(name: &str, header: &[&str]) -> Vec<Vec<String>> {
 /// password.
 fn defects(row: &[String]) -> Vec<&'static str> {
     let mut defects = Vec::new();
-    if LoginName::parse(&row[0]).is_err() {
+    if Username::parse(&row[0]).is_err() {
         defects.push("INVALID_LOGIN_NAME");
     }
-    if RealName::parse(&row[1]).is_err() {
+    if FullName::parse(&row[1]).is_err() {
         defects.push("INVALID_REAL_NAME");
     }
     let context = PasswordContext {
@@ -48,7 +48,7 @@ fn defects(row: &[String]) -> Vec<&'static str> {
     defects
 }
 
-fn accounts() -> BTreeMap<LoginName, Vec<String>> {
+fn accounts() -> BTreeMap<Username, Vec<String>> {
     let mut accounts = BTreeMap::new();
     let mut wrong = Vec::new();
     for row in rows("accounts.csv", &["login_name", "real_name", "password"]) {
@@ -57,8 +57,8 @@ fn accounts() -> BTreeMap<LoginName, Vec<String>> {
             wrong.push((row, found));
             continue;
         }
-        let login_name = LoginName::parse(&row[0]).expect("no defects");
-        let before = accounts.insert(login_name, row.clone());
+        let username = Username::parse(&row[0]).expect("no defects");
+        let before = accounts.insert(username, row.clone());
         assert_eq!(before, None, "same login name as {row:?}");
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
@@ -66,7 +66,7 @@ fn accounts() -> BTreeMap<LoginName, Vec<String>> {
 }
 
 #[test]
-fn thousand_accounts_are_valid_and_have_different_login_names() {
+fn thousand_accounts_are_valid_and_have_different_usernames() {
     let accounts = accounts();
     assert_eq!(accounts.len(), 1000);
     let with_password = accounts.values().filter(|row| !row[2].is_empty()).count();
@@ -79,7 +79,7 @@ fn thousand_accounts_are_valid_and_have_different_login_names() {
 #[test]
 fn accounts_have_many_scripts_and_awkward_names() {
     let accounts = accounts();
-    let names: Vec<&str> = accounts.keys().map(LoginName::as_str).collect();
+    let names: Vec<&str> = accounts.keys().map(Username::as_str).collect();
     let any = |what: &str, has: &dyn Fn(&&str) -> bool| {
         assert!(names.iter().any(has), "no login name with {what}");
     };
@@ -119,13 +119,13 @@ fn accounts_have_many_scripts_and_awkward_names() {
             name.contains(|character| (first..=last).contains(&character))
         });
     }
-    let real_names = accounts.values().map(|row| row[1].as_str());
+    let full_names = accounts.values().map(|row| row[1].as_str());
     assert!(
-        real_names
+        full_names
             .clone()
             .any(|name| name.contains('"') && name.contains(','))
     );
-    assert!(real_names.clone().any(|name| name.chars().count() == 128));
+    assert!(full_names.clone().any(|name| name.chars().count() == 128));
 }
 
 #[test]
@@ -137,7 +137,7 @@ fn bad_accounts_have_the_one_defect_that_they_name() {
     let mut wrong = Vec::new();
     for row in rows {
         let mut found = defects(&row);
-        let taken = LoginName::parse(&row[0]).is_ok_and(|name| accounts.contains_key(&name));
+        let taken = Username::parse(&row[0]).is_ok_and(|name| accounts.contains_key(&name));
         if taken {
             found.push("LOGIN_NAME_TAKEN");
         }

@@ -1,4 +1,4 @@
-//! Tests of login names and mail addresses that have several spellings.
+//! Tests of usernames and mail addresses that have several spellings.
 
 use quorid_directory::{
     AttributeEdit, EditAction, FeatureLevel, MAIL, Operation, Rejection, SearchFilter,

@@ -3,11 +3,11 @@
 use quorid_directory::{
     AttributeEdit, AttributeNumber, AttributeValue, ClientAddress, Command, CommandOutcome,
     CommonName, DirectoryObject, DirectorySetting, Effect, GroupMemberEdits, GroupName, HashChange,
-    Impact, LOGIN_NAME, LoginName, MemoryState, NewTokenSpec, ObjectChangeKind,
-    ObjectChangeSummary, ObjectId, ObjectKind, ObjectSelector, Operation, Principal, REAL_NAME,
-    Rejection, RequestId, Retention, Revision, Schema, SettingChange, StateChangeEvent, StoredHash,
-    Time, TokenId, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest, TokenSelector,
-    UniqueValueKey, decide_with,
+    Impact, LOGIN_NAME, MemoryState, NewTokenSpec, ObjectChangeKind, ObjectChangeSummary, ObjectId,
+    ObjectKind, ObjectSelector, Operation, Principal, REAL_NAME, Rejection, RequestId, Retention,
+    Revision, Schema, SettingChange, StateChangeEvent, StoredHash, Time, TokenId, TokenLabel,
+    TokenPurpose, TokenScope, TokenSecretDigest, TokenSelector, UniqueValueKey, Username,
+    decide_with,
 };
 
 /// Time at which the tests begin, in Unix milliseconds.
@@ -33,8 +33,8 @@ pub(crate) fn request_timed(ms: u64, salt: u8) -> RequestId {
     RequestId::from_uuid(uuid.into_uuid()).expect("a request id")
 }
 
-pub(crate) fn login(text: &str) -> LoginName {
-    LoginName::parse(text).expect("a login name")
+pub(crate) fn login(text: &str) -> Username {
+    Username::parse(text).expect("a login name")
 }
 
 /// Parses a text as a value of the attribute with this name.
@@ -59,7 +59,7 @@ pub(crate) fn verifier(salt: &str) -> StoredHash {
 }
 
 pub(crate) fn by_login(text: &str) -> ObjectSelector {
-    ObjectSelector::LoginName(login(text))
+    ObjectSelector::Username(login(text))
 }
 
 pub(crate) fn by_group_name(text: &str) -> ObjectSelector {
@@ -113,11 +113,11 @@ pub(crate) fn create_with(
     }
 }
 
-/// Edits that set the required attributes of a user: login name and real name.
-pub(crate) fn names(login_name: &str, real_name: &str) -> Vec<AttributeEdit> {
+/// Edits that set the required attributes of a user: username and full name.
+pub(crate) fn names(username: &str, full_name: &str) -> Vec<AttributeEdit> {
     vec![
-        AttributeEdit::set(LOGIN_NAME, value("login_name", login_name)),
-        AttributeEdit::set(REAL_NAME, value("real_name", real_name)),
+        AttributeEdit::set(LOGIN_NAME, value("login_name", username)),
+        AttributeEdit::set(REAL_NAME, value("real_name", full_name)),
     ]
 }
 
@@ -135,7 +135,7 @@ pub(crate) fn rename(target: ObjectSelector, to: &str) -> Operation {
     change(target, vec![set("login_name", to)])
 }
 
-pub(crate) fn set_real_name(
+pub(crate) fn set_full_name(
     target: ObjectSelector,
     expected_version: Option<u64>,
     to: &str,
@@ -217,7 +217,7 @@ pub(crate) fn with_token(number: u8, account: u8) -> Principal {
     }
 }
 
-/// Settings that determine how long deleted objects can be restored and former login names are reserved.
+/// Settings that determine how long deleted objects can be restored and former usernames are reserved.
 pub(crate) fn keep(tombstones_ms: u64, reserved_names_ms: u64) -> Vec<SettingChange> {
     let settings = [
         (DirectorySetting::Tombstones, tombstones_ms),
@@ -294,7 +294,7 @@ impl CommandExecutingTestDirectory {
         }
     }
 
-    /// Changes the settings of the test's directory so that it keeps neither deleted objects nor former login names.
+    /// Changes the settings of the test's directory so that it keeps neither deleted objects nor former usernames.
     pub(crate) fn that_keeps_nothing(mut self) -> Self {
         for change in keep(0, 0) {
             self.directory
@@ -353,11 +353,11 @@ impl CommandExecutingTestDirectory {
         })
     }
 
-    pub(crate) fn login_names(&self) -> Vec<(&str, ObjectId)> {
+    pub(crate) fn usernames(&self) -> Vec<(&str, ObjectId)> {
         let unique = self.directory.unique().iter();
         let has = |unique: &UniqueValueKey, id| {
             let object = self.directory.objects().get(id);
-            object.is_some_and(|object| object.login_name().as_bytes() == unique.key)
+            object.is_some_and(|object| object.username().as_bytes() == unique.key)
         };
         unique
             .filter(|(unique, id)| unique.attribute == LOGIN_NAME && has(unique, id))

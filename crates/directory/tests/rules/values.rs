@@ -1,9 +1,9 @@
 //! Tests of ids, client addresses, password hashes and passwords: valid texts, and the errors for invalid ones.
 
 use quorid_directory::{
-    ClearTextPassword, ClientAddress, InvalidClientAddress, InvalidStoredPasswordHash, LoginName,
-    MalformedPasswordReason, ObjectId, RealName, RequestEpoch, RequestId, Revision, StoredHash,
-    Time,
+    ClearTextPassword, ClientAddress, FullName, InvalidClientAddress, InvalidStoredPasswordHash,
+    MalformedPasswordReason, ObjectId, RequestEpoch, RequestId, Revision, StoredHash, Time,
+    Username,
 };
 
 #[test]
@@ -170,20 +170,20 @@ fn invalid_passwords_say_why_but_not_what() {
 #[test]
 fn stored_names_are_taken_as_they_are_within_their_bounds() {
     let future = "\u{105C0}".to_owned();
-    assert!(LoginName::parse(&future).is_err(), "too new for the tables");
+    assert!(Username::parse(&future).is_err(), "too new for the tables");
     assert_eq!(
-        LoginName::from_stored(future.clone())
+        Username::from_stored(future.clone())
             .expect("stored")
             .as_str(),
         future
     );
     assert_eq!(
-        RealName::from_stored(future.clone())
+        FullName::from_stored(future.clone())
             .expect("stored")
             .as_str(),
         future
     );
-    assert!(LoginName::from_stored(String::new()).is_err());
-    assert!(LoginName::from_stored("x".repeat(65)).is_err());
-    assert!(RealName::from_stored("x".repeat(129)).is_err());
+    assert!(Username::from_stored(String::new()).is_err());
+    assert!(Username::from_stored("x".repeat(65)).is_err());
+    assert!(FullName::from_stored("x".repeat(129)).is_err());
 }

@@ -89,7 +89,7 @@ fn a_totp_code_is_six_digits_with_any_spaces() {
 fn a_seed_is_shown_as_text_and_as_an_escaped_uri() {
     assert_eq!(*seed().text(), "GEZD GNBV GY3T QOJQ GEZD GNBV GY3T QOJQ");
     let secret = "secret=GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ";
-    for (organisation, login_name, label, issuer) in [
+    for (organisation, username, label, issuer) in [
         ("Example", "ana.lima", "Example:ana.lima", "&issuer=Example"),
         (
             "R&D:ü",
@@ -101,7 +101,7 @@ fn a_seed_is_shown_as_text_and_as_an_escaped_uri() {
     ] {
         let expected =
             format!("otpauth://totp/{label}?{secret}{issuer}&algorithm=SHA1&digits=6&period=30");
-        assert_eq!(*seed().uri(organisation, login_name), expected);
+        assert_eq!(*seed().uri(organisation, username), expected);
     }
 }
 

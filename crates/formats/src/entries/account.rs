@@ -39,8 +39,8 @@ struct AccountBuilder<'s> {
 }
 
 impl<'s> LdifImportConverter<'s> {
-    /// Whether the LDIF entry has an attribute that provides the login name.
-    pub(super) fn has_login_name(&self, said: &ParsedLdifEntry<'_>) -> bool {
+    /// Whether the LDIF entry has an attribute that provides the username.
+    pub(super) fn has_username(&self, said: &ParsedLdifEntry<'_>) -> bool {
         let own = said.own.iter().map(|(name, _)| name);
         let mut names = own.chain(said.values.iter().map(|(name, _)| name));
         names.any(|name| {
@@ -74,7 +74,7 @@ impl<'s> LdifImportConverter<'s> {
         let all = said.values.iter();
         let all = all.map(|(name, values)| (name.as_str(), values.clone()));
         let mut attributes: Vec<_> = own.chain(all).collect();
-        // In LDIF accounts, `displayName` is read first, because only the first value becomes the real name. For the
+        // In LDIF accounts, `displayName` is read first, because only the first value becomes the full name. For the
         // same reason `sAMAccountName` is read after `uid`, and `unixHomeDirectory` before
         // `homeDirectory`.
         attributes.sort_by_key(|(name, _)| {

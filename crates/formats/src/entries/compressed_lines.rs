@@ -143,8 +143,8 @@ fn decompress(block: &[u8]) -> Vec<ParsedImportLine> {
         bytes,
         content: content
             .map(ParsedAccount::from)
-            .map_err(|(login_name, message, source_id)| InvalidImportLine {
-                login_name,
+            .map_err(|(username, message, source_id)| InvalidImportLine {
+                login_name: username,
                 message,
                 source_id,
             }),

@@ -10,7 +10,7 @@ use sha2::{Digest as _, Sha256};
 use super::normal_name;
 use crate::ldap::dn::Dn;
 
-/// Account or group to which a DN in an LDIF file refers, by its login name or group name.
+/// Account or group to which a DN in an LDIF file refers, by its username or group name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum ObjectNamedByDn {
     Account(String),
@@ -79,8 +79,8 @@ impl LdifDnIndex {
         }
     }
 
-    /// Returns the account or group to which a DN in an LDIF file refers. The DN of an account can contain the login
-    /// name, so the account need not be in the file.
+    /// Returns the account or group to which a DN in an LDIF file refers. The DN of an account can contain the username,
+    /// so the account need not be in the file.
     pub(super) fn resolve(&self, dn: &str) -> Option<ObjectNamedByDn> {
         let normal = compared(dn);
         if let Some(named) = self.by_dn.get(&digest(&normal)) {
@@ -90,12 +90,12 @@ impl LdifDnIndex {
         match self.dn_of(&named) {
             None => Some(named),
             Some(owner) if compared(&owner) == normal => named_by_uid(&owner),
-            // The file has this login name in another unit, which is another user.
+            // The file has this username in another unit, which is another user.
             Some(_) => None,
         }
     }
 
-    /// DN of the first LDIF entry with this login name or group name. `None` if no entry has the name.
+    /// DN of the first LDIF entry with this username or group name. `None` if no entry has the name.
     fn dn_of(&self, named: &ObjectNamedByDn) -> Option<String> {
         let stored = *self.owners.get(&named.key())?;
         Some(match &self.dns[stored as usize] {

@@ -48,8 +48,8 @@ pub(super) fn accounts(found: &ConvertedLdif) -> Vec<String> {
             let attributes = line.attributes.iter();
             let attributes = attributes
                 .map(|attribute| format!("{}={}", attribute.name, attribute.values.join("+")));
-            let real_name = line.real_name.clone().unwrap_or_default();
-            let names = [line.login_name.clone(), real_name];
+            let full_name = line.real_name.clone().unwrap_or_default();
+            let names = [line.login_name.clone(), full_name];
             let password = line.password.iter().chain(&line.password_hash).cloned();
             let all: Vec<_> = names
                 .into_iter()

@@ -1,4 +1,4 @@
-//! Authelia's `users_database.yml`: a map `users` from login names to their properties.
+//! Authelia's `users_database.yml`: a map `users` from usernames to their properties.
 
 use saphyr_parser::{Event, Parser, ScalarStyle, StrInput};
 use serde_json::Value;

@@ -123,7 +123,7 @@ pub(super) fn is_placeholder(secret: &str) -> bool {
 pub struct User {
     /// The id, which was the claim `sub`. Only files that were written by hand lack it.
     pub id: String,
-    /// The login name.
+    /// The username.
     pub username: String,
     pub(super) enabled: bool,
     pub(super) first_name: Option<String>,

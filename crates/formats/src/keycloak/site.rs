@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorid_directory::LoginName;
+use quorid_directory::Username;
 use serde_json::{Value, json};
 
 use super::{
@@ -77,14 +77,14 @@ impl Context<'_> {
     }
 }
 
-/// The login names that clients and providers have got.
+/// The usernames that clients and providers have got.
 pub(super) struct Names<'a> {
     survey: &'a Survey,
     given: BTreeSet<String>,
 }
 
 impl Names<'_> {
-    /// Makes a login name from an id. It gets the suffix if somebody else in the realm has that name.
+    /// Makes a username from an id. It gets the suffix if somebody else in the realm has that name.
     pub(super) fn give(&mut self, id: &str, suffix: &str) -> String {
         let id = id
             .rsplit_once("://")
@@ -100,7 +100,7 @@ impl Names<'_> {
             .into_iter()
             .chain(numbered);
         let is_free = |name: &String| {
-            LoginName::parse(name).is_ok()
+            Username::parse(name).is_ok()
                 && !self.survey.has_user(name)
                 && self.given.insert(name.clone())
         };

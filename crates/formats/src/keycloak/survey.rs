@@ -59,8 +59,8 @@ impl Survey {
         !self.names.is_empty()
     }
 
-    pub(super) fn has_user(&self, login_name: &str) -> bool {
-        self.names.contains(&hash(login_name))
+    pub(super) fn has_user(&self, username: &str) -> bool {
+        self.names.contains(&hash(username))
     }
 
     fn add_passkeys(&mut self, kinds: [bool; 2]) {
@@ -68,6 +68,6 @@ impl Survey {
     }
 }
 
-fn hash(login_name: &str) -> u64 {
-    BuildHasherDefault::<DefaultHasher>::default().hash_one(login_name)
+fn hash(username: &str) -> u64 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(username)
 }

@@ -7,8 +7,8 @@ use quorid_api::{
     proto::{ImportedCredentials, ImportedLink},
 };
 use quorid_directory::{
-    AttributeNumber, AttributeSyntax, DirectoryLimit, FORMER_SUBJECT, MANAGED_BY, MIGRATED_STATE,
-    RealName, is_true,
+    AttributeNumber, AttributeSyntax, DirectoryLimit, FORMER_SUBJECT, FullName, MANAGED_BY,
+    MIGRATED_STATE, is_true,
 };
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
@@ -93,7 +93,7 @@ impl UserRules {
             service: Some(false),
             ..ParsedAccount::default()
         };
-        // A login name must not look like the id of an account.
+        // A username must not look like the id of an account.
         if uuid::Uuid::try_parse(&user.username).is_ok() {
             account.login_name = format!("user-{}", user.username);
             account.left_out.push(format!(
@@ -108,7 +108,7 @@ impl UserRules {
             .iter()
             .filter(|action| !TRANSLATED_ACTIONS.contains(&action.as_str()));
         unread.extend(others.map(|action| format!("the required action {action}")));
-        account.real_name = Some(real_name(&mut account));
+        account.real_name = Some(full_name(&mut account));
         match user.password() {
             Ok(Some(Password::Hash(hash))) => account.password_hash = Some(hash),
             Ok(Some(Password::Clear(text))) => account.password = Some(text),
@@ -334,13 +334,13 @@ fn put_claimed(name: &str, texts: Vec<String>, account: &mut ParsedAccount) {
         }));
 }
 
-/// The given and the family name, without the characters that join emojis. It is the login name if they are no real name.
-fn real_name(account: &mut ParsedAccount) -> String {
-    let stated = account.new_real_name();
+/// The given and the family name, without the characters that join emojis. It is the username if they are no full name.
+fn full_name(account: &mut ParsedAccount) -> String {
+    let stated = account.new_full_name();
     let plain = stated.replace(['\u{200d}', '\u{fe0f}'], "");
     let mut names = [stated.clone(), plain].into_iter();
     names
-        .find(|name| RealName::parse(name).is_ok())
+        .find(|name| FullName::parse(name).is_ok())
         .unwrap_or_else(|| {
             if stated != account.login_name {
                 account.left_out.push(left_out(
@@ -354,9 +354,9 @@ fn real_name(account: &mut ParsedAccount) -> String {
 }
 
 impl TranslatedUser {
-    /// Keeps the login name that the account has here, because another account has the new one.
-    pub fn keep_name(&mut self, login_name: &str, why: &str) {
-        let new = std::mem::replace(&mut self.account.login_name, login_name.to_owned());
+    /// Keeps the username that the account has here, because another account has the new one.
+    pub fn keep_name(&mut self, username: &str, why: &str) {
+        let new = std::mem::replace(&mut self.account.login_name, username.to_owned());
         let message = format!("the new username `{new}` was left out: {why}");
         self.account.left_out.push(message);
     }

@@ -51,7 +51,7 @@ fn sample(name: &str) -> String {
 fn assert_is_ben(ben: &ParsedAccount, file: &str) {
     assert_eq!(ben.login_name, "ben.okri@example.org", "{file}");
     assert_eq!((ben.id, &ben.password), (None, &None), "{file}");
-    assert_eq!(ben.new_real_name(), "Ben Okri", "{file}");
+    assert_eq!(ben.new_full_name(), "Ben Okri", "{file}");
     for (name, expected) in [
         ("mail", "ben.okri@example.org"),
         ("employee_number", "102"),

@@ -25,13 +25,13 @@ fn read(format: AccountFileFormat, text: &[u8]) -> Vec<Result<ParsedImportLine, 
     open(format, text).unwrap().collect()
 }
 
-fn account(login_name: &str, real_name: &str, password: Option<&str>) -> ParsedAccount {
+fn account(username: &str, full_name: &str, password: Option<&str>) -> ParsedAccount {
     ParsedAccount {
         id: None,
         attributes: Vec::new(),
         assign_posix_number: false,
-        login_name: login_name.to_owned(),
-        real_name: Some(real_name.to_owned()),
+        login_name: username.to_owned(),
+        real_name: Some(full_name.to_owned()),
         service: None,
         password: password.map(str::to_owned),
         password_hash: None,
@@ -487,7 +487,7 @@ fn mapped_columns_and_keys_provide_their_fields() {
         .unwrap();
         let mut line = lines.next().unwrap().unwrap().content.unwrap();
         assert_eq!(line.login_name, "ana");
-        assert_eq!(line.new_real_name(), "Ana Lima");
+        assert_eq!(line.new_full_name(), "Ana Lima");
         line.attributes.sort_by(|a, b| a.name.cmp(&b.name));
         let attributes: Vec<_> = line
             .attributes

@@ -1,8 +1,8 @@
-//! Conversion of deleted objects and reserved login names to gRPC messages.
+//! Conversion of deleted objects and reserved usernames to gRPC messages.
 
 use quorid_api::proto::{self, deleted_object, restore_response};
 use quorid_directory::ObjectKind;
-use quorid_service::{ReservedLoginName, VisibleObject, VisibleTombstone};
+use quorid_service::{ReservedUsername, VisibleObject, VisibleTombstone};
 
 use super::{account, group, timestamp};
 
@@ -38,8 +38,8 @@ pub(crate) fn restored(shown: &VisibleObject) -> proto::RestoreResponse {
     }
 }
 
-/// Converts a reserved login name to a gRPC message. The index key of a login name is its text.
-pub(crate) fn reserved_name(name: &ReservedLoginName) -> proto::ReservedName {
+/// Converts a reserved username to a gRPC message. The index key of a username is its text.
+pub(crate) fn reserved_name(name: &ReservedUsername) -> proto::ReservedName {
     let reserved = &name.reserved;
     proto::ReservedName {
         login_name: String::from_utf8_lossy(&reserved.key.key).into_owned(),

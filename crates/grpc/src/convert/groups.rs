@@ -165,7 +165,7 @@ pub(crate) fn group(shown: &VisibleObject) -> proto::Group {
 
 /// Converts a member of a group to a gRPC message.
 pub(crate) fn member(member: &GroupMember) -> proto::Member {
-    let (list, login_name, group_name) = match member.kind {
+    let (list, username, group_name) = match member.kind {
         ObjectKind::User | ObjectKind::Service => ("accounts", member.name.clone(), String::new()),
         ObjectKind::Group => ("groups", String::new(), member.name.clone()),
     };
@@ -173,7 +173,7 @@ pub(crate) fn member(member: &GroupMember) -> proto::Member {
         origins: member.origins.iter().map(Origin::to_string).collect(),
         name: format!("{list}/{}", member.id),
         id: member.id.to_string(),
-        login_name,
+        login_name: username,
         group_name,
         end_time: member.end.map(timestamp),
     }

@@ -2,8 +2,8 @@
 
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use quorid_directory::{
-    AttributeNumber, GROUP_NAME, LOGIN_NAME, LoginNameReservation, ObjectId, ObjectKind, Revision,
-    Time, TokenId, UniqueValueKey,
+    AttributeNumber, GROUP_NAME, LOGIN_NAME, ObjectId, ObjectKind, Revision, Time, TokenId,
+    UniqueValueKey, UsernameReservation,
 };
 use quorid_service::{AccountCursor, ObjectHistoryCursor, reports};
 
@@ -83,13 +83,13 @@ pub(crate) const DELETED: PageTokenFormat<ObjectId> = PageTokenFormat {
     decode: object_id,
 };
 
-pub(crate) const RESERVED_NAMES: PageTokenFormat<LoginNameReservation> = PageTokenFormat {
+pub(crate) const RESERVED_NAMES: PageTokenFormat<UsernameReservation> = PageTokenFormat {
     list: 6,
     encode: |last| [last.owner.as_bytes().as_slice(), &last.key.key].concat(),
     decode: |reserved| {
         let (owner, key) = reserved.split_at_checked(16)?;
         let (owner, key) = (object_id(owner)?, unique_key(LOGIN_NAME, key));
-        Some(LoginNameReservation { owner, key })
+        Some(UsernameReservation { owner, key })
     },
 };
 

@@ -13,12 +13,12 @@ fn id() -> ObjectId {
 }
 
 #[test]
-fn accounts_are_named_by_id_or_login_name() {
+fn accounts_are_named_by_id_or_username() {
     assert_eq!(
         account_name(&format!("accounts/{ID}")),
         Ok(ObjectSelector::AccountId(id()))
     );
-    let ana = ObjectSelector::LoginName(LoginName::parse("ana").expect("valid"));
+    let ana = ObjectSelector::Username(Username::parse("ana").expect("valid"));
     assert_eq!(account_name("accounts/login:Ana"), Ok(ana));
     for name in [
         "",
@@ -129,9 +129,9 @@ fn etags_are_versions_in_hexadecimal_quoted_or_not() {
     }
 }
 
-fn changed(mask: Option<&[&str]>, login_name: &str, new_password: &str) -> Result<String, String> {
+fn changed(mask: Option<&[&str]>, username: &str, new_password: &str) -> Result<String, String> {
     let account = proto::Account {
-        login_name: login_name.to_owned(),
+        login_name: username.to_owned(),
         real_name: "Ana".to_owned(),
         ..proto::Account::default()
     };
@@ -159,7 +159,7 @@ fn changed(mask: Option<&[&str]>, login_name: &str, new_password: &str) -> Resul
     Ok(format!("{login}{real}{password}").trim().to_owned())
 }
 
-/// Field mask, login name and new password of an update request, with the expected changes or the
+/// Field mask, username and new password of an update request, with the expected changes or the
 /// expected error reason.
 type FieldMaskTestCase<'a> = (
     Option<&'a [&'a str]>,
@@ -204,10 +204,10 @@ fn field_mask_selects_the_changed_fields() {
             Err("INVALID_PASSWORD"),
         ),
     ];
-    for (mask, login_name, new_password, expected) in table {
-        let actual = changed(mask, login_name, new_password);
+    for (mask, username, new_password, expected) in table {
+        let actual = changed(mask, username, new_password);
         let actual = actual.as_deref().map_err(String::as_str);
-        assert_eq!(actual, expected, "{mask:?} {login_name} {new_password}");
+        assert_eq!(actual, expected, "{mask:?} {username} {new_password}");
     }
 }
 

@@ -5,7 +5,7 @@ use quorid_api::proto::{
     revoke_tokens_request::Tokens,
 };
 use quorid_directory::{TokenLabel, TokenPurpose, TokenScope, TokenSecret, TokenSelector};
-use quorid_service::{NewTokenWithSecret, TokenCreationRequest, TokenWithLoginName};
+use quorid_service::{NewTokenWithSecret, TokenCreationRequest, TokenWithUsername};
 use zeroize::Zeroizing;
 
 use super::{RequestError, account_name, request_id, shown, timestamp};
@@ -130,7 +130,7 @@ pub(crate) fn revoked_tokens(tokens: Option<Tokens>) -> Result<TokenSelector, Re
 }
 
 /// Converts an access token to a gRPC message, without the digest of the token's secret.
-pub(crate) fn token(shown: &TokenWithLoginName) -> Token {
+pub(crate) fn token(shown: &TokenWithUsername) -> Token {
     let token = &shown.token;
     Token {
         id: token.id.to_string(),

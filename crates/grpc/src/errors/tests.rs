@@ -1,8 +1,8 @@
 //! Tests for the gRPC code and reason of each error.
 
 use quorid_directory::{
-    AttributeValue, LOGIN_NAME, LoginName, ObjectId, ObjectKind, ObjectSelector, OwnershipReason,
-    Rejection, RequestId, Revision, Role, Schema, SchemaViolation,
+    AttributeValue, LOGIN_NAME, ObjectId, ObjectKind, ObjectSelector, OwnershipReason, Rejection,
+    RequestId, Revision, Role, Schema, SchemaViolation, Username,
 };
 use quorid_service::{ClusterMember, Fault, VotersShortOfDiskSpace};
 
@@ -52,7 +52,7 @@ fn of_rejections<const N: usize>(
 
 #[test]
 fn each_rejection_of_a_change_has_its_code_and_reason() {
-    let name = LoginName::parse("ana").expect("valid");
+    let name = Username::parse("ana").expect("valid");
     let account = id();
     let mail = Schema::builtin().by_name("mail");
     let mail = mail.expect("an attribute").number;
@@ -97,21 +97,21 @@ fn each_rejection_of_a_change_has_its_code_and_reason() {
         ),
         (
             Rejection::NotFound {
-                object: ObjectSelector::LoginName(name),
+                object: ObjectSelector::Username(name),
             },
             Code::NotFound,
             Reason::AccountNotFound,
         ),
         (
             Rejection::NotDeleted {
-                object: ObjectSelector::LoginName(LoginName::parse("ana").expect("valid")),
+                object: ObjectSelector::Username(Username::parse("ana").expect("valid")),
             },
             Code::NotFound,
             Reason::DeletedNotFound,
         ),
         (
             Rejection::NotReserved {
-                name: LoginName::parse("ana").expect("valid"),
+                name: Username::parse("ana").expect("valid"),
             },
             Code::FailedPrecondition,
             Reason::NotReserved,

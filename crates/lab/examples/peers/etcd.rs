@@ -1,7 +1,7 @@
 //! Client for etcd: the two gRPC calls of etcd's API version 3 that a load test with accounts needs.
 //!
 //! An account has a key for each index that Quorid has of it. `name/<login name>` contains the record. `id/<id>`,
-//! `mail/<address>` and `department/<department>/<id>` contain the login name. A transaction creates all keys if the
+//! `mail/<address>` and `department/<department>/<id>` contain the username. A transaction creates all keys if the
 //! first three, which are unique, do not exist.
 
 use anyhow::Context as _;
@@ -56,7 +56,7 @@ pub(crate) async fn sessions(
     Ok(sessions.cloned().collect())
 }
 
-/// Returns the login names of accounts that etcd already contains.
+/// Returns the usernames of accounts that etcd already contains.
 pub(crate) async fn known_names(
     sessions: &[(EtcdClient, Handle)],
     names_max: usize,
@@ -82,7 +82,7 @@ impl EtcdClient {
         A: Message + Send + Sync + 'static,
         B: Message + Default + Send + Sync + 'static,
     {
-        // The response with the list of all login names exceeds the default size limit.
+        // The response with the list of all usernames exceeds the default size limit.
         let mut grpc = Grpc::new(self.channel.clone()).max_decoding_message_size(usize::MAX);
         let ready = grpc.ready().await;
         ready.map_err(|error| tonic::Status::unavailable(error.to_string()))?;
@@ -98,8 +98,8 @@ impl EtcdClient {
 impl LoadTestClient for EtcdClient {
     async fn create(&self, account: &BenchAccount) -> Result<(), FailedLoadTestRequest> {
         let id = Uuid::now_v7().to_string();
-        let login_name = &account.login_name;
-        let name_key = format!("{NAMES}{login_name}");
+        let username = &account.login_name;
+        let name_key = format!("{NAMES}{username}");
         let id_key = format!("id/{id}");
         let mail_key = format!("mail/{}", account.mail);
         let department_key = format!("department/{}/{id}", account.department);
@@ -107,9 +107,9 @@ impl LoadTestClient for EtcdClient {
             compare: vec![absent(&name_key), absent(&id_key), absent(&mail_key)],
             success: vec![
                 put(name_key, record(&id, account)),
-                put(id_key, login_name.clone()),
-                put(mail_key, login_name.clone()),
-                put(department_key, login_name.clone()),
+                put(id_key, username.clone()),
+                put(mail_key, username.clone()),
+                put(department_key, username.clone()),
             ],
         };
         let done: EtcdTransactionResponse = self
@@ -119,13 +119,13 @@ impl LoadTestClient for EtcdClient {
         if done.succeeded {
             Ok(())
         } else {
-            Err(wrong(format!("{login_name} already exists")))
+            Err(wrong(format!("{username} already exists")))
         }
     }
 
-    async fn lookup(&self, login_name: String) -> Result<(), FailedLoadTestRequest> {
+    async fn lookup(&self, username: String) -> Result<(), FailedLoadTestRequest> {
         let request = EtcdRangeRequest {
-            key: format!("{NAMES}{login_name}").into(),
+            key: format!("{NAMES}{username}").into(),
             ..EtcdRangeRequest::default()
         };
         let found: EtcdRangeResponse = self
@@ -133,7 +133,7 @@ impl LoadTestClient for EtcdClient {
             .await
             .map_err(failed)?;
         if found.kvs.is_empty() {
-            Err(wrong(format!("{login_name} does not exist")))
+            Err(wrong(format!("{username} does not exist")))
         } else {
             Ok(())
         }

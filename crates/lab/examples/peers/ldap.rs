@@ -105,7 +105,7 @@ fn bind(dn: &str) -> Vec<u8> {
     tagged(BIND, bind.concat())
 }
 
-/// Returns the login names of accounts that the LDAP server already contains.
+/// Returns the usernames of accounts that the LDAP server already contains.
 pub(crate) async fn known_names(
     sessions: &[(LdapLoadTestClient, Handle)],
     names_max: usize,
@@ -147,23 +147,21 @@ impl LoadTestClient for LdapLoadTestClient {
         }
     }
 
-    async fn lookup(&self, login_name: String) -> Result<(), FailedLoadTestRequest> {
+    async fn lookup(&self, username: String) -> Result<(), FailedLoadTestRequest> {
         if self.binds {
-            let request = bind(&format!("uid={login_name},{BASE}"));
+            let request = bind(&format!("uid={username},{BASE}"));
             let answers = self.call(request, BIND_DONE).await;
             return match answers.map_err(|error| wrong(error.to_string()))?.result {
                 0 => Ok(()),
-                result => Err(wrong(format!("{login_name}: result code {result}"))),
+                result => Err(wrong(format!("{username}: result code {result}"))),
             };
         }
-        let answers = self
-            .call(search("uid", &login_name, "*"), SEARCH_DONE)
-            .await;
+        let answers = self.call(search("uid", &username, "*"), SEARCH_DONE).await;
         let answers = answers.map_err(|error| wrong(error.to_string()))?;
         match (answers.result, answers.entries.len()) {
             (0, 1) => Ok(()),
             (result, found) => Err(wrong(format!(
-                "{login_name}: result code {result}, {found} entries"
+                "{username}: result code {result}, {found} entries"
             ))),
         }
     }

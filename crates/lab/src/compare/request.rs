@@ -35,7 +35,7 @@ pub(super) enum BenchmarkedRequest {
         attribute: &'static str,
         value: String,
     },
-    /// Looks up an account by login name.
+    /// Looks up an account by username.
     Get { login_name: String, read: Read },
     /// Looks up an account with its groups, and checks the number of groups.
     GetWithGroups {
@@ -84,32 +84,33 @@ impl BenchmarkedRequest {
                 client.change_members(change).await?;
             }
             Self::Set {
-                login_name,
+                login_name: username,
                 attribute,
                 value,
             } => {
                 let edit = AttributeEdit::replace(attribute, [value.clone()]);
                 let change = UpdateAccount {
                     edits: vec![edit],
-                    ..UpdateAccount::of(login(login_name))
+                    ..UpdateAccount::of(login(username))
                 };
                 client.update_account(change).await?;
             }
-            Self::Get { login_name, read } => {
-                client.get_account(&login(login_name), *read).await?;
+            Self::Get {
+                login_name: username,
+                read,
+            } => {
+                client.get_account(&login(username), *read).await?;
             }
             Self::GetWithGroups {
-                login_name,
+                login_name: username,
                 groups,
                 read,
             } => {
-                let name = login(login_name);
+                let name = login(username);
                 let account = client.get_account_with_groups(&name, *read).await?;
                 let found = account.groups.len();
                 if found != *groups {
-                    return wrong(format!(
-                        "{login_name} is in {found} groups, not in {groups}"
-                    ));
+                    return wrong(format!("{username} is in {found} groups, not in {groups}"));
                 }
             }
             Self::Find {

@@ -32,7 +32,7 @@ pub(super) struct ComparisonBenchmarkData {
     /// Name of the test group to which the measured requests add members.
     group: String,
     accounts: Arc<AccountSeries>,
-    /// Login names of the accounts that the measured requests change or look up, by their numbers in `accounts`.
+    /// Usernames of the accounts that the measured requests change or look up, by their numbers in `accounts`.
     names: Vec<String>,
     /// Description of the test data, such as `a group of 100000 members`.
     pub(super) setting: String,
@@ -62,12 +62,12 @@ impl ComparisonBenchmarkData {
                 send_all(sessions, vec![group]).await?;
                 send_all(sessions, set_up.members(&members, true)).await?;
                 set_up.setting = format!("a group of {} members", members.len());
-                set_up.names = set_up.login_names(options.requests);
+                set_up.names = set_up.usernames(options.requests);
                 send_all(sessions, set_up.new_accounts()).await?;
             }
             ComparisonKind::Groups => {
                 progress(format!("{GROUPS} groups, {DEPTH} deep"));
-                set_up.names = set_up.login_names(1);
+                set_up.names = set_up.usernames(1);
                 set_up.join_groups(sessions).await?;
                 set_up.setting = format!("an account in {GROUPS} groups, nested {DEPTH} deep");
             }
@@ -79,7 +79,7 @@ impl ComparisonBenchmarkData {
                 };
                 set_up.setting = format!("{} accounts with {values}", options.accounts);
                 progress(set_up.setting.clone());
-                set_up.names = set_up.login_names(options.accounts);
+                set_up.names = set_up.usernames(options.accounts);
                 send_all(sessions, set_up.new_accounts()).await?;
             }
         }
@@ -105,21 +105,24 @@ impl ComparisonBenchmarkData {
             } else {
                 random.random_range(0..self.names.len())
             };
-            let (login_name, read) = (self.names[index].clone(), self.read);
+            let (username, read) = (self.names[index].clone(), self.read);
             match (self.pair, side) {
                 (ComparisonKind::Member, 0) => BenchmarkedRequest::Set {
-                    login_name,
+                    login_name: username,
                     attribute: "title",
                     value: format!("Round {round}"),
                 },
                 (ComparisonKind::Member, _) => BenchmarkedRequest::Members {
                     group: self.group.clone(),
-                    add: vec![account(&login_name)],
+                    add: vec![account(&username)],
                     remove: Vec::new(),
                 },
-                (_, 0) => BenchmarkedRequest::Get { login_name, read },
+                (_, 0) => BenchmarkedRequest::Get {
+                    login_name: username,
+                    read,
+                },
                 (ComparisonKind::Groups, _) => BenchmarkedRequest::GetWithGroups {
-                    login_name,
+                    login_name: username,
                     groups: GROUPS,
                     read,
                 },
@@ -130,7 +133,7 @@ impl ComparisonBenchmarkData {
                 },
                 (ComparisonKind::Title, _) => BenchmarkedRequest::Find {
                     attribute: "title",
-                    value: title(&login_name),
+                    value: title(&username),
                     read,
                 },
             }
@@ -138,7 +141,7 @@ impl ComparisonBenchmarkData {
         requests.collect()
     }
 
-    fn login_names(&self, count: usize) -> Vec<String> {
+    fn usernames(&self, count: usize) -> Vec<String> {
         let accounts = (0..count as u64).map(|number| self.accounts.account(number));
         accounts.map(|account| account.login_name).collect()
     }
@@ -197,7 +200,7 @@ impl ComparisonBenchmarkData {
     }
 }
 
-/// Requests the login names of existing accounts, which the comparison adds to a group.
+/// Requests the usernames of existing accounts, which the comparison adds to a group.
 async fn existing(
     options: &ComparisonBenchmarkOptions,
     sessions: &[(Client, Handle)],
@@ -222,6 +225,6 @@ fn account(name: &str) -> MemberName {
 }
 
 /// Returns a title that no other test account has.
-fn title(login_name: &str) -> String {
-    format!("title-of-{login_name}")
+fn title(username: &str) -> String {
+    format!("title-of-{username}")
 }

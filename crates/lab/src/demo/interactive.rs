@@ -10,7 +10,7 @@ use std::{
 use futures_util::TryStreamExt as _;
 use prost_types::Timestamp;
 use quorid_api::{GroupName, Read};
-use quorid_directory::INVITED_LOGIN_NAME_PREFIX;
+use quorid_directory::INVITED_USERNAME_PREFIX;
 use serde_json::json;
 use tokio::time::{MissedTickBehavior, interval};
 
@@ -139,7 +139,7 @@ async fn has_admin_account(cluster: &Testbed) -> LabResult<bool> {
             .await?;
         if members
             .iter()
-            .any(|member| !member.login_name.starts_with(INVITED_LOGIN_NAME_PREFIX))
+            .any(|member| !member.login_name.starts_with(INVITED_USERNAME_PREFIX))
         {
             return Ok(true);
         }

@@ -179,9 +179,9 @@ fn micros(duration: Duration) -> f64 {
     duration.as_nanos() as f64 / 1e3
 }
 
-async fn create(client: &Client, login_name: &str) -> LabResult<DemoAccountCreationTimes> {
+async fn create(client: &Client, username: &str) -> LabResult<DemoAccountCreationTimes> {
     let new = NewAccount {
-        login_name: login_name.to_owned(),
+        login_name: username.to_owned(),
         real_name: "A Trace".to_owned(),
         ..NewAccount::default()
     };

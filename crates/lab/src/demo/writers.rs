@@ -25,7 +25,7 @@ pub(super) struct AcknowledgedWrite {
 pub(super) struct WriteResults {
     /// Accounts whose creation was acknowledged, in the order of time.
     pub(super) acknowledged: Vec<AcknowledgedWrite>,
-    /// Login names of accounts whose creation failed, each with the error.
+    /// Usernames of accounts whose creation failed, each with the error.
     pub(super) failed: Vec<(String, String)>,
 }
 
@@ -128,20 +128,24 @@ async fn write(
         if *stopped.borrow() {
             return;
         }
-        let login_name = format!("{prefix}-{number}");
+        let username = format!("{prefix}-{number}");
         let new = NewAccount {
-            login_name: login_name.clone(),
+            login_name: username.clone(),
             real_name: format!("Account {number} of client {prefix}"),
             ..NewAccount::default()
         };
         match client.create_account(new).await {
             Ok(Account { id, .. }) => written.send_modify(|written| {
                 let at = Instant::now();
-                let created = AcknowledgedWrite { at, id, login_name };
+                let created = AcknowledgedWrite {
+                    at,
+                    id,
+                    login_name: username,
+                };
                 written.acknowledged.push(created);
             }),
             Err(error) => {
-                written.send_modify(|results| results.failed.push((login_name, error.to_string())));
+                written.send_modify(|results| results.failed.push((username, error.to_string())));
                 if !matches!(error, Error::Unavailable(_)) {
                     return;
                 }

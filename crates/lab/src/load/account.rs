@@ -1,11 +1,11 @@
-//! Accounts that benchmarks create: about 250 bytes each, with login names and mail addresses in random order.
+//! Accounts that benchmarks create: about 250 bytes each, with usernames and mail addresses in random order.
 //!
 //! Ascending names would be the best case of a B-tree, because all new rows share its last page.
 //! tools/benchmarks/accounts.py and postgres.sh make the same accounts.
 
 use quorid_api::{Attribute, NewAccount};
 
-/// Size of the key in a login name: ten hexadecimal digits. More would not fit beside a prefix of 53 characters.
+/// Size of the key in a username: ten hexadecimal digits. More would not fit beside a prefix of 53 characters.
 const KEY_BITS: u32 = 40;
 const DEPARTMENTS: u64 = 200;
 const DESCRIPTION: &str = "Created by a benchmark. This text gives the account the size of one in the directory of an organisation.";
@@ -19,7 +19,7 @@ pub struct AccountSeries {
 }
 
 impl AccountSeries {
-    /// Starts a series whose login names are `<prefix>-<key>`. Two series of a million accounts share a name with a
+    /// Starts a series whose usernames are `<prefix>-<key>`. Two series of a million accounts share a name with a
     /// probability of 2 in a million.
     pub fn new(prefix: &str) -> Self {
         Self {
@@ -50,7 +50,7 @@ pub struct BenchAccount {
     pub login_name: String,
     /// Name for display.
     pub real_name: String,
-    /// Unique, and in another order than the login names.
+    /// Unique, and in another order than the usernames.
     pub mail: String,
     /// Telephone number.
     pub phone: String,
@@ -63,7 +63,7 @@ pub struct BenchAccount {
 }
 
 impl BenchAccount {
-    /// Names and values of all attributes but the login name and the real name.
+    /// Names and values of all attributes but the username and the full name.
     pub fn attributes(&self) -> [(&'static str, &str); 5] {
         [
             ("mail", &self.mail),

@@ -139,8 +139,8 @@ impl LoadTestClient for QuoridLoadTestClient {
         self.counted(created)
     }
 
-    async fn lookup(&self, login_name: String) -> Result<(), FailedLoadTestRequest> {
-        let name = AccountName::Login(login_name);
+    async fn lookup(&self, username: String) -> Result<(), FailedLoadTestRequest> {
+        let name = AccountName::Login(username);
         let found = self.client.get_account(&name, self.reading.read).await;
         self.counted(found)
     }
@@ -155,7 +155,7 @@ impl QuoridLoadTestClient {
     }
 }
 
-/// Lists the login names of existing accounts, in the order of their ids.
+/// Lists the usernames of existing accounts, in the order of their ids.
 pub(crate) async fn known_names(client: &Client, names_max: usize) -> LabResult<Vec<String>> {
     let accounts = client.accounts(Read::Stale).take(names_max);
     Ok(accounts

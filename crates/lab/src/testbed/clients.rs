@@ -119,7 +119,7 @@ impl Testbed {
         Ok(Client::new(self.admin_config()?)?)
     }
 
-    /// Turns off the retention of deleted accounts and of released login names, so that clients can
+    /// Turns off the retention of deleted accounts and of released usernames, so that clients can
     /// use the same names again at once.
     pub async fn disable_retention(&self, patience: Duration) -> TestbedResult {
         let at_once = ["tombstones", "reserved_names"].map(|name| SettingChange {

@@ -52,7 +52,7 @@ pub(crate) struct ReadIndexRevisions {
 /// leader.
 #[derive(Debug, Clone)]
 pub struct PasswordAttemptAtFollower {
-    /// Identifies the account whose password is tried, or the tried login name if no account has
+    /// Identifies the account whose password is tried, or the tried username if no account has
     /// it.
     pub target: [u8; 16],
     /// Address of the client that tries the password.

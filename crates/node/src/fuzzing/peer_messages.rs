@@ -8,8 +8,8 @@ use openraft::{EntryPayload, entry::RaftEntry as _, raft::AppendError};
 use prost::{DecodeError, Message as _};
 use quorid_corpus::seed;
 use quorid_directory::{
-    AttributeEdit, Command, FeatureLevel, LoginName, MemoryState, ObjectId, ObjectKind, Operation,
-    RealName, Revision, Time,
+    AttributeEdit, Command, FeatureLevel, FullName, MemoryState, ObjectId, ObjectKind, Operation,
+    Revision, Time, Username,
 };
 use quorid_net::named_server::NamedServer;
 use quorid_state::{
@@ -331,14 +331,14 @@ pub fn seeds() -> Vec<Vec<u8>> {
 }
 
 fn creation() -> Command {
-    let name = LoginName::parse("ana").expect("a login name");
-    let real_name = RealName::parse("Ana").expect("a real name");
+    let name = Username::parse("ana").expect("a login name");
+    let full_name = FullName::parse("Ana").expect("a real name");
     let operation = Operation::Create {
         id: ObjectId::from_bytes([1; 16]),
         kind: ObjectKind::User,
         edits: vec![
-            AttributeEdit::login_name(&name),
-            AttributeEdit::real_name(&real_name),
+            AttributeEdit::username(&name),
+            AttributeEdit::full_name(&full_name),
         ],
         verifier: None,
         members: Vec::new(),

@@ -8,8 +8,8 @@ use openraft::storage::RaftStateMachine as _;
 use prost::Message as _;
 use quorid_corpus::sequence;
 use quorid_directory::{
-    AttributeEdit, Command, DirectoryObject, FeatureLevel, GroupMemberEdits, GroupName, HashChange,
-    LoginName, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, RealName,
+    AttributeEdit, Command, DirectoryObject, FeatureLevel, FullName, GroupMemberEdits, GroupName,
+    HashChange, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, Username,
 };
 use quorid_runtime::seams::CallerThreadExecutor;
 use quorid_state::{
@@ -215,7 +215,7 @@ fn install(store: &Arc<DirectoryStore>, snapshot: RaftSnapshot) {
         ObjectKind::User | ObjectKind::Service => ObjectSelector::AccountId(object.id),
         ObjectKind::Group => ObjectSelector::GroupId(object.id),
     });
-    let names = ["ana", "ben"].map(|name| ObjectSelector::LoginName(login_name(name)));
+    let names = ["ana", "ben"].map(|name| ObjectSelector::Username(username(name)));
     let selectors = ids.chain(names);
     let result = store.write(|state| {
         for (number, target) in (1..).zip(selectors) {
@@ -244,8 +244,8 @@ fn send_on(store: &DirectoryStore) {
     assert_eq!(loaded.membership, sent.membership);
 }
 
-fn login_name(text: &str) -> LoginName {
-    LoginName::parse(text).expect("a login name")
+fn username(text: &str) -> Username {
+    Username::parse(text).expect("a login name")
 }
 
 fn group_name(text: &str) -> GroupName {
@@ -257,8 +257,8 @@ fn create(id: u8, name: &str) -> Operation {
         id: ObjectId::from_bytes([id; 16]),
         kind: ObjectKind::User,
         edits: vec![
-            AttributeEdit::login_name(&login_name(name)),
-            AttributeEdit::real_name(&RealName::parse("Some One").expect("a real name")),
+            AttributeEdit::username(&username(name)),
+            AttributeEdit::full_name(&FullName::parse("Some One").expect("a real name")),
         ],
         verifier: None,
         members: Vec::new(),
@@ -288,9 +288,9 @@ pub fn seeds() -> Vec<Vec<u8>> {
     let disk = Arc::new(InMemoryFuzzDisk::default());
     let store = filled_store(&disk);
     let rename = Operation::Change {
-        target: ObjectSelector::LoginName(login_name("ben")),
+        target: ObjectSelector::Username(username("ben")),
         expected_version: None,
-        edits: vec![AttributeEdit::login_name(&login_name("νίκος"))],
+        edits: vec![AttributeEdit::username(&username("νίκος"))],
         verifier: HashChange::Keep,
         members: None,
     };
@@ -308,7 +308,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         verifier: HashChange::Keep,
         members: Some(GroupMemberEdits {
             add: vec![
-                ObjectSelector::LoginName(login_name("ana")),
+                ObjectSelector::Username(username("ana")),
                 ObjectSelector::GroupName(group_name("dev")),
             ],
             remove: Vec::new(),

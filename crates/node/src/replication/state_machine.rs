@@ -387,7 +387,7 @@ pub(crate) fn position(
 }
 
 /// Returns true if a bug that is injected for testing skips this command on servers where no client
-/// waits for its answer. The bug affects changes of attributes other than login names.
+/// waits for its answer. The bug affects changes of attributes other than usernames.
 fn is_left_out(command: &[u8]) -> Result<bool, Fault> {
     if !is_planted(PlantedBug::EditSkippedByFollower) {
         return Ok(false);

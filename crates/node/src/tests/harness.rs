@@ -17,9 +17,9 @@ use std::{
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use quorid_directory::{
-    AttributeEdit, ClientAddress, Command, CommandOutcome, Effect, FeatureLevel, LoginName,
-    ObjectChangeKind, ObjectId, ObjectKind, Operation, Principal, RealName, RequestId, Revision,
-    Time,
+    AttributeEdit, ClientAddress, Command, CommandOutcome, Effect, FeatureLevel, FullName,
+    ObjectChangeKind, ObjectId, ObjectKind, Operation, Principal, RequestId, Revision, Time,
+    Username,
 };
 use quorid_net::{
     named_server::NamedServer,
@@ -529,10 +529,8 @@ pub(super) fn create(number: u64) -> Command {
             id: ObjectId::new(Uuid::now_v7()),
             kind: ObjectKind::User,
             edits: vec![
-                AttributeEdit::login_name(
-                    &LoginName::parse(&format!("name{number}")).expect("valid"),
-                ),
-                AttributeEdit::real_name(&RealName::parse("Some One").expect("valid")),
+                AttributeEdit::username(&Username::parse(&format!("name{number}")).expect("valid")),
+                AttributeEdit::full_name(&FullName::parse("Some One").expect("valid")),
             ],
             verifier: None,
             members: Vec::new(),

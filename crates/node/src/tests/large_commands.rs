@@ -15,7 +15,7 @@ use openraft::{
 };
 use quorid_directory::{
     AttributeEdit, AttributeValue, Command, CommonName, EditAction, FeatureLevel, GroupName,
-    LoginName, ObjectId, ObjectKind, ObjectSelector, Operation, Principal, REAL_NAME,
+    ObjectId, ObjectKind, ObjectSelector, Operation, Principal, REAL_NAME, Username,
 };
 use quorid_runtime::seams::Executor;
 use quorid_state::{DirectoryStore, encode_command};
@@ -123,7 +123,7 @@ async fn small_commands_that_change_many_rows_are_applied_in_several_batches() {
     );
     let group = |number: u64| ObjectId::from_bytes(u128::from(number).to_be_bytes());
     let account = |number| {
-        ObjectSelector::LoginName(LoginName::parse(&format!("name{number}")).expect("valid"))
+        ObjectSelector::Username(Username::parse(&format!("name{number}")).expect("valid"))
     };
     let creations = (1..=GROUPS).map(|number| Operation::Create {
         id: group(number),

@@ -183,7 +183,7 @@ impl Preset {
 /// All that an admin sets for a provider, except its secret.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Settings {
-    /// Login name of the provider's service account.
+    /// Username of the provider's service account.
     pub name: String,
     /// Name on the login page.
     pub label: String,

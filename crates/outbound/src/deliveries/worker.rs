@@ -75,7 +75,7 @@ impl Worker {
         let mut worker = {
             let view = service.deliveries().view(id)?.ok_or(Stop::Changed)?;
             Self {
-                app: view.app.login_name().to_owned(),
+                app: view.app.username().to_owned(),
                 progress: view.target.progress.clone(),
                 is_gone: false,
                 stored: (view.target.revision, view.target.progress, Instant::now()),

@@ -240,7 +240,7 @@ mod tests {
         }
     }
 
-    fn asked(real_name: &str, duration_ms: Option<u64>) -> Topic {
+    fn asked(full_name: &str, duration_ms: Option<u64>) -> Topic {
         let id = ObjectId::from_bytes([1; 16]);
         let shown = ShownRequest {
             request: Request {
@@ -254,7 +254,7 @@ mod tests {
             },
             group_name: String::new(),
             login_name: "dev".to_owned(),
-            real_name: real_name.to_owned(),
+            real_name: full_name.to_owned(),
             may_answer: true,
         };
         Topic::Asked { shown, duration_ms }
@@ -295,14 +295,14 @@ mod tests {
 
     #[test]
     fn a_request_has_the_full_name_and_the_duration_but_no_link_of_the_requester() {
-        for (real_name, duration_ms, name, duration) in [
+        for (full_name, duration_ms, name, duration) in [
             ("Dev Lima", Some(90 * 86_400_000), "Dev Lima", "90 days"),
             ("J.R. Lima Jr.", None, "J.R. Lima Jr.", "No expiry"),
             ("Log in at example.com", None, "dev", "No expiry"),
             ("", None, "dev", "No expiry"),
         ] {
             let (subject, text) =
-                render(Language::ENGLISH, "Payroll", asked(real_name, duration_ms));
+                render(Language::ENGLISH, "Payroll", asked(full_name, duration_ms));
             assert_eq!(subject, format!("{name} requested access to Payroll"));
             assert!(
                 text.contains(&format!("Access duration: {duration}\n")),

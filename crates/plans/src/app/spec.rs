@@ -244,7 +244,7 @@ pub fn preset_names() -> PossibleValuesParser {
 /// Checked properties of an app.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CheckedSpec {
-    /// Login name of the service account.
+    /// Username of the service account.
     pub name: String,
     /// The known program whose settings are used.
     pub preset: Option<&'static SsoAppPreset>,
@@ -304,7 +304,7 @@ impl AppSpec {
 
     /// Validates the requested properties of the app and adds those from its preset.
     pub fn check(mut self, files: &dyn Files) -> Result<CheckedSpec> {
-        let name = login_name(&self.name)?;
+        let name = username(&self.name)?;
         let everybody = self.everybody == Some(true);
         let mut saml = self.take_saml(files)?;
         let document = self.document_source()?;
@@ -503,7 +503,7 @@ impl CheckedSpec {
 
 /// Checks the name of an app, and returns it in small letters. Apps send it in URLs and forms, and some accept only
 /// these characters in their settings.
-pub fn login_name(name: &str) -> Result<String> {
+pub fn username(name: &str) -> Result<String> {
     if is_plain_name(name) {
         Ok(name.to_ascii_lowercase())
     } else {

@@ -75,10 +75,10 @@ fn touches(change: &Change, field: &str) -> bool {
         .any(|edit| edit.attribute == attribute)
 }
 
-/// Describes the author of a change for people. `actor` is its form in the API, and `login_name` is empty unless it is an
+/// Describes the author of a change for people. `actor` is its form in the API, and `username` is empty unless it is an
 /// account that still exists.
-pub fn author(actor: &str, login_name: &str) -> String {
-    match (actor.strip_prefix("operator "), login_name) {
+pub fn author(actor: &str, username: &str) -> String {
+    match (actor.strip_prefix("operator "), username) {
         (Some(name), _) => format!("operator certificate \"{name}\""),
         (None, "") if actor == ChangeMetadata::SERVER => ChangeMetadata::SERVER_LABEL.to_owned(),
         (None, "") => actor.to_owned(),

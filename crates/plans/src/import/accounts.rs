@@ -66,7 +66,7 @@ pub(super) struct AccountImporter {
     pub(super) mfa_group: MfaGroup,
     /// Values of references whose accounts are known to exist.
     existing: Mutex<HashSet<String>>,
-    /// Login names of lines that were rejected because another account has them, in any spelling.
+    /// Usernames of lines that were rejected because another account has them, in any spelling.
     namesakes: Mutex<HashSet<String>>,
     passwords: PasswordRequestLimit,
     /// Whether the account of the last imported line existed already. Then the next account probably exists too, so it
@@ -94,8 +94,8 @@ impl AccountImporter {
     }
 
     /// Any failure that concerns more than one line stops the import, because other lines would fail too.
-    fn failed(&self, login_name: String, failure: Error) -> LineOutcome {
-        Rejection::of_failure(login_name, failure, self.rejects_denied)
+    fn failed(&self, username: String, failure: Error) -> LineOutcome {
+        Rejection::of_failure(username, failure, self.rejects_denied)
             .map_or_else(LineOutcome::Stopped, LineOutcome::Rejected)
     }
 
@@ -109,7 +109,7 @@ impl AccountImporter {
 
     async fn import_account(&self, line: &mut ParsedAccount) -> Result<(Imported, Vec<Attribute>)> {
         let content = content_hash((
-            line.new_real_name(),
+            line.new_full_name(),
             line.assign_posix_number,
             &line.attributes,
         ));
@@ -226,7 +226,7 @@ impl AccountImporter {
         Ok(unknown)
     }
 
-    /// Whether there is an account with this login name or id.
+    /// Whether there is an account with this username or id.
     pub(super) async fn exists(&self, reference: &str) -> Result<bool, ApiError> {
         let Ok(reference) = AttributeSyntax::Reference
             .parse(reference)
@@ -386,7 +386,7 @@ impl AccountImporter {
         }
     }
 
-    /// Finds the account that a line of the import file describes, by its id, by its id at another server, or else by its login name.
+    /// Finds the account that a line of the import file describes, by its id, by its id at another server, or else by its username.
     async fn find(&self, line: &ParsedAccount) -> Result<Option<Account>> {
         if self.writer.is_some() {
             // The planner has matched the line. A namesake that has appeared since is no match.
@@ -449,7 +449,7 @@ impl AccountImporter {
         Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))
     }
 
-    /// Rejects a line whose login name the account has in another spelling. Where the file comes from, `İnci` and `inci`
+    /// Rejects a line whose username the account has in another spelling. Where the file comes from, `İnci` and `inci`
     /// may be two people, and neither must get the address or the groups of the other.
     fn check_spelling(&self, line: &ParsedAccount, account: Option<&Account>) -> Result {
         let name = normal_name(&line.login_name);
@@ -508,11 +508,11 @@ fn check_new_account(line: &ParsedAccount) -> Result {
         let why = "the line has neither an id nor a login_name";
         return Err(Error::new(ErrorKind::InvalidLine, why));
     }
-    let why = match (line.id, line.stated_real_name()) {
+    let why = match (line.id, line.stated_full_name()) {
         (Some(id), _) if line.login_name.is_empty() => {
             format!("there is no account {id}, and the line has no login_name to create one")
         }
-        // Without a name and a password, the line is more likely a change with a mistyped login name.
+        // Without a name and a password, the line is more likely a change with a mistyped username.
         (_, None) if !line.states_password() => format!(
             "there is no account with the username `{}`, and the line has no real_name to create one",
             line.login_name
@@ -522,7 +522,7 @@ fn check_new_account(line: &ParsedAccount) -> Result {
     Err(Error::new(ErrorKind::Refused(Reason::AccountNotFound), why))
 }
 
-/// Failure for an import line whose login name belongs to an existing account with other values.
+/// Failure for an import line whose username belongs to an existing account with other values.
 /// Uses the same message as the server.
 pub(super) fn already_exists(account: &Account) -> Error {
     Error::new(
@@ -536,7 +536,7 @@ pub(super) fn already_exists(account: &Account) -> Error {
 
 fn other_kind(account: &Account) -> Error {
     let Account {
-        login_name,
+        login_name: username,
         id,
         kind,
         ..
@@ -544,7 +544,7 @@ fn other_kind(account: &Account) -> Error {
     Error::new(
         ErrorKind::KindDiffers,
         format!(
-            "username `{login_name}` belongs to account {id} of kind {kind}, and the kind cannot be changed; choose \
+            "username `{username}` belongs to account {id} of kind {kind}, and the kind cannot be changed; choose \
              another name, or specify that kind"
         ),
     )
@@ -569,7 +569,7 @@ fn fields_of_new(line: &ParsedAccount) -> Vec<String> {
 fn new_account(line: &ParsedAccount) -> NewAccount {
     NewAccount {
         login_name: line.login_name.clone(),
-        real_name: line.new_real_name(),
+        real_name: line.new_full_name(),
         service: line.is_new_service(),
         attributes: line.attributes.clone(),
         assign_posix_number: line.assign_posix_number,

@@ -92,8 +92,8 @@ impl AccountDiff {
             real_name: line
                 .real_name
                 .clone()
-                .or_else(|| derived_real_name(account, line, cleared))
-                .filter(|name| !is_real_name(account, name)),
+                .or_else(|| derived_full_name(account, line, cleared))
+                .filter(|name| !is_full_name(account, name)),
             edits: edits.chain(assigned).chain(removals).collect(),
             password,
         }
@@ -147,7 +147,7 @@ impl AccountDiff {
     }
 }
 
-/// Whether an existing account has the real name, the kind and the attributes that the line of the import file would
+/// Whether an existing account has the full name, the kind and the attributes that the line of the import file would
 /// give to a new account. References, which an import sets last, may be missing.
 pub(super) fn is_as_new(schema: &Schema, account: &Account, line: &ParsedAccount) -> bool {
     let same_kind = line.is_new_service() == (account.kind == SERVICE);
@@ -157,7 +157,7 @@ pub(super) fn is_as_new(schema: &Schema, account: &Account, line: &ParsedAccount
             &line.login_name,
             &account.login_name,
         )
-        && is_real_name(account, &line.new_real_name())
+        && is_full_name(account, &line.new_full_name())
         && line.attributes.iter().all(|asked| {
             has(schema, account, asked) || is_missing_reference(schema, account, asked)
         })
@@ -186,8 +186,8 @@ pub(super) fn is_missing_reference(schema: &Schema, account: &Account, asked: &A
             .all(|attribute| attribute.name != asked.name)
 }
 
-/// The real name that follows from the line's given and family name, if the account's real name consists of its own.
-fn derived_real_name(
+/// The full name that follows from the line's given and family name, if the account's full name consists of its own.
+fn derived_full_name(
     account: &Account,
     line: &ParsedAccount,
     cleared: &[String],
@@ -198,7 +198,7 @@ fn derived_real_name(
         let parts: Vec<_> = parts.into_iter().flatten().map(String::as_str).collect();
         (!parts.is_empty()).then(|| parts.join(" "))
     };
-    if !is_real_name(account, &join(PARTS.map(stored))?) {
+    if !is_full_name(account, &join(PARTS.map(stored))?) {
         return None;
     }
     let wanted = PARTS.map(|name| match values(&line.attributes, name).first() {
@@ -213,7 +213,7 @@ fn has_posix_number(account: &Account) -> bool {
     attributes.any(|attribute| attribute.name == POSIX_NUMBER_NAME)
 }
 
-pub(super) fn is_real_name(account: &Account, name: &str) -> bool {
+pub(super) fn is_full_name(account: &Account, name: &str) -> bool {
     if name.is_empty() {
         return account.real_name.is_empty();
     }

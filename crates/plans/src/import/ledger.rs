@@ -23,7 +23,7 @@ pub(super) struct Ledger {
     /// Accounts and groups that the import would create, by name, each with its line number and a
     /// hash of the line.
     created: HashMap<String, (u64, u64)>,
-    /// New login names of existing accounts.
+    /// New usernames of existing accounts.
     renamed: HashSet<String>,
     /// For each unique attribute value in the import file, the name of the account or group that
     /// would get it, and the line number.
@@ -41,9 +41,9 @@ impl Ledger {
         }
     }
 
-    /// Whether a line of the import file would create the account with this login name, or rename one to it.
-    pub(super) fn creates(&self, login_name: &str) -> bool {
-        let name = normal_name(login_name);
+    /// Whether a line of the import file would create the account with this username, or rename one to it.
+    pub(super) fn creates(&self, username: &str) -> bool {
+        let name = normal_name(username);
         self.created.contains_key(&name) || self.renamed.contains(&name)
     }
 
@@ -54,7 +54,7 @@ impl Ledger {
 
     /// Records the dry-run result of an import line, and corrects the result if an earlier line
     /// would create the same account or group. Rejects the line if an earlier line would get its
-    /// login name or one of its unique values.
+    /// username or one of its unique values.
     pub(super) fn enter(&mut self, line: u64, mut object: Imported) -> Result<Imported, Rejection> {
         let taken = |reason: Reason, what: String, holder: &str, by: u64| {
             let kind = if holder.starts_with(GROUP) {

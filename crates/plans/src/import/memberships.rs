@@ -25,12 +25,12 @@ use crate::Result;
 pub(super) struct Memberships {
     /// Groups with their new members, by the group's name in lower case.
     groups: BTreeMap<String, LdifGroup>,
-    /// Positions of the rejected lines. Their login names may belong to other users.
+    /// Positions of the rejected lines. Their usernames may belong to other users.
     pub(super) rejected: HashSet<FilePosition>,
 }
 
 impl Memberships {
-    pub(super) fn add(&mut self, position: FilePosition, login_name: &str, groups: Vec<String>) {
+    pub(super) fn add(&mut self, position: FilePosition, username: &str, groups: Vec<String>) {
         for group_name in groups {
             let group = self
                 .groups
@@ -45,7 +45,7 @@ impl Memberships {
                     },
                     members: Vec::new(),
                 });
-            group.line.members.push(login_name.to_owned());
+            group.line.members.push(username.to_owned());
         }
     }
 
@@ -104,10 +104,10 @@ impl Memberships {
             // `staff, sales` may be one group or two, so no such group is created.
             if group_name.contains(',') && matches!(importer.find(&group.line).await, Ok(None)) {
                 let why = "there is no such group; separate multiple groups with semicolons, or create it first";
-                for login_name in members {
+                for username in members {
                     report.left_out(
                         group.position,
-                        login_name,
+                        username,
                         left_out("groups", group_name, why),
                     )?;
                 }

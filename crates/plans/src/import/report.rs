@@ -15,7 +15,7 @@ use crate::{
     names::{is_set, values},
 };
 
-/// Prefix of group names in reports, which distinguishes them from login names.
+/// Prefix of group names in reports, which distinguishes them from usernames.
 pub const GROUP: &str = "group:";
 
 /// Position of a result that belongs to no line.
@@ -50,20 +50,20 @@ pub trait Report {
     fn pass_over(&mut self, counts: IgnoredLdifItemCounts);
 
     /// The account of a line exists. Its result may follow later.
-    fn accepted(&mut self, _login_name: &str) {}
+    fn accepted(&mut self, _username: &str) {}
 
     /// A user whom the source does not have was deleted.
-    fn deleted(&mut self, _login_name: &str) -> Result<(), Self::Error> {
+    fn deleted(&mut self, _username: &str) -> Result<(), Self::Error> {
         Ok(())
     }
 
     /// A sync has disabled a user, or removed them from groups.
-    fn loses(&mut self, _login_name: &str, _loss: &Loss) -> Result<(), Self::Error> {
+    fn loses(&mut self, _username: &str, _loss: &Loss) -> Result<(), Self::Error> {
         Ok(())
     }
 
     /// A sync has enabled or adopted a user, or adopted a group.
-    fn gains(&mut self, _login_name: &str, _gain: Gain) -> Result<(), Self::Error> {
+    fn gains(&mut self, _username: &str, _gain: Gain) -> Result<(), Self::Error> {
         Ok(())
     }
 
@@ -161,10 +161,10 @@ impl<R: Report> Recorder<R> {
         self.changed.entry(position).or_default().extend(fields);
     }
 
-    /// Whether a dry run would have created the account with this login name.
-    pub(super) fn would_create(&self, login_name: &str) -> bool {
+    /// Whether a dry run would have created the account with this username.
+    pub(super) fn would_create(&self, username: &str) -> bool {
         let ledger = self.ledger.as_ref();
-        ledger.is_some_and(|ledger| ledger.creates(login_name))
+        ledger.is_some_and(|ledger| ledger.creates(username))
     }
 
     /// Username of the account to which a dry run would have given a unique value.
@@ -197,11 +197,11 @@ impl<R> DerefMut for Recorder<R> {
 pub struct Imported {
     /// The effect on the account or group.
     pub effect: Effect,
-    /// Login name of the account, or `group:` and the name of the group.
+    /// Username of the account, or `group:` and the name of the group.
     pub name: String,
     /// Id of an account; empty if the import has not looked at it.
     pub id: String,
-    /// Real name of an account.
+    /// Full name of an account.
     pub real_name: String,
     /// Number of members that the source names for a group.
     pub members: usize,
@@ -258,7 +258,7 @@ impl Imported {
 /// A rejected line, with the reason from the file's parser or from a server.
 #[derive(Debug)]
 pub struct Rejection {
-    /// Login name in the line, as far as it could be read. For a group, `group:` with the group's name.
+    /// Username in the line, as far as it could be read. For a group, `group:` with the group's name.
     pub login_name: String,
     /// The reason.
     pub error: Error,
@@ -266,18 +266,17 @@ pub struct Rejection {
 
 impl Rejection {
     /// Rejects a line that describes no account or group.
-    pub fn invalid(login_name: &str, message: impl Into<String>) -> Self {
-        InvalidImportLine::invalid(login_name, message).into()
+    pub fn invalid(username: &str, message: impl Into<String>) -> Self {
+        InvalidImportLine::invalid(username, message).into()
     }
 
     /// Turns the error of a line's request into its rejection. Returns the error if it ends the whole import.
-    pub(super) fn of_failure(
-        login_name: String,
-        error: Error,
-        rejects_denied: bool,
-    ) -> Result<Self> {
+    pub(super) fn of_failure(username: String, error: Error, rejects_denied: bool) -> Result<Self> {
         if error.rejects_one_line(rejects_denied) {
-            Ok(Self { login_name, error })
+            Ok(Self {
+                login_name: username,
+                error,
+            })
         } else {
             Err(error)
         }

@@ -2,10 +2,10 @@
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 
-use quorid_directory::LoginName;
+use quorid_directory::Username;
 use tokio::sync::Mutex;
 
-/// Locks by login name, so that lines with the same login name are imported one after the other, in the order of the
+/// Locks by username, so that lines with the same username are imported one after the other, in the order of the
 /// file.
 pub(super) struct Turns(Vec<Mutex<()>>);
 
@@ -16,9 +16,9 @@ impl Turns {
         Self((0..Self::STRIPES).map(|_| Mutex::default()).collect())
     }
 
-    pub(super) fn get(&self, login_name: &str) -> &Mutex<()> {
-        let normal = LoginName::parse(login_name).map(|name| name.folded());
-        let name = normal.as_ref().map_or(login_name, LoginName::as_str);
+    pub(super) fn get(&self, username: &str) -> &Mutex<()> {
+        let normal = Username::parse(username).map(|name| name.folded());
+        let name = normal.as_ref().map_or(username, Username::as_str);
         let hash = BuildHasherDefault::<DefaultHasher>::new().hash_one(name);
         let stripe = usize::try_from(hash % Self::STRIPES as u64).unwrap_or_default();
         &self.0[stripe]

@@ -7,7 +7,7 @@ use std::{io::Write as _, sync::Arc};
 use prost::Message as _;
 use quorid_api::proto::{BackupHead, BackupPart, BackupTail, backup_part::Part};
 use quorid_directory::{
-    AttributeEdit, FeatureLevel, LoginName, ObjectId, ObjectKind, Operation, RealName, Time,
+    AttributeEdit, FeatureLevel, FullName, ObjectId, ObjectKind, Operation, Time, Username,
 };
 use quorid_grpc::backup::rows_of;
 use quorid_node::{AppliedEntries, apply_entries};
@@ -102,8 +102,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
             id: ObjectId::from_bytes([index; 16]),
             kind: ObjectKind::User,
             edits: vec![
-                AttributeEdit::login_name(&LoginName::parse(name).expect("a login name")),
-                AttributeEdit::real_name(&RealName::parse("Some One").expect("a real name")),
+                AttributeEdit::username(&Username::parse(name).expect("a login name")),
+                AttributeEdit::full_name(&FullName::parse("Some One").expect("a real name")),
             ],
             verifier: None,
             members: Vec::new(),

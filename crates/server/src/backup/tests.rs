@@ -8,8 +8,8 @@ use std::{
 use age::secrecy::ExposeSecret as _;
 use quorid_api::proto::{BackupHead, BackupPart, BackupSecret, BackupTail, backup_part::Part};
 use quorid_directory::{
-    AttributeEdit, ClientAddress, Command, CommonName, FeatureLevel, LoginName, ObjectId,
-    ObjectKind, Operation, Principal, RealName, RequestId, Revision, StoredHash, Time,
+    AttributeEdit, ClientAddress, Command, CommonName, FeatureLevel, FullName, ObjectId,
+    ObjectKind, Operation, Principal, RequestId, Revision, StoredHash, Time, Username,
 };
 use quorid_grpc::backup::rows_of;
 use quorid_net::named_server::NamedServer;
@@ -46,7 +46,7 @@ pub(crate) fn time_of(number: u64) -> Time {
 
 /// The encoded command that creates the account with this number.
 pub(crate) fn creation(number: u64) -> Vec<u8> {
-    let login_name = LoginName::parse(&format!("name{number}")).expect("valid");
+    let username = Username::parse(&format!("name{number}")).expect("valid");
     encode_command(&Command {
         request: RequestId::new(Revision(0), number),
         time: time_of(number),
@@ -56,8 +56,8 @@ pub(crate) fn creation(number: u64) -> Vec<u8> {
             id: ObjectId::new(uuid::Uuid::from_u128(number.into())),
             kind: ObjectKind::User,
             edits: vec![
-                AttributeEdit::login_name(&login_name),
-                AttributeEdit::real_name(&RealName::parse("Some One").expect("valid")),
+                AttributeEdit::username(&username),
+                AttributeEdit::full_name(&FullName::parse("Some One").expect("valid")),
             ],
             verifier: Some(StoredHash::parse("$argon2id$v=19$x$y").expect("valid")),
             members: Vec::new(),

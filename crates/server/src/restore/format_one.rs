@@ -13,8 +13,8 @@ use std::{
 use prost::Message as _;
 use quorid_directory::{
     AttributeValue, ChangeAuthor, ChangeMetadata, ClientAddress, DirectoryObject, FeatureLevel,
-    InvalidClientAddress, LOGIN_NAME, LoginName, ObjectId, ObjectKind, REAL_NAME, Revision, Schema,
-    SettingChange, StateChangeEvent, StoredHash, Time,
+    InvalidClientAddress, LOGIN_NAME, ObjectId, ObjectKind, REAL_NAME, Revision, Schema,
+    SettingChange, StateChangeEvent, StoredHash, Time, Username,
 };
 use quorid_net::named_server::NamedServer;
 use quorid_state::StateWriteBatch;
@@ -90,13 +90,13 @@ struct FormatV1Account {
     verifier_version: u64,
 }
 
-/// A restored account that cannot be found by its login name, because the current version
+/// A restored account that cannot be found by its username, because the current version
 /// normalizes that name differently.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NonCanonicalAccount {
-    /// Id of the account that cannot be found by its login name.
+    /// Id of the account that cannot be found by its username.
     pub id: ObjectId,
-    /// Login name of the account, as format version 1 stored it.
+    /// Username of the account, as format version 1 stored it.
     pub login_name: String,
 }
 
@@ -157,25 +157,25 @@ struct FormatV1AccountTotals {
 }
 
 /// Reads all accounts of format version 1. Returns a fault if one is damaged, or if two have the
-/// same login name.
+/// same username.
 fn check(rows: &impl StateTableReader) -> Result<FormatV1AccountTotals, Fault> {
     let mut found = FormatV1AccountTotals::default();
     let mut holders = HashMap::new();
     rows.scan(&ACCOUNTS, None, |key, row| {
         let (object, _) = account(key, row)?;
-        let login_name = object.login_name();
-        match holders.entry(login_name.to_owned()) {
+        let username = object.username();
+        match holders.entry(username.to_owned()) {
             Entry::Vacant(free) => drop(free.insert(object.id)),
             Entry::Occupied(taken) => {
                 let (one, other) = (taken.get(), object.id);
-                let why = format!("{one} and {other} have the same username, `{login_name}`");
+                let why = format!("{one} and {other} have the same username, `{username}`");
                 return Err(Fault::new("comparing login names", why));
             }
         }
-        if !LoginName::parse(login_name).is_ok_and(|parsed| parsed.as_str() == login_name) {
+        if !Username::parse(username).is_ok_and(|parsed| parsed.as_str() == username) {
             found.unreachable.push(NonCanonicalAccount {
                 id: object.id,
-                login_name: login_name.to_owned(),
+                login_name: username.to_owned(),
             });
         }
         found.accounts += 1;
@@ -252,7 +252,7 @@ fn account(key: &[u8], row: &[u8]) -> Result<(DirectoryObject, Option<StoredHash
         ]
         .into(),
     };
-    // Login names and real names of format version 1 are kept even if the current validation would
+    // Usernames and full names of format version 1 are kept even if the current validation would
     // refuse them. Only their lengths are checked.
     match object.violation(Schema::builtin()) {
         None => Ok((object, verifier)),

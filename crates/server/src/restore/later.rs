@@ -85,7 +85,7 @@ impl LaterRevocations {
     ) -> Result<(), Fault> {
         let mut after = String::new();
         loop {
-            let names = restored.login_names(&after, PAGE_ROWS)?;
+            let names = restored.usernames(&after, PAGE_ROWS)?;
             for (name, id) in &names {
                 let is_active = |view: &ReadView| -> Result<bool, Fault> {
                     Ok(view

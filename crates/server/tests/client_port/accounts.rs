@@ -17,10 +17,10 @@ use tonic_prost::ProstCodec;
 
 use crate::support::{TestServer, accounts, metadata, refusal, revision};
 
-fn create(login_name: &str) -> CreateAccountRequest {
+fn create(username: &str) -> CreateAccountRequest {
     CreateAccountRequest {
         account: Some(Account {
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             real_name: "Somebody".to_owned(),
             ..Account::default()
         }),

@@ -31,10 +31,10 @@ use crate::support::{
 
 const NAME: &str = "accounts/login:ana";
 
-fn creation(login_name: &str) -> CreateAccountRequest {
+fn creation(username: &str) -> CreateAccountRequest {
     CreateAccountRequest {
         account: Some(Account {
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             real_name: "Somebody".to_owned(),
             ..Account::default()
         }),
@@ -43,9 +43,9 @@ fn creation(login_name: &str) -> CreateAccountRequest {
     }
 }
 
-fn look_up(login_name: &str) -> GetAccountRequest {
+fn look_up(username: &str) -> GetAccountRequest {
     GetAccountRequest {
-        name: format!("accounts/login:{login_name}"),
+        name: format!("accounts/login:{username}"),
         ..GetAccountRequest::default()
     }
 }
@@ -65,9 +65,9 @@ fn titled(title: &str) -> UpdateAccountRequest {
     }
 }
 
-fn guess(login_name: &str, password: &str) -> CheckPasswordRequest {
+fn guess(username: &str, password: &str) -> CheckPasswordRequest {
     CheckPasswordRequest {
-        name: format!("accounts/login:{login_name}"),
+        name: format!("accounts/login:{username}"),
         password: password.to_owned(),
         read: None,
     }
@@ -235,7 +235,7 @@ async fn groups_schema_history_and_settings_are_changed_and_read_at_a_server_tha
         ..PurgeRequest::default()
     };
     deleted.purge(purge).await.expect("erased");
-    // After an account was renamed, its old login name stays reserved for some time. The request
+    // After an account was renamed, its old username stays reserved for some time. The request
     // `FreeName` ends the reservation.
     let again = users.create_account(creation("ana")).await;
     again.expect("created");
@@ -295,21 +295,19 @@ async fn wrong_passwords_at_different_servers_are_counted_together() {
         leader.connect_without_certificate().await,
     ];
     let mut servers = servers.map(|server| accounts(&server));
-    for login_name in ["ana", "nobody"] {
+    for username in ["ana", "nobody"] {
         // After the third wrong password, further logins are refused for some time.
         for (server, password) in ["123456", "password", "qwerty"].into_iter().enumerate() {
             let answer = servers[server]
-                .check_password(guess(login_name, password))
+                .check_password(guess(username, password))
                 .await;
             let wrong = (Code::Unauthenticated, "WRONG_PASSWORD".to_owned());
-            assert_eq!(refusal(answer), wrong, "{login_name}: {password}");
+            assert_eq!(refusal(answer), wrong, "{username}: {password}");
         }
         for server in &mut servers {
-            let answer = server
-                .check_password(guess(login_name, "open millet"))
-                .await;
+            let answer = server.check_password(guess(username, "open millet")).await;
             let held_up = (Code::ResourceExhausted, "TOO_MANY_FAILURES".to_owned());
-            assert_eq!(refusal(answer), held_up, "{login_name}");
+            assert_eq!(refusal(answer), held_up, "{username}");
         }
     }
 }

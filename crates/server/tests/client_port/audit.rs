@@ -12,10 +12,10 @@ use tonic::{Code, Request};
 
 use crate::support::{AuditLogTestReader, TestServer, accounts, refusal, with_login};
 
-fn new_user(login_name: &str, password: &str) -> CreateAccountRequest {
+fn new_user(username: &str, password: &str) -> CreateAccountRequest {
     CreateAccountRequest {
         account: Some(Account {
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             real_name: "Somebody".to_owned(),
             ..Account::default()
         }),
@@ -24,9 +24,9 @@ fn new_user(login_name: &str, password: &str) -> CreateAccountRequest {
     }
 }
 
-fn check(login_name: &str, password: &str) -> CheckPasswordRequest {
+fn check(username: &str, password: &str) -> CheckPasswordRequest {
     CheckPasswordRequest {
-        name: format!("accounts/login:{login_name}"),
+        name: format!("accounts/login:{username}"),
         password: password.to_owned(),
         read: None,
     }

@@ -44,11 +44,11 @@ fn invalid(reason: &str) -> (Code, String) {
     (Code::InvalidArgument, reason.to_owned())
 }
 
-fn create(login_name: &str, real_name: &str) -> CreateAccountRequest {
+fn create(username: &str, full_name: &str) -> CreateAccountRequest {
     CreateAccountRequest {
         account: Some(Account {
-            login_name: login_name.to_owned(),
-            real_name: real_name.to_owned(),
+            login_name: username.to_owned(),
+            real_name: full_name.to_owned(),
             ..Account::default()
         }),
         ..CreateAccountRequest::default()

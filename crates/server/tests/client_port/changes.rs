@@ -27,10 +27,10 @@ fn changes(channel: &Channel) -> ChangesClient<Channel> {
     ChangesClient::new(channel.clone())
 }
 
-async fn create(channel: &Channel, login_name: &str) -> (Account, u64) {
+async fn create(channel: &Channel, username: &str) -> (Account, u64) {
     let request = CreateAccountRequest {
         account: Some(Account {
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             real_name: "Somebody".to_owned(),
             ..Account::default()
         }),
@@ -43,10 +43,10 @@ async fn create(channel: &Channel, login_name: &str) -> (Account, u64) {
     (created.into_inner(), revision)
 }
 
-pub(crate) async fn set(channel: &Channel, login_name: &str, attribute: &str, value: &str) -> u64 {
+pub(crate) async fn set(channel: &Channel, username: &str, attribute: &str, value: &str) -> u64 {
     let request = UpdateAccountRequest {
         account: Some(Account {
-            name: format!("accounts/login:{login_name}"),
+            name: format!("accounts/login:{username}"),
             ..Account::default()
         }),
         edits: vec![AttributeEdit {
@@ -458,10 +458,10 @@ pub(crate) async fn large_changes(admin: &Channel, count: usize) -> Vec<u64> {
 }
 
 /// Creates an account, and returns its resource name.
-pub(crate) async fn create_without_password(admin: &Channel, login_name: &str) -> String {
+pub(crate) async fn create_without_password(admin: &Channel, username: &str) -> String {
     let request = CreateAccountRequest {
         account: Some(Account {
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             real_name: "Somebody".to_owned(),
             ..Account::default()
         }),

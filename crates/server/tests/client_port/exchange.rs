@@ -111,7 +111,7 @@ fn wait() -> Asked {
     })
 }
 
-fn login_name(answer: Result<Answered, Status>) -> String {
+fn username(answer: Result<Answered, Status>) -> String {
     match answer {
         Ok(Answered::Account(account)) => account.login_name,
         other => panic!("no account: {other:?}"),
@@ -132,13 +132,13 @@ async fn each_of_many_requests_at_once_gets_its_own_answer() {
         assert!(open.remove(&answer.id), "{} twice", answer.id);
         revisions.insert(answer.revision);
         let id = answer.id;
-        assert_eq!(login_name(outcome(answer)), format!("user{id}"));
+        assert_eq!(username(outcome(answer)), format!("user{id}"));
     }
     assert_eq!(revisions.len(), 900);
 
     stream.ask(901, get("user17"));
     let (id, answer) = stream.answer().await;
-    assert_eq!((id, login_name(answer)), (901, "user17".to_owned()));
+    assert_eq!((id, username(answer)), (901, "user17".to_owned()));
     stream.ask(902, create("user17"));
     let (id, answer) = stream.answer().await;
     assert_eq!(id, 902);
@@ -338,7 +338,7 @@ async fn a_slow_reader_loses_nothing() {
     }
     // Another stream on the same connection is not blocked by the unread answers.
     other.ask(1, get("ana"));
-    assert_eq!(login_name(other.answer().await.1), "ana");
+    assert_eq!(username(other.answer().await.1), "ana");
     let ids: BTreeSet<u64> = slow
         .finish()
         .await

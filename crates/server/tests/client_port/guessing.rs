@@ -16,7 +16,7 @@ const GUESSES: [&str; 4] = ["123456", "password", "qwerty", "letmein"];
 
 pub(crate) async fn create(
     admin: &mut AccountsClient<Channel>,
-    login_name: &str,
+    username: &str,
     more: &[(&str, &str)],
 ) {
     let attributes = more.iter().map(|(name, value)| Attribute {
@@ -24,7 +24,7 @@ pub(crate) async fn create(
         values: vec![(*value).to_owned()],
     });
     let account = Account {
-        login_name: login_name.to_owned(),
+        login_name: username.to_owned(),
         real_name: "Somebody".to_owned(),
         attributes: attributes.collect(),
         ..Account::default()
@@ -37,9 +37,9 @@ pub(crate) async fn create(
     admin.create_account(request).await.expect("created");
 }
 
-pub(crate) fn check(login_name: &str, password: &str) -> CheckPasswordRequest {
+pub(crate) fn check(username: &str, password: &str) -> CheckPasswordRequest {
     CheckPasswordRequest {
-        name: format!("accounts/login:{login_name}"),
+        name: format!("accounts/login:{username}"),
         password: password.to_owned(),
         read: None,
     }
@@ -58,10 +58,10 @@ async fn guessers_get_the_same_answers_whether_an_account_exists_or_not() {
     let wrong = (Code::Unauthenticated, "WRONG_PASSWORD".to_owned());
     let held_up = (Code::ResourceExhausted, "TOO_MANY_FAILURES".to_owned());
     let expected = [wrong.clone(), wrong.clone(), wrong, held_up];
-    for login_name in ["ana", "dora", "nobody"] {
+    for username in ["ana", "dora", "nobody"] {
         for (guess, expected) in GUESSES.iter().zip(&expected) {
-            let answer = refusal(stranger.check_password(check(login_name, guess)).await);
-            assert_eq!(answer, *expected, "{login_name}: {guess}");
+            let answer = refusal(stranger.check_password(check(username, guess)).await);
+            assert_eq!(answer, *expected, "{username}: {guess}");
         }
     }
     let metrics = server.get("/metrics").await;

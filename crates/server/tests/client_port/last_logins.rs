@@ -11,7 +11,7 @@ use crate::{
     support::{LDAP_BASE, TestServer, accounts, wait_until, with_login},
 };
 
-/// The login names of the accounts that a caller finds with a last login.
+/// The usernames of the accounts that a caller finds with a last login.
 async fn logged_in(channel: &Channel, login: &str) -> String {
     let request = ListAccountsRequest {
         filter: "last_login>=2020-01-01".to_owned(),

@@ -146,9 +146,9 @@ async fn a_refused_bind_ends_the_rights_of_the_bind_before() {
 #[tokio::test]
 async fn a_refused_change_has_no_effect() {
     let server = TestServer::start(AccessMode::Open).await;
-    let create = |login_name: &str| CreateAccountRequest {
+    let create = |username: &str| CreateAccountRequest {
         account: Some(Account {
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             real_name: "Somebody".to_owned(),
             ..Account::default()
         }),

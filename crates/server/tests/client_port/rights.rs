@@ -148,10 +148,10 @@ pub(crate) fn is_hidden(target: &str, caller: char, visible: &str) -> bool {
         && !target.contains("team")
 }
 
-pub(crate) fn new_user(login_name: &str, password: &str) -> CreateAccountRequest {
+pub(crate) fn new_user(username: &str, password: &str) -> CreateAccountRequest {
     CreateAccountRequest {
         account: Some(Account {
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             real_name: "Somebody".to_owned(),
             ..Account::default()
         }),
@@ -272,7 +272,7 @@ async fn add_leaver(admin: &Channel) {
     }
 }
 
-/// Creates deleted accounts, one of which had a role, and a reserved login name, for the tests of
+/// Creates deleted accounts, one of which had a role, and a reserved username, for the tests of
 /// authorization.
 async fn fill_deleted(admin: &Channel, number: usize) {
     let mut users = accounts(admin);

@@ -33,7 +33,7 @@ async fn after_an_upgrade_no_login_or_link_reaches_another_account() {
     let resolve = async |typed: &str| {
         let name = service
             .authenticator()
-            .resolve_login_name(&caller, typed)
+            .resolve_username(&caller, typed)
             .await;
         name.expect("read").expect("a name").to_string()
     };
@@ -98,7 +98,7 @@ async fn an_alias_never_takes_a_login_from_a_username_or_an_email_address() {
     let resolve = async |typed: &str| {
         let name = service
             .authenticator()
-            .resolve_login_name(&caller, typed)
+            .resolve_username(&caller, typed)
             .await;
         name.expect("read").expect("a name").to_string()
     };

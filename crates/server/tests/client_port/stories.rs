@@ -32,7 +32,7 @@ stories! {
     a_closed_directory_is_read_by_accounts_and_admins: "closed_reading.txt",
     callers_without_the_right_to_read_cannot_probe_names: "closed_probing.txt",
     a_closed_directory_is_changed_by_admins_and_an_account_by_its_password: "closed_changing.txt",
-    only_admins_change_login_names_in_a_closed_directory: "closed_renaming.txt",
+    only_admins_change_usernames_in_a_closed_directory: "closed_renaming.txt",
     an_open_directory_can_be_changed_by_anyone_except_accounts_with_passwords: "open.txt",
     a_retried_creation_gets_the_first_outcome: "retried_creation.txt",
     a_retried_change_of_the_password_gets_the_first_outcome: "retried_password.txt",
@@ -157,13 +157,13 @@ impl RequestTestScriptRunner {
                 .or_insert_with(request_id)
                 .clone(),
         };
-        let login_name = words.get(1).copied().unwrap_or_default().to_owned();
-        let name = format!("accounts/login:{login_name}");
+        let username = words.get(1).copied().unwrap_or_default().to_owned();
+        let name = format!("accounts/login:{username}");
         let password = field(words, "password").to_owned();
         match words[0] {
             "create" => {
                 let account = Some(Account {
-                    login_name,
+                    login_name: username,
                     real_name: "Somebody".to_owned(),
                     ..Account::default()
                 });

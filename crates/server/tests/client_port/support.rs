@@ -147,7 +147,7 @@ impl TestServer {
         Self::start_with(access, false).await
     }
 
-    /// Starts a test server. `self_rename` allows accounts without a role to change their own login names.
+    /// Starts a test server. `self_rename` allows accounts without a role to change their own usernames.
     pub(crate) async fn start_with(access: AccessMode, self_rename: bool) -> Self {
         let change = |settings: &mut ServerSettings| settings.self_rename = Some(self_rename);
         Self::start_changed(access, change).await
@@ -561,7 +561,7 @@ pub(crate) fn basic(login: &str) -> String {
     format!("Basic {}", STANDARD.encode(login))
 }
 
-/// Adds a login name and a password to the headers of a request.
+/// Adds a username and a password to the headers of a request.
 pub(crate) fn with_login<T>(login: &str, message: T) -> Request<T> {
     let mut request = Request::new(message);
     let value = basic(login).parse().expect("ASCII");

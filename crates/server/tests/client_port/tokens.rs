@@ -11,10 +11,10 @@ use crate::support::{TestServer, accounts, refusal, request_id, with_login};
 
 const GITEA: &str = "accounts/login:gitea";
 
-fn service(login_name: &str) -> CreateAccountRequest {
+fn service(username: &str) -> CreateAccountRequest {
     CreateAccountRequest {
         account: Some(Account {
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             kind: "service".to_owned(),
             ..Account::default()
         }),

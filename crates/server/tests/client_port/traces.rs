@@ -65,10 +65,10 @@ async fn collector() -> (String, mpsc::UnboundedReceiver<Span>) {
     (url, told)
 }
 
-fn create(login_name: &str, flags: &str) -> Request<CreateAccountRequest> {
+fn create(username: &str, flags: &str) -> Request<CreateAccountRequest> {
     let mut request = Request::new(CreateAccountRequest {
         account: Some(Account {
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             real_name: "Somebody".to_owned(),
             ..Account::default()
         }),

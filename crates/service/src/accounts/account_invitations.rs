@@ -25,7 +25,7 @@ pub struct AccountInvitations<'a> {
 pub struct InvitationOutcome {
     /// Id of the account; `None` if it does not exist.
     pub account: Option<ObjectId>,
-    /// Login name of the account, or what the client has named if it does not exist.
+    /// Username of the account, or what the client has named if it does not exist.
     pub login_name: String,
     /// Reason why the account was left out.
     pub obstacle: Option<InvitationObstacle>,
@@ -72,7 +72,7 @@ pub struct InvitationCounts {
 pub struct ShownInvitation {
     /// The invitation as it is stored.
     pub invitation: AccountInvitation,
-    /// Login name of the invited account.
+    /// Username of the invited account.
     pub login_name: String,
     /// Whether the mail was sent, and all its links have expired or were revoked.
     pub is_expired: bool,
@@ -229,7 +229,7 @@ fn outcomes(
         };
         Ok(InvitationOutcome {
             account: Some(account.id),
-            login_name: account.login_name().to_owned(),
+            login_name: account.username().to_owned(),
             obstacle: obstacle(&account)?,
         })
     };
@@ -240,7 +240,7 @@ fn outcomes(
 fn selector_text(named: &ObjectSelector) -> String {
     match named {
         ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => id.to_string(),
-        ObjectSelector::LoginName(name) => name.to_string(),
+        ObjectSelector::Username(name) => name.to_string(),
         ObjectSelector::GroupName(name) => name.to_string(),
     }
 }
@@ -263,9 +263,9 @@ impl ShownInvitation {
         for id in &invitation.links {
             is_expired = is_expired && view.token(id)?.is_none_or(|token| token.is_expired(now));
         }
-        let login_name = view.text_of(&invitation.account, LOGIN_NAME)?;
+        let username = view.text_of(&invitation.account, LOGIN_NAME)?;
         Ok(Self {
-            login_name: login_name.unwrap_or_default(),
+            login_name: username.unwrap_or_default(),
             invitation,
             is_expired,
         })

@@ -24,7 +24,7 @@ const ROUND: usize = 64;
 pub struct DormantAccount {
     /// Id of the account.
     pub id: ObjectId,
-    /// Its login name.
+    /// Its username.
     pub login_name: String,
     /// Day of the last login, if one is recorded.
     pub last_login: Option<Time>,
@@ -43,7 +43,7 @@ pub struct DormancyReport {
     pub limit: u64,
     /// Number of dormant accounts.
     pub total: u64,
-    /// Up to 10,000 of them, by login name.
+    /// Up to 10,000 of them, by username.
     pub accounts: Vec<DormantAccount>,
     /// Accounts that need a step now.
     steps: Vec<ObjectId>,
@@ -175,7 +175,7 @@ impl Accounts<'_> {
                 if report.accounts.len() < LISTED_MAX {
                     report.accounts.push(DormantAccount {
                         id: account.id,
-                        login_name: account.login_name().to_owned(),
+                        login_name: account.username().to_owned(),
                         last_login: view.last_login(&account.id)?,
                         deadline: account.dormancy_deadline(),
                         has_mail: !account.values(MAIL).is_empty(),

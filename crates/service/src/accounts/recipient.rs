@@ -22,8 +22,8 @@ impl Recipient {
         let names = [GIVEN_NAME, REAL_NAME].map(|attribute| account.text(attribute));
         let name = names.into_iter().find(|name| !name.is_empty());
         Self {
-            login_name: account.login_name().to_owned(),
-            name: name.unwrap_or(account.login_name()).to_owned(),
+            login_name: account.username().to_owned(),
+            name: name.unwrap_or(account.username()).to_owned(),
             address: account.text(MAIL).to_owned(),
             locale: account.text(LOCALE).to_owned(),
         }

@@ -1,19 +1,18 @@
 //! Deletes the accounts of links for new admins that nobody has used.
 
 use quorid_directory::{
-    INVITED_LOGIN_NAME_PREFIX, LOGIN_NAME, ObjectId, ObjectView as _, Operation,
-    is_unused_invitation,
+    INVITED_USERNAME_PREFIX, LOGIN_NAME, ObjectId, ObjectView as _, Operation, is_unused_invitation,
 };
 use tracing::info;
 
 use crate::{Accounts, ServiceError};
 
-/// Maximum number of login names that the leader examines. Reserved names of used invitations count too.
+/// Maximum number of usernames that the leader examines. Reserved names of used invitations count too.
 const CANDIDATES_MAX: usize = 1_000;
 
 impl Accounts<'_> {
     pub(crate) async fn delete_unused_invitations(self) -> Result<(), ServiceError> {
-        for (account, login_name) in self.unused_invitations()? {
+        for (account, username) in self.unused_invitations()? {
             let operation = Operation::DeleteUnusedInvitation { account };
             let command = self.service.own_command(operation);
             let line = self.service.audit().command_line(&command);
@@ -22,7 +21,7 @@ impl Accounts<'_> {
                 line.revision = reply.outcome.revision.0
             });
             if reply.await?.object.is_some() {
-                info!(event = "invitation_expired", %account, "deleted the account {login_name}: \
+                info!(event = "invitation_expired", %account, "deleted the account {username}: \
                     its invitation was never accepted");
             }
         }
@@ -31,11 +30,11 @@ impl Accounts<'_> {
 
     fn unused_invitations(self) -> Result<Vec<(ObjectId, String)>, ServiceError> {
         let (view, mut unused) = (self.service.node.read()?, Vec::new());
-        for id in view.holders_with_prefix(LOGIN_NAME, INVITED_LOGIN_NAME_PREFIX, CANDIDATES_MAX)? {
+        for id in view.holders_with_prefix(LOGIN_NAME, INVITED_USERNAME_PREFIX, CANDIDATES_MAX)? {
             if let Some(account) = view.object(&id)?
                 && is_unused_invitation(&view, &account, self.service.clock.now())?
             {
-                unused.push((id, account.login_name().to_owned()));
+                unused.push((id, account.username().to_owned()));
             }
         }
         Ok(unused)

@@ -99,7 +99,7 @@ fn owner(
 }
 
 fn allows(schema: &Schema, own: ObjectId, action: Action<'_>) -> bool {
-    // Hosts admit users by their SSH keys, and some apps by their login names.
+    // Hosts admit users by their SSH keys, and some apps by their usernames.
     let is_harmless = |edit: &AttributeEdit| {
         schema.by_number(edit.attribute).is_some_and(|row| {
             row.changed_by == WriteAccess::Owner

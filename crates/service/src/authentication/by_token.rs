@@ -8,8 +8,8 @@ use std::{collections::HashMap, time::Duration};
 
 use parking_lot::Mutex;
 use quorid_directory::{
-    AccountToken, DirectoryObject, LoginName, ObjectId, ObjectView as _, Operation, PresentedToken,
-    Principal, TokenId, TokenPurpose,
+    AccountToken, DirectoryObject, ObjectId, ObjectView as _, Operation, PresentedToken, Principal,
+    TokenId, TokenPurpose, Username,
 };
 use quorid_runtime::access::AccessDenied;
 use quorid_state::ReadView;
@@ -17,7 +17,7 @@ use subtle::ConstantTimeEq as _;
 use tokio::time::Instant;
 
 use super::Authenticated;
-use super::login_names::{find_by_username_or_alias, is_name_of};
+use super::usernames::{find_by_username_or_alias, is_name_of};
 use crate::{Authenticator, Caller, LoginCredentials, LoginWay, ServiceError};
 
 /// Interval at which the use of the same access token is recorded again.
@@ -47,17 +47,17 @@ impl TokenLastUseTimes {
 }
 
 impl Authenticator<'_> {
-    /// Authenticates a client by an access token, using this server's state. If `login_name` is
+    /// Authenticates a client by an access token, using this server's state. If `username` is
     /// given, the token must belong to that account.
     pub(crate) async fn authenticate_token(
         self,
         caller: &Caller,
-        login_name: Option<&LoginName>,
+        username: Option<&Username>,
         presented: &PresentedToken,
         purpose: TokenPurpose,
     ) -> Result<Authenticated, ServiceError> {
         let view = self.service.node.read()?;
-        let verified = self.verify_token_and_account(&view, login_name, presented, purpose)?;
+        let verified = self.verify_token_and_account(&view, username, presented, purpose)?;
         let Some((token, account)) = verified else {
             drop(view);
             return Err(self.reject_token(caller, presented).await);
@@ -102,7 +102,7 @@ impl Authenticator<'_> {
     pub(crate) fn verify_token_and_account(
         self,
         view: &ReadView,
-        login_name: Option<&LoginName>,
+        username: Option<&Username>,
         presented: &PresentedToken,
         purpose: TokenPurpose,
     ) -> Result<Option<(AccountToken, DirectoryObject)>, ServiceError> {
@@ -112,7 +112,7 @@ impl Authenticator<'_> {
         let account = view
             .object(&token.account)?
             .filter(|account| self.service.passwords().may_log_in(account));
-        if let (Some(name), Some(account)) = (login_name, &account)
+        if let (Some(name), Some(account)) = (username, &account)
             && !is_name_of(view, name, account)?
         {
             return Ok(None);
@@ -198,15 +198,16 @@ impl Authenticator<'_> {
     }
 }
 
-/// Returns the id of the account that a login names, without verifying the login.
+/// Returns the id of the account that a usernames, without verifying the login.
 pub(crate) fn claimed_account(
     view: &ReadView,
     login: &LoginCredentials,
 ) -> Result<Option<ObjectId>, ServiceError> {
     Ok(match login {
-        LoginCredentials::Password { login_name, .. } => {
-            find_by_username_or_alias(view, login_name)?.map(|account| account.id)
-        }
+        LoginCredentials::Password {
+            login_name: username,
+            ..
+        } => find_by_username_or_alias(view, username)?.map(|account| account.id),
         LoginCredentials::Token { token, .. } => view.token(&token.id)?.map(|token| token.account),
         LoginCredentials::Verified { account, .. } => Some(*account),
     })

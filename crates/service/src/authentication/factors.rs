@@ -84,7 +84,7 @@ impl From<Fault> for SecondFactorError {
 /// Second factors and remembered devices of one account.
 #[derive(Debug)]
 pub struct AccountSecondFactors {
-    /// Login name of the account that has these second factors.
+    /// Username of the account that has these second factors.
     pub login_name: String,
     /// Passkeys, the authenticator app and unused recovery codes, the oldest first.
     pub factors: Vec<AccountToken>,
@@ -170,7 +170,7 @@ impl Factors<'_> {
             credentials.find_map(|credential| credential.active_lock(self.service.clock.now()));
         let value = AccountSecondFactors {
             codes_locked_until,
-            login_name: account.login_name().to_owned(),
+            login_name: account.username().to_owned(),
             factors,
             devices,
             is_required: LoginRequirement::SecondFactor.applies_to(&view, &account.id)?,
@@ -262,9 +262,9 @@ impl Factors<'_> {
         } else {
             account.version == revision
         };
-        let login_name = account.login_name();
+        let username = account.username();
         if had_factors && !caller.dry_run {
-            info!(event = "factors_reset", login_name, %by, "{by} reset MFA for {login_name:?}");
+            info!(event = "factors_reset", login_name = username, %by, "{by} reset MFA for {username:?}");
         }
         let value = SecondFactorReset {
             account: account.id,

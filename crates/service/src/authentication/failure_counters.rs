@@ -2,7 +2,7 @@
 //!
 //! | Counter | Delays |
 //! | --- | --- |
-//! | account, or login name without an account | logins from addresses that are new for the account |
+//! | account, or username without an account | logins from addresses that are new for the account |
 //! | account and address, after a successful login | logins from this address |
 //! | address | its logins to accounts that it is new for |
 //!
@@ -58,7 +58,7 @@ impl WrongPasswordLimits {
     }
 }
 
-/// Target of a login: an account, or a login name without an account. Wrong passwords for both are counted in the same
+/// Target of a login: an account, or a username without an account. Wrong passwords for both are counted in the same
 /// way, so the delays do not reveal whether the account exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct LoginTarget([u8; 16]);
@@ -123,7 +123,7 @@ impl WrongPasswordDigest {
     }
 }
 
-/// Account or login name of a login attempt, and the address of the client.
+/// Account or username of a login attempt, and the address of the client.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct AttemptOrigin {
     pub(crate) target: LoginTarget,

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use tracing::info;
 use zeroize::Zeroizing;
 
-use super::login_names::find_by_any_name;
+use super::usernames::find_by_any_name;
 use crate::{Caller, Passwords, Recipient, ServiceError, TokenCreationRequest};
 
 /// Validity of a password link that was sent by mail, in ms.

@@ -1,7 +1,7 @@
 //! Protection against password guessing.
 //!
 //! Attackers are refused before the server does expensive work: a refusal costs one look-up in a
-//! table in memory. Existing accounts, unknown login names and accounts that cannot log in get the
+//! table in memory. Existing accounts, unknown usernames and accounts that cannot log in get the
 //! same responses after the same time. The login delays are defined in
 //! [`failure_counters`](super::failure_counters).
 //!
@@ -71,11 +71,11 @@ impl LoginAttempt<'_> {
         LoginTarget::new(self.named, self.account)
     }
 
-    /// Login name that the client claims, for the server's log.
-    fn login_name(&self) -> String {
+    /// Username that the client claims, for the server's log.
+    fn username(&self) -> String {
         match (self.account, self.named) {
-            (Some(account), _) => account.login_name().to_owned(),
-            (None, ObjectSelector::LoginName(name)) => name.to_string(),
+            (Some(account), _) => account.username().to_owned(),
+            (None, ObjectSelector::Username(name)) => name.to_string(),
             (None, ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id)) => id.to_string(),
             (None, ObjectSelector::GroupName(name)) => name.to_string(),
         }
@@ -203,8 +203,8 @@ impl PasswordGuessThrottle {
             return Ok(PasswordCheckResult::Wrong { last: false });
         };
         let mark = bind_mark.unwrap_or_else(|| WrongPasswordDigest::new(origin.target, password));
-        let (caller, login_name) = (attempt.caller, attempt.login_name());
-        let missed = self.count_failed_login(caller, &login_name, (origin, mark), limits, leader);
+        let (caller, username) = (attempt.caller, attempt.username());
+        let missed = self.count_failed_login(caller, &username, (origin, mark), limits, leader);
         let last = missed.await;
         Ok(PasswordCheckResult::Wrong { last })
     }
@@ -219,7 +219,7 @@ impl PasswordGuessThrottle {
     ) -> bool {
         let origin = self.origin(caller, LoginTarget::of_account(account));
         let failure = (origin, self.bind_mark());
-        self.count_failed_login(caller, account.login_name(), failure, limits, leader)
+        self.count_failed_login(caller, account.username(), failure, limits, leader)
             .await
     }
 
@@ -252,7 +252,7 @@ impl PasswordGuessThrottle {
     async fn count_failed_login(
         &self,
         caller: &Caller,
-        login_name: &str,
+        username: &str,
         (origin, mark): (AttemptOrigin, WrongPasswordDigest),
         limits: WrongPasswordLimits,
         leader: Option<&RaftNode>,
@@ -261,7 +261,7 @@ impl PasswordGuessThrottle {
             .guesses
             .lock()
             .record_failure(origin, mark, limits, Instant::now());
-        self.report(caller, login_name, Some(missed.failures));
+        self.report(caller, username, Some(missed.failures));
         let counted = match leader {
             Some(node) => {
                 let guess = self.attempt_report(caller, origin, AttemptOutcome::Wrong(mark.0));
@@ -429,17 +429,17 @@ impl PasswordGuessThrottle {
 
     /// Counts a failed login for the metrics, and writes it to the server's log. `failures` is the number of recent
     /// wrong passwords, if the login failed by one.
-    pub(crate) fn report(&self, caller: &Caller, login_name: &str, failures: Option<u32>) {
+    pub(crate) fn report(&self, caller: &Caller, username: &str, failures: Option<u32>) {
         self.wrong.fetch_add(1, Ordering::Relaxed);
         let address = caller.address.without_port();
-        // In the log message, the client address precedes the login name, so that programs that
-        // read the log cannot mistake a login name for the address.
+        // In the log message, the client address precedes the username, so that programs that
+        // read the log cannot mistake a username for the address.
         info!(
             event = "login_failed",
             %address,
-            login_name,
+            login_name = username,
             failures,
-            "login from {address} failed: {login_name:?}"
+            "login from {address} failed: {username:?}"
         );
     }
 }

@@ -65,14 +65,14 @@ impl SourceCheck<'_> {
             .audit()
             .record_denied_login(self.caller, self.account, failure.label());
         // Tools that ban addresses watch `login_failed`, so this event has another name.
-        let login_name = self.account.login_name();
+        let username = self.account.username();
         let source = &self.source.name;
         info!(
             event = "password_expired",
             address = %self.caller.address.without_port(),
-            login_name,
+            login_name = username,
             source,
-            "login of {login_name:?} denied: the password has expired or must be changed at the \
+            "login of {username:?} denied: the password has expired or must be changed at the \
              source {source}"
         );
         AccessDenied::PasswordExpired.into()
@@ -242,7 +242,7 @@ impl<'a> Passwords<'a> {
             self.service.audit().queue(),
         );
         let (caller, target) = (caller.clone(), LoginTarget::of_account(account));
-        let login_name = account.login_name().to_owned();
+        let username = account.username().to_owned();
         Box::pin(async move {
             let why = match node.propose_anywhere(command).await {
                 Ok(reply) => match reply.outcome.result {
@@ -250,14 +250,14 @@ impl<'a> Passwords<'a> {
                         guard.locked(&caller, target, reply.outcome.revision);
                         if let (Some(audit), Some(mut line)) = (audit, line) {
                             line.outcome = AuditedRequestOutcome::Done;
-                            line.display_name.clone_from(&login_name);
+                            line.display_name.clone_from(&username);
                             line.revision = reply.outcome.revision.0;
                             audit.add(line);
                         }
                         info!(
                             event = "account_locked",
-                            login_name,
-                            "account {login_name:?} is locked for {:?} after too many wrong \
+                            login_name = username,
+                            "account {username:?} is locked for {:?} after too many wrong \
                              passwords",
                             limits.lock
                         );
@@ -271,9 +271,9 @@ impl<'a> Passwords<'a> {
             // delay further logins.
             info!(
                 event = "account_not_locked",
-                login_name,
+                login_name = username,
                 why,
-                "cannot lock account {login_name:?} on all servers, so only this server delays its \
+                "cannot lock account {username:?} on all servers, so only this server delays its \
                  logins: {why}"
             );
         })

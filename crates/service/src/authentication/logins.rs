@@ -18,8 +18,8 @@ use std::{
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use parking_lot::Mutex;
 use quorid_directory::{
-    ClearTextPassword, ClientAddress, LoginName, ObjectId, ObjectSelector, ObjectView as _,
-    PasswordSource, Principal, Revision, StateView as _,
+    ClearTextPassword, ClientAddress, ObjectId, ObjectSelector, ObjectView as _, PasswordSource,
+    Principal, Revision, StateView as _, Username,
 };
 use quorid_runtime::{
     access::AccessDenied,
@@ -30,8 +30,7 @@ use tokio::time::Instant;
 use zeroize::Zeroizing;
 
 use super::{
-    Authenticated, guard::LoginAttempt, keyed_lock::KeyedLock,
-    login_names::find_by_username_or_alias,
+    Authenticated, guard::LoginAttempt, keyed_lock::KeyedLock, usernames::find_by_username_or_alias,
 };
 use crate::{Authenticator, Caller, LoginCredentials, ReadConsistency, ServiceError};
 
@@ -129,19 +128,16 @@ impl<'a> Authenticator<'a> {
                 is_repeat,
             } = match login {
                 LoginCredentials::Password {
-                    login_name,
+                    login_name: username,
                     password,
-                } => {
-                    self.authenticate_password(caller, login_name, password)
-                        .await
-                }
+                } => self.authenticate_password(caller, username, password).await,
                 LoginCredentials::Token {
-                    login_name,
+                    login_name: username,
                     token,
                     purpose,
                 } => {
-                    let login_name = login_name.as_ref();
-                    let recognized = self.authenticate_token(caller, login_name, token, *purpose);
+                    let username = username.as_ref();
+                    let recognized = self.authenticate_token(caller, username, token, *purpose);
                     recognized.await
                 }
                 LoginCredentials::Verified {
@@ -190,12 +186,12 @@ impl<'a> Authenticator<'a> {
     async fn authenticate_password(
         self,
         caller: &Caller,
-        login_name: &LoginName,
+        username: &Username,
         password: &ClearTextPassword,
     ) -> Result<Authenticated, ServiceError> {
         let view = self.service.node.read()?;
-        let named = ObjectSelector::LoginName(login_name.clone());
-        let found = find_by_username_or_alias(&view, login_name)?;
+        let named = ObjectSelector::Username(username.clone());
+        let found = find_by_username_or_alias(&view, username)?;
         let attempt = LoginAttempt {
             caller,
             named: &named,

@@ -26,7 +26,7 @@ pub struct PasswordResetLinkAccount {
     pub(crate) id: TokenId,
     /// Account whose password the link can set.
     pub account: DirectoryObject,
-    /// Whether the account may change its own login name.
+    /// Whether the account may change its own username.
     pub may_rename_itself: bool,
     /// Whether the account has made the link itself, for which its password is enough.
     pub is_self_made: bool,

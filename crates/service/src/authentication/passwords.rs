@@ -11,7 +11,7 @@ use quorid_runtime::access::AccessDenied;
 use crate::{
     AtRevision, Caller, DirectoryService, FailedLoginCounts, ReadConsistency, ServiceError,
     VisibleObject,
-    authentication::{guard::LoginAttempt, login_names::find_by_username_or_alias},
+    authentication::{guard::LoginAttempt, usernames::find_by_username_or_alias},
     permissions::visibility::Visibility,
 };
 
@@ -51,7 +51,7 @@ impl Passwords<'_> {
         let view = self.service.node.read()?;
         let revision = view.revision()?;
         let found = match (view.find(account)?, account) {
-            (Err(missing), ObjectSelector::LoginName(name)) => {
+            (Err(missing), ObjectSelector::Username(name)) => {
                 find_by_username_or_alias(&view, name)?.ok_or(missing)
             }
             (found, _) => found,

@@ -27,7 +27,7 @@ use crate::{
 /// Recent logins of one account, at all servers.
 #[derive(Debug)]
 pub struct RecentLogins {
-    /// Login name of the account.
+    /// Username of the account.
     pub login_name: String,
     /// Successful and failed logins, the newest first.
     pub entries: Vec<LoginEntry>,
@@ -224,7 +224,7 @@ impl<'a> Logins<'a> {
             sees_addresses: principal.account() == Some(account.id)
                 || is_admin(caller, &view, &principal)?,
             account: account.id,
-            login_name: account.login_name().to_owned(),
+            login_name: account.username().to_owned(),
         })
     }
 }

@@ -61,7 +61,7 @@ impl TokenCreationRequest {
 #[derive(Debug)]
 pub struct NewTokenWithSecret {
     /// Access token as it is stored, without its secret.
-    pub shown: TokenWithLoginName,
+    pub shown: TokenWithUsername,
     /// Text of the access token, for the program that will use it. The text contains the secret and
     /// cannot be read again later.
     pub text: Zeroizing<String>,
@@ -69,20 +69,23 @@ pub struct NewTokenWithSecret {
     pub only_confirms: bool,
 }
 
-/// Access token with the login name of its account.
+/// Access token with the username of its account.
 #[derive(Debug)]
-pub struct TokenWithLoginName {
+pub struct TokenWithUsername {
     /// Access token as it is stored, without its secret.
     pub token: AccountToken,
-    /// Login name of the access token's account.
+    /// Username of the access token's account.
     pub login_name: String,
 }
 
-impl TokenWithLoginName {
+impl TokenWithUsername {
     fn read(view: &ReadView, token: AccountToken) -> Result<Self, Fault> {
         let name = view.text_of(&token.account, LOGIN_NAME)?;
-        let login_name = name.unwrap_or_default();
-        Ok(Self { token, login_name })
+        let username = name.unwrap_or_default();
+        Ok(Self {
+            token,
+            login_name: username,
+        })
     }
 }
 
@@ -116,7 +119,7 @@ impl Tokens<'_> {
             // right to manage it.
             Err(_) => Action::Create(ObjectKind::Service, &[]),
         };
-        // Accounts with the help desk role may also create password links. If the login name in the
+        // Accounts with the help desk role may also create password links. If the username in the
         // request is mistyped, they get the error that there is no such account.
         let is_mistyped = found.is_err() && new.purpose == TokenPurpose::PasswordLink;
         let principal = if is_mistyped && caller.has_login() {
@@ -158,7 +161,7 @@ impl Tokens<'_> {
         Ok(created.answer(NewTokenWithSecret {
             only_confirms: source.transpose()?.flatten().is_some(),
             text: secret.text(id),
-            shown: TokenWithLoginName::read(&view, token)?,
+            shown: TokenWithUsername::read(&view, token)?,
         }))
     }
 
@@ -180,7 +183,7 @@ impl Tokens<'_> {
         after: Option<ApiTokenCursor>,
         limit: usize,
         consistency: ReadConsistency,
-    ) -> Result<AtRevision<ListPage<TokenWithLoginName, ApiTokenCursor>>, ServiceError> {
+    ) -> Result<AtRevision<ListPage<TokenWithUsername, ApiTokenCursor>>, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
         let found = match of {
             Some(named) => Some(self.service.node.read()?.find(named)?),
@@ -208,7 +211,7 @@ impl Tokens<'_> {
         };
         let shown = tokens
             .into_iter()
-            .map(|token| TokenWithLoginName::read(&view, token));
+            .map(|token| TokenWithUsername::read(&view, token));
         let items = shown.collect::<Result<_, _>>()?;
         AtRevision::read_from(&view, ListPage { items, next })
     }

@@ -16,8 +16,8 @@ use parking_lot::Mutex;
 use quorid_directory::{
     Action, AttributeEdit, ChangeAuthor, ChangeMetadata, Command, DirectoryObject, Effect,
     GROUP_NAME, GroupMemberEdits, HashChange, ImportedAccount, ImportedCredentials, LOGIN_NAME,
-    LoginName, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal,
-    Rejection, Schema, SourceStep, TokenPurpose, TokenSelector, provisioning::Control,
+    ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, Principal, Rejection, Schema,
+    SourceStep, TokenPurpose, TokenSelector, Username, provisioning::Control,
 };
 use quorid_node::{MembershipError, ServerUnavailable};
 use quorid_runtime::{
@@ -183,8 +183,8 @@ impl Audit<'_> {
                 _ if !line.actor.is_empty() => {}
                 (Some(name), _) => line.actor = ChangeAuthor::Admin(name.clone()).to_string(),
                 (None, Some(login)) => {
-                    let login_name = login.login_name().filter(|name| self.is_known(name));
-                    line.actor_login_name = login_name.map(ToString::to_string).unwrap_or_default();
+                    let username = login.username().filter(|name| self.is_known(name));
+                    line.actor_login_name = username.map(ToString::to_string).unwrap_or_default();
                     match login {
                         LoginCredentials::Token { token, .. } => line.token = token.id.to_string(),
                         LoginCredentials::Verified {
@@ -208,8 +208,8 @@ impl Audit<'_> {
     }
 
     /// Whether an account has this username. Any other text may be a mistyped password.
-    fn is_known(self, name: &LoginName) -> bool {
-        let selector = ObjectSelector::LoginName(name.clone());
+    fn is_known(self, name: &Username) -> bool {
+        let selector = ObjectSelector::Username(name.clone());
         let view = self.service.node.read();
         view.is_ok_and(|view| matches!(selector.find_in(&view, |id| view.object(id)), Ok(Ok(_))))
     }
@@ -274,13 +274,13 @@ impl Audit<'_> {
             actor: principal.actor().to_string(),
             ..AuditLine::default()
         };
-        // If the directory cannot be read, the audit line has no login name, and the request itself
+        // If the directory cannot be read, the audit line has no username, and the request itself
         // reports the error.
         if let Some(id) = principal.account()
             && let Ok(view) = self.service.node.read()
         {
             if let Ok(Some(account)) = view.object(&id) {
-                account.login_name().clone_into(&mut line.actor_login_name);
+                account.username().clone_into(&mut line.actor_login_name);
             }
             if let Principal::Token { id, .. } = principal {
                 line.token = id.to_string();
@@ -648,7 +648,7 @@ fn selector_line(named: &ObjectSelector) -> AuditLine {
         ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => {
             (id.to_string(), String::new())
         }
-        ObjectSelector::LoginName(name) => (String::new(), name.to_string()),
+        ObjectSelector::Username(name) => (String::new(), name.to_string()),
         ObjectSelector::GroupName(name) => (String::new(), name.to_string()),
     };
     AuditLine {

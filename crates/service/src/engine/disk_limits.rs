@@ -82,8 +82,8 @@ impl DirectoryService {
 #[cfg(test)]
 mod tests {
     use quorid_directory::{
-        AttributeEdit, GroupMemberEdits, HashChange, LOGIN_NAME, LoginName, ObjectSelector,
-        REAL_NAME,
+        AttributeEdit, GroupMemberEdits, HashChange, LOGIN_NAME, ObjectSelector, REAL_NAME,
+        Username,
     };
 
     use super::*;
@@ -105,7 +105,7 @@ mod tests {
     }
 
     fn ana() -> ObjectSelector {
-        ObjectSelector::LoginName(LoginName::parse("ana").expect("a name"))
+        ObjectSelector::Username(Username::parse("ana").expect("a name"))
     }
 
     fn members(add: Vec<ObjectSelector>, remove: Vec<ObjectSelector>) -> Operation {

@@ -64,7 +64,7 @@ impl DirectoryService {
         self.with_references(visibility.show(object))
     }
 
-    /// Adds the login names of accounts that an object refers to, such as a manager. Most objects
+    /// Adds the usernames of accounts that an object refers to, such as a manager. Most objects
     /// refer to no account.
     pub(crate) fn with_references(
         &self,

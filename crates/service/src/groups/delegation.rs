@@ -31,9 +31,9 @@ pub struct ShownRequest {
     pub request: Request,
     /// Name of the requested group.
     pub group_name: String,
-    /// Login name of the user.
+    /// Username of the user.
     pub login_name: String,
-    /// Real name of the user.
+    /// Full name of the user.
     pub real_name: String,
     /// Whether the request is open and somebody else's, and the client may change the group's members.
     pub may_answer: bool,
@@ -96,9 +96,9 @@ pub struct RosterEntry {
     pub id: ObjectId,
     /// User, service or group.
     pub kind: ObjectKind,
-    /// Login name, or name of a group.
+    /// Username, or name of a group.
     pub name: String,
-    /// Real name of a user.
+    /// Full name of a user.
     pub real_name: String,
     /// `None` if the membership is permanent.
     pub end: Option<Time>,
@@ -385,7 +385,7 @@ fn show(
     Ok(group.zip(user).map(|(group, user)| ShownRequest {
         request,
         group_name: group.group_name().to_owned(),
-        login_name: user.login_name().to_owned(),
+        login_name: user.username().to_owned(),
         real_name: user.text(REAL_NAME).to_owned(),
         may_answer,
     }))

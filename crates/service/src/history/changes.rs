@@ -62,12 +62,12 @@ pub struct VisibleChange {
     pub record: HistoryRecord,
     /// Whether the change was made from a network address, and the client may see it.
     pub address: bool,
-    /// Login names or group names for the ids in `record.members`, in the same order. The name of a
+    /// Usernames or group names for the ids in `record.members`, in the same order. The name of a
     /// deleted object is empty. [`ChangePageLimits::member_names`] may shorten the list.
     pub members: Vec<String>,
     /// Names for the ids in `record.ends`, likewise.
     pub ends: Vec<String>,
-    /// Login name of the account that made the change. Empty if the change was not made by an
+    /// Username of the account that made the change. Empty if the change was not made by an
     /// account.
     pub actor: String,
     /// Attribute definitions, to convert attribute numbers to names.
@@ -320,7 +320,7 @@ impl History<'_> {
         Ok(revertible)
     }
 
-    /// Whether undoing a change would give the client's own account another login name, which it may not choose.
+    /// Whether undoing a change would give the client's own account another username, which it may not choose.
     fn is_forbidden_renaming(
         self,
         view: &ReadView,

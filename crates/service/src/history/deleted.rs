@@ -1,9 +1,9 @@
-//! Deleted objects and reserved login names: listing them, restoring objects, and removing both
+//! Deleted objects and reserved usernames: listing them, restoring objects, and removing both
 //! permanently.
 
 use quorid_directory::{
-    Action, ChangeMetadata, Effect, LoginName, LoginNameReservation, ObjectId, ObjectKind,
-    ObjectSelector, ObjectView as _, Operation, Principal, RequestId, Revision, Time,
+    Action, ChangeMetadata, Effect, ObjectId, ObjectKind, ObjectSelector, ObjectView as _,
+    Operation, Principal, RequestId, Revision, Time, Username, UsernameReservation,
 };
 use tracing::info;
 
@@ -21,7 +21,7 @@ pub struct VisibleTombstone {
     pub shown: VisibleObject,
     /// Time and author of the object's deletion.
     pub deleted: ChangeMetadata,
-    /// Login name of the account that deleted the object, if it exists.
+    /// Username of the account that deleted the object, if it exists.
     pub actor: Option<String>,
     /// Revision at which the object was deleted.
     pub revision: Revision,
@@ -29,15 +29,15 @@ pub struct VisibleTombstone {
     pub until: Time,
 }
 
-/// Login name that is reserved for its last owner.
+/// Username that is reserved for its last owner.
 #[derive(Debug)]
-pub struct ReservedLoginName {
-    /// Reserved login name, and the id of its last owner.
-    pub reserved: LoginNameReservation,
-    /// Current login name of the reserved name's last owner. Empty if that account no longer
+pub struct ReservedUsername {
+    /// Reserved username, and the id of its last owner.
+    pub reserved: UsernameReservation,
+    /// Current username of the reserved name's last owner. Empty if that account no longer
     /// exists.
     pub owner: String,
-    /// Time at which the reservation of the login name ends.
+    /// Time at which the reservation of the username ends.
     pub until: Time,
 }
 
@@ -127,23 +127,23 @@ impl History<'_> {
         Ok(purged.answer(Some(change.kind)))
     }
 
-    /// Returns up to `limit` reserved login names that follow the reservation `after`, sorted by the ids of their last
+    /// Returns up to `limit` reserved usernames that follow the reservation `after`, sorted by the ids of their last
     /// owners.
     pub async fn reserved_names(
         self,
         caller: &Caller,
-        after: Option<LoginNameReservation>,
+        after: Option<UsernameReservation>,
         limit: usize,
         consistency: ReadConsistency,
-    ) -> Result<AtRevision<ListPage<ReservedLoginName, LoginNameReservation>>, ServiceError> {
+    ) -> Result<AtRevision<ListPage<ReservedUsername, UsernameReservation>>, ServiceError> {
         self.who_reads_deleted(caller, consistency).await?;
         let view = self.service.node.read()?;
         let (reserved, more) = view.reserved(after.as_ref(), limit)?;
         let mut names = Vec::with_capacity(reserved.len());
         for (reserved, until) in reserved {
             let owner = view.object(&reserved.owner)?;
-            names.push(ReservedLoginName {
-                owner: owner.map_or_else(String::new, |owner| owner.login_name().to_owned()),
+            names.push(ReservedUsername {
+                owner: owner.map_or_else(String::new, |owner| owner.username().to_owned()),
                 reserved,
                 until,
             });
@@ -152,11 +152,11 @@ impl History<'_> {
         AtRevision::read_from(&view, page)
     }
 
-    /// Ends the reservation of a login name before its time.
+    /// Ends the reservation of a username before its time.
     pub async fn free_name(
         self,
         caller: &Caller,
-        name: LoginName,
+        name: Username,
         request: Option<RequestId>,
     ) -> Result<AtRevision<()>, ServiceError> {
         let what = "freeing a reserved name";

@@ -188,7 +188,7 @@ impl<'a> Objects<'a> {
         let rejection = Rejection::SchemaViolation {
             attribute: view.schema().name(violation.option()),
             violation: SchemaViolation::ConflictingOption {
-                reason: violation.describe(after.login_name()),
+                reason: violation.describe(after.username()),
             },
         };
         Err(ServiceError::rejected(rejection, view.revision()?))

@@ -37,7 +37,7 @@ const FOUND_MAX: usize = 32;
 /// Number of objects that a search reads in its first step. If the search can use an index, this
 /// step does not wait for other searches.
 const FEW: usize = 16;
-/// Number of accounts that a search in the order of login names reads in one step.
+/// Number of accounts that a search in the order of usernames reads in one step.
 const NAMES_AT_ONCE: usize = 64;
 /// Target duration of one step of a search. A concurrent look-up of a single object may be delayed
 /// by two such steps: one when its request arrives, and one after its read barrier.
@@ -282,7 +282,7 @@ impl Reader {
         Ok(found.map(|object| self.visibility.redact(&object).into_owned()))
     }
 
-    /// Returns a reference as it is stored: the id of the account that it names by login name or id. `None` if there is
+    /// Returns a reference as it is stored: the id of the account that it names by username or id. `None` if there is
     /// no such account.
     pub fn resolve_reference(
         &self,
@@ -376,21 +376,21 @@ impl Reader {
         Ok(found)
     }
 
-    /// Like [`next`](Self::next) for accounts in the order of their login names. `after` is the last name that was
+    /// Like [`next`](Self::next) for accounts in the order of their usernames. `after` is the last name that was
     /// examined, and is updated.
-    pub async fn next_by_login_name(
+    pub async fn next_by_username(
         &self,
         search: &mut RunningDirectorySearch,
         after: &mut String,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
         self.wait_for_turn().await;
-        let names = self.view.login_names(after, NAMES_AT_ONCE)?;
+        let names = self.view.usernames(after, NAMES_AT_ONCE)?;
         search.has_ended = names.len() < NAMES_AT_ONCE;
         search.examined += names.len();
         let mut found = Vec::new();
         for (name, id) in names {
             if let Some(account) = self.object(&id)?
-                && account.login_name() == name
+                && account.username() == name
                 && search.filter.matches(&self.view, &account)?
             {
                 found.push(account);
@@ -489,7 +489,7 @@ impl Reader {
         })
     }
 
-    /// Returns the login name of an account, or the group name of a group.
+    /// Returns the username of an account, or the group name of a group.
     pub fn name_of(&self, kind: ObjectKind, id: &ObjectId) -> Result<Option<String>, ServiceError> {
         let by = match kind {
             ObjectKind::User | ObjectKind::Service => LOGIN_NAME,
@@ -498,7 +498,7 @@ impl Reader {
         Ok(self.view.text_of(id, by)?)
     }
 
-    /// Returns the kind and login name of the account that made a change, if the account still
+    /// Returns the kind and username of the account that made a change, if the account still
     /// exists.
     pub fn actor(
         &self,
@@ -508,7 +508,7 @@ impl Reader {
             return Ok(None);
         };
         let account = self.view.object(id)?;
-        Ok(account.map(|account| (account.kind, account.login_name().to_owned())))
+        Ok(account.map(|account| (account.kind, account.username().to_owned())))
     }
 
     /// Returns the names of all groups that contain an account or group, directly or through other
@@ -530,7 +530,7 @@ impl Reader {
         Ok(groups.collect())
     }
 
-    /// Returns the login name of the account with which the client reads the directory. Returns
+    /// Returns the username of the account with which the client reads the directory. Returns
     /// none if the client has no account, or if no login was checked because unauthenticated
     /// clients may read the directory.
     pub fn reader(&self) -> Result<Option<String>, ServiceError> {

@@ -39,7 +39,7 @@ use quorid_runtime::access::AccessDenied;
 
 use crate::{
     AtRevision, Caller, LoginCredentials, PasswordChange, Permissions, ServiceError, VisibleObject,
-    authentication::{guard::LoginAttempt, login_names::is_name_of},
+    authentication::{guard::LoginAttempt, usernames::is_name_of},
     engine::audit::claim_line,
 };
 
@@ -241,13 +241,13 @@ impl Permissions<'_> {
         account: &DirectoryObject,
     ) -> Result<Option<&'c ClearTextPassword>, ServiceError> {
         let Some(LoginCredentials::Password {
-            login_name,
+            login_name: username,
             password,
         }) = &caller.login
         else {
             return Ok(None);
         };
-        Ok(is_name_of(&self.service.node.read()?, login_name, account)?.then_some(password))
+        Ok(is_name_of(&self.service.node.read()?, username, account)?.then_some(password))
     }
 
     fn load_change_target(

@@ -90,7 +90,7 @@ impl Permissions<'_> {
             sessions,
         };
         // Whether a user may change an attribute depends only on the roles that may change it, and
-        // on whether it is the login name. So one check for each combination is enough.
+        // on whether it is the username. So one check for each combination is enough.
         let mut answers: Vec<((WriteAccess, bool), bool)> = Vec::new();
         for row in view.schema().rows() {
             if !row.kinds.contains(&object.kind) || row.number == LOGIN_NAME && !renames {

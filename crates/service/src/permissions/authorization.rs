@@ -138,7 +138,7 @@ impl Permissions<'_> {
         Ok(())
     }
 
-    /// Whether an account may change its own login name. Accounts with the admin role always
+    /// Whether an account may change its own username. Accounts with the admin role always
     /// may. For accounts without a role, the configuration decides. Accounts with only other roles
     /// never may.
     pub(crate) fn may_rename_itself(

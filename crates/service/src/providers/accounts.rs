@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorid_directory::{
     AttributeEdit, AttributeSyntax, AttributeValue, DirectoryObject, FAMILY_NAME, FOLLOWS_CLAIM,
-    GIVEN_NAME, LOGIN_NAME, LoginName, MAIL, OauthSyntax, ObjectId, ObjectView as _, PROVIDER_LINK,
-    Principal, REAL_NAME, Rejection, Schema, SearchKey, is_privileged,
+    GIVEN_NAME, LOGIN_NAME, MAIL, OauthSyntax, ObjectId, ObjectView as _, PROVIDER_LINK, Principal,
+    REAL_NAME, Rejection, Schema, SearchKey, Username, is_privileged,
     providers::{Link, Permission, Refusal, Step, followed_claims},
 };
 use quorid_oidc::provider::Identity;
@@ -225,7 +225,7 @@ fn membership_changes(
     let present: BTreeSet<_> = view.groups_of(user)?.into_iter().collect();
     let mut candidates = present.clone();
     for (claim, value) in identity.pairs() {
-        let followed = AttributeValue::Text(format!("{}:{claim}={value}", provider.login_name()));
+        let followed = AttributeValue::Text(format!("{}:{claim}={value}", provider.username()));
         if AttributeSyntax::Oauth(OauthSyntax::ProviderClaim).accepts(&followed) {
             candidates.extend(view.indexed(&SearchKey::new(FOLLOWS_CLAIM, &followed))?);
         }
@@ -274,9 +274,9 @@ fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdi
         ))
     };
     let is_free = |name: &&str| {
-        !LoginName::parse(name).is_ok_and(|name| SYSTEM_NAMES.contains(&name.as_str()))
+        !Username::parse(name).is_ok_and(|name| SYSTEM_NAMES.contains(&name.as_str()))
     };
-    let Some(login_name) = first(
+    let Some(username) = first(
         LOGIN_NAME,
         &names.into_iter().filter(is_free).collect::<Vec<_>>(),
     ) else {
@@ -296,7 +296,7 @@ fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdi
         first(FAMILY_NAME, &[family]),
         first(MAIL, &[mail]),
     ];
-    Ok([login_name]
+    Ok([username]
         .into_iter()
         .chain(others.into_iter().flatten())
         .collect())

@@ -13,7 +13,7 @@ use crate::{AtRevision, Caller, ReadConsistency, ServiceError};
 pub struct ShownLink {
     /// Id of the provider.
     pub provider: ObjectId,
-    /// Login name of the provider; empty if it is deleted.
+    /// Username of the provider; empty if it is deleted.
     pub provider_name: String,
     /// Name of the provider on the login page; empty if it is deleted.
     pub provider_label: String,
@@ -50,7 +50,7 @@ impl Providers<'_> {
         let mut shown = Vec::new();
         for link in links(&account) {
             let provider = view.object(&link.provider)?;
-            let name = provider.as_ref().map_or("", DirectoryObject::login_name);
+            let name = provider.as_ref().map_or("", DirectoryObject::username);
             let label = provider
                 .as_ref()
                 .map(|provider| provider.text(APP_NAME))

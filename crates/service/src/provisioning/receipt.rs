@@ -36,7 +36,7 @@ const NOT_FOUND: &str = "the user had access, but searches find no account; some
 /// The state of an account in all apps that it concerns.
 #[derive(Debug)]
 pub struct Receipt {
-    /// Login name of the account.
+    /// Username of the account.
     pub login_name: String,
     /// Revision of the last change of the account or of its memberships.
     pub revision: Revision,
@@ -53,7 +53,7 @@ pub struct Receipt {
 pub struct Confirmation {
     /// Id of the app.
     pub app_id: ObjectId,
-    /// Login name of the app.
+    /// Username of the app.
     pub app: String,
     /// Protocol of the target; `None` in [`Receipt::by_hand`].
     pub protocol: Option<Protocol>,
@@ -221,15 +221,15 @@ impl Deliveries<'_> {
         if !receipt.has_left {
             return Err(Error::Invalid(format!(
                 "{} is not a disabled, expired or deleted user",
-                user.login_name()
+                user.username()
             )));
         }
         let mut lines = receipt.confirmations.iter().chain(&receipt.by_hand);
         if !lines.any(|line| line.app_id == app.id) {
             return Err(Error::Invalid(format!(
                 "the deprovisioning status of {} has no entry for {}",
-                user.login_name(),
-                app.login_name()
+                user.username(),
+                app.username()
             )));
         }
         let tick = Tick {
@@ -299,7 +299,7 @@ impl Deliveries<'_> {
         }
         confirmations.sort_by(|a, b| a.app.cmp(&b.app));
         let receipt = Receipt {
-            login_name: account.login_name().to_owned(),
+            login_name: account.username().to_owned(),
             revision,
             has_left,
             confirmations,
@@ -433,7 +433,7 @@ fn confirmation(
     }
     Ok(Confirmation {
         app_id: app.id,
-        app: app.login_name().to_owned(),
+        app: app.username().to_owned(),
         protocol,
         answer,
         tick,

@@ -22,7 +22,7 @@ const BEHIND_MS: u64 = 3_000;
 pub struct Status {
     /// App and protocol.
     pub id: TargetId,
-    /// Login name of the app.
+    /// Username of the app.
     pub app: String,
     /// The target's URL.
     pub address: String,
@@ -225,7 +225,7 @@ impl TargetView {
             .find_map(|(holds, state)| holds.then_some(state));
         Ok(Status {
             id: target.id,
-            app: self.app.login_name().to_owned(),
+            app: self.app.username().to_owned(),
             address: self.app.text(target.id.protocol.address()).to_owned(),
             secret_fingerprint: String::new(),
             header_fingerprint: String::new(),

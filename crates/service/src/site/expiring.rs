@@ -68,7 +68,7 @@ impl ClusterCertificates<'_> {
                 continue;
             };
             let app = quorid_directory::ObjectView::object(&view, &client.app.id)?;
-            let name = app.as_ref().map_or("", DirectoryObject::login_name);
+            let name = app.as_ref().map_or("", DirectoryObject::username);
             all.push(Expiring {
                 item: format!("the client secret for {name}"),
                 begins: last.created.time,

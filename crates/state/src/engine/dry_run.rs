@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use quorid_directory::{
     AccountToken, Command, CommandOutcome, Decision, Expiry, GroupMemberChange, GroupMembership,
-    HistoryRecordSummary, HolderName, LoginNameReservation, ObjectId, ObjectKind, RequestId,
-    Revision, RuleSet, SsoConfiguration, StagedChange, StagedChangeId, StateView, StoredHash, Time,
-    TokenId, UniqueValueKey, decide,
+    HistoryRecordSummary, HolderName, ObjectId, ObjectKind, RequestId, Revision, RuleSet,
+    SsoConfiguration, StagedChange, StagedChangeId, StateView, StoredHash, Time, TokenId,
+    UniqueValueKey, UsernameReservation, decide,
     provisioning::{Item, ProvisioningTarget, RemoteCopy, TargetId},
 };
 use quorid_storage::{Fault, StateTableReader as _};

@@ -192,7 +192,7 @@ macro_rules! uncached_lookups {
                 = $crate::engine::single_values::sweep_cursor;
             invitation(account: &ObjectId) -> Option<quorid_directory::AccountInvitation>
                 = $crate::accounts::account_invitation::find;
-            reserved_until(reserved: &LoginNameReservation) -> Option<Time>
+            reserved_until(reserved: &UsernameReservation) -> Option<Time>
                 = expirations::reserved_until;
             reserved_of(owner: &ObjectId) -> Vec<(UniqueValueKey, Time)> = expirations::reserved_of;
             revoked_until(holder: &HolderName) -> Option<Time> = revocation::until;

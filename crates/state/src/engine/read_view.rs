@@ -10,9 +10,9 @@ use data_encoding::HEXLOWER;
 use quorid_directory::{
     AccountToken, AttributeNumber, AttributeValue, ChangeRecord, DirectoryHistoryReader as _,
     DirectoryObject, DirectorySetting, FeatureLevel, GROUP_NAME, GroupMembership, HistoryRecord,
-    HolderName, LOGIN_NAME, LoginNameReservation, LogoutNotice, ObjectChangeSummary, ObjectId,
-    ObjectKind, ObjectSelector, ObjectView as _, Rejection, Restore, Revision, Schema, SearchKey,
-    Time, TokenId, Tombstone, UniqueValueKey, all_groups_of, last_record_of_deleted,
+    HolderName, LOGIN_NAME, LogoutNotice, ObjectChangeSummary, ObjectId, ObjectKind,
+    ObjectSelector, ObjectView as _, Rejection, Restore, Revision, Schema, SearchKey, Time,
+    TokenId, Tombstone, UniqueValueKey, UsernameReservation, all_groups_of, last_record_of_deleted,
     object_in_first_answer,
 };
 use quorid_storage::{Fault, StatePosition, StateReadView, StateTableReader};
@@ -260,13 +260,13 @@ impl ReadView {
         self.rows.count(&tombstone::TABLE)
     }
 
-    /// One page of the login names that are reserved because an account had them earlier, with the end of each
+    /// One page of the usernames that are reserved because an account had them earlier, with the end of each
     /// reservation. Begins after the name `after` and has at most `limit` names. Also returns whether there are more.
     pub fn reserved(
         &self,
-        after: Option<&LoginNameReservation>,
+        after: Option<&UsernameReservation>,
         limit: usize,
-    ) -> Result<(Vec<(LoginNameReservation, Time)>, bool), Fault> {
+    ) -> Result<(Vec<(UsernameReservation, Time)>, bool), Fault> {
         let (mut found, mut more) = (Vec::new(), false);
         expirations::scan_reserved(&*self.rows, after, |reserved, until| {
             more = found.len() == limit;
@@ -319,9 +319,9 @@ impl ReadView {
         }
     }
 
-    /// Up to `limit` login names that follow `after` in the order of their bytes, each with its account. The account may
+    /// Up to `limit` usernames that follow `after` in the order of their bytes, each with its account. The account may
     /// have been deleted, or have another name now.
-    pub fn login_names(&self, after: &str, limit: usize) -> Result<Vec<(String, ObjectId)>, Fault> {
+    pub fn usernames(&self, after: &str, limit: usize) -> Result<Vec<(String, ObjectId)>, Fault> {
         let after = UniqueValueKey {
             attribute: LOGIN_NAME,
             key: after.into(),

@@ -9,9 +9,9 @@ use std::{
 use quorid_directory::{
     AccountToken, CommandOutcome, CommandReply, ExpiringItem, Expiry, FeatureLevel,
     GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary, HolderName, Impact,
-    LazyRules, LoginNameReservation, ObjectId, ObjectKind, RequestId, Revision, RuleSet, Schema,
-    SsoConfiguration, StagedChange, StagedChangeId, StateChangeEvent, StateView, StoredHash, Time,
-    TokenId, UniqueValueKey, decide,
+    LazyRules, ObjectId, ObjectKind, RequestId, Revision, RuleSet, Schema, SsoConfiguration,
+    StagedChange, StagedChangeId, StateChangeEvent, StateView, StoredHash, Time, TokenId,
+    UniqueValueKey, UsernameReservation, decide,
     provisioning::{Item, ProvisioningTarget, RemoteCopy, TargetId},
     reject_above_level,
 };

@@ -2,10 +2,10 @@
 //! alone, because each needs ids from an earlier one.
 
 use quorid_directory::{
-    AttributeEdit, Command, FactorCredential, FirstPasskey, LoginName, NewSecondFactor,
-    NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, Operation, Principal, RealName, Revision,
+    AttributeEdit, Command, FactorCredential, FirstPasskey, FullName, NewSecondFactor,
+    NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, Operation, Principal, Revision,
     SecondFactorKind, SecondFactorLogin, SecondFactorProof, StoredHash, TokenId, TokenLabel,
-    TokenPurpose, TokenScope, TokenSecretDigest,
+    TokenPurpose, TokenScope, TokenSecretDigest, Username,
 };
 
 use super::log_entries::command;
@@ -27,8 +27,8 @@ pub(super) fn commands() -> Vec<Command> {
         id: USER,
         kind: ObjectKind::User,
         edits: vec![
-            AttributeEdit::login_name(&LoginName::parse("ana").expect("a login name")),
-            AttributeEdit::real_name(&RealName::parse("Ana").expect("a real name")),
+            AttributeEdit::username(&Username::parse("ana").expect("a login name")),
+            AttributeEdit::full_name(&FullName::parse("Ana").expect("a real name")),
         ],
         verifier: Some(hash.expect("a password hash")),
         members: Vec::new(),

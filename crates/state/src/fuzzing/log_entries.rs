@@ -7,8 +7,8 @@ use bytes::Bytes;
 use prost::Message as _;
 use quorid_directory::{
     AttributeEdit, AttributeValue, ClientAddress, Command, CommandReply, CommonName, EditAction,
-    FeatureLevel, HashChange, LoginName, MemoryState, ObjectId, ObjectKind, ObjectSelector,
-    Operation, Principal, RealName, RequestId, Revision, Schema, StoredHash, Time,
+    FeatureLevel, FullName, HashChange, MemoryState, ObjectId, ObjectKind, ObjectSelector,
+    Operation, Principal, RequestId, Revision, Schema, StoredHash, Time, Username,
 };
 use quorid_storage::{
     Fault, RaftLogPosition, StateStoreOptions,
@@ -102,8 +102,8 @@ fn is_supported(command: &[u8]) -> bool {
 
 /// Initial inputs for the fuzzer: log entries, and the commands, objects, outcomes and changes that they contain.
 pub fn seeds() -> Vec<Vec<u8>> {
-    let name = |text: &str| LoginName::parse(text).expect("a login name");
-    let real_name = || RealName::parse("Some One").expect("a real name");
+    let name = |text: &str| Username::parse(text).expect("a login name");
+    let full_name = || FullName::parse("Some One").expect("a real name");
     let verifier = || StoredHash::parse("$argon2id$v=19$m=8,t=1,p=1$c2FsdA$aGFzaA").expect("valid");
     let id = |number: u8| ObjectId::from_bytes([number; 16]);
     let phone = |action: fn(Vec<AttributeValue>) -> EditAction| AttributeEdit {
@@ -117,8 +117,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
         id: id(number),
         kind: ObjectKind::User,
         edits: vec![
-            AttributeEdit::login_name(&name(text)),
-            AttributeEdit::real_name(&real_name()),
+            AttributeEdit::username(&name(text)),
+            AttributeEdit::full_name(&full_name()),
             phone(EditAction::Add),
         ],
         verifier: with_password.then(verifier),
@@ -135,14 +135,14 @@ pub fn seeds() -> Vec<Vec<u8>> {
         target,
         expected_version: None,
     };
-    let by_name = |text| ObjectSelector::LoginName(name(text));
+    let by_name = |text| ObjectSelector::Username(name(text));
     let operations = [
         create(1, "ana", true),
         create(2, "ANA", false),
         change(
             by_name("ana"),
             vec![
-                AttributeEdit::login_name(&name("νίκος")),
+                AttributeEdit::username(&name("νίκος")),
                 phone(EditAction::Replace),
             ],
             HashChange::Keep,

@@ -1,9 +1,7 @@
-//! Reserved login names, and the index that finds tombstones and reserved names by their expiry
+//! Reserved usernames, and the index that finds tombstones and reserved names by their expiry
 //! time.
 
-use quorid_directory::{
-    ExpiringItem, Expiry, LoginNameReservation, ObjectId, Time, UniqueValueKey,
-};
+use quorid_directory::{ExpiringItem, Expiry, ObjectId, Time, UniqueValueKey, UsernameReservation};
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
 };
@@ -16,7 +14,7 @@ use crate::{
     table,
 };
 
-/// Reserved unique values, such as the former login name of an account. Key: id of the last owner
+/// Reserved unique values, such as the former username of an account. Key: id of the last owner
 /// (16 bytes) and the value's key in the table `unique`. Value: time at which the reservation ends
 /// (8 bytes, big-endian, Unix ms).
 pub(crate) const RESERVED: StateTable = table(11, "reserved", check_reserved);
@@ -84,7 +82,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
 
 pub(crate) fn reserved_until(
     rows: &impl StateTableReader,
-    reserved: &LoginNameReservation,
+    reserved: &UsernameReservation,
 ) -> Result<Option<Time>, Fault> {
     rows.get(&RESERVED, &reserved_key(reserved), time)
 }
@@ -104,8 +102,8 @@ pub(crate) fn reserved_of(
 /// returns false.
 pub(crate) fn scan_reserved(
     rows: &impl StateTableReader,
-    after: Option<&LoginNameReservation>,
-    mut row: impl FnMut(LoginNameReservation, Time) -> Result<bool, Fault>,
+    after: Option<&UsernameReservation>,
+    mut row: impl FnMut(UsernameReservation, Time) -> Result<bool, Fault>,
 ) -> Result<(), Fault> {
     let after = after.map(reserved_key);
     rows.scan(&RESERVED, after.as_deref(), |key, until| {
@@ -115,7 +113,7 @@ pub(crate) fn scan_reserved(
 
 pub(crate) fn reserve(
     batch: &mut TableWriteBatch<'_>,
-    reserved: &LoginNameReservation,
+    reserved: &UsernameReservation,
     until: Time,
 ) -> Result<(), Fault> {
     batch.insert(&RESERVED, &reserved_key(reserved), &until.0.to_be_bytes())?;
@@ -124,7 +122,7 @@ pub(crate) fn reserve(
 
 pub(crate) fn end_reservation(
     batch: &mut TableWriteBatch<'_>,
-    reserved: &LoginNameReservation,
+    reserved: &UsernameReservation,
 ) -> Result<(), Fault> {
     let until = reserved_until(batch, reserved)?.ok_or_else(|| missing("reservation"))?;
     batch.remove(&RESERVED, &reserved_key(reserved))?;
@@ -152,14 +150,14 @@ pub(crate) fn first(rows: &impl StateTableReader, limit: usize) -> Result<Vec<Ex
     first_rows(rows, &TABLE, None, limit, |key, _| due_of(key))
 }
 
-fn reserved_key(reserved: &LoginNameReservation) -> Vec<u8> {
+fn reserved_key(reserved: &UsernameReservation) -> Vec<u8> {
     let owner = reserved.owner.as_bytes().as_slice();
     [owner, &unique::row_key(&reserved.key)].concat()
 }
 
-fn reserved_of_key(key: &[u8]) -> Result<LoginNameReservation, Fault> {
+fn reserved_of_key(key: &[u8]) -> Result<UsernameReservation, Fault> {
     let (owner, key) = key.split_at_checked(16).unwrap_or_default();
-    Ok(LoginNameReservation {
+    Ok(UsernameReservation {
         owner: object_id(owner)?,
         key: unique::unique_key(key).ok_or_else(|| missing("reserved value"))?,
     })

@@ -336,7 +336,7 @@ stored_oneof! {
 stored_oneof! {
     ObjectSelector as selector::Selector in Selector.selector, required as "selector" {
         AccountId(id) => Id(id),
-        LoginName(name) => LoginName(name),
+        Username(name) => LoginName(name),
         GroupId(id) => GroupId(id),
         GroupName(name) => GroupName(name),
     }

@@ -1,7 +1,7 @@
-//! Index of objects by their unique values, such as login names.
+//! Index of objects by their unique values, such as usernames.
 //!
 //! **Invariant:** one index maps each unique value to its object. A deleted object keeps its rows there while it can be
-//! restored, and so does the last owner of a reserved login name. So a row may lead to an object that does not have the
+//! restored, and so does the last owner of a reserved username. So a row may lead to an object that does not have the
 //! value, and readers check. See docs/decisions/objects.md. The index has each value as it is spelled. The exact
 //! spelling decides, and `spelling.rs` in `directory` finds the others.
 
@@ -19,7 +19,7 @@ use crate::{
     table,
 };
 
-/// Unique attribute values, such as login names. Key: number of the attribute (4 bytes, big-endian) and the value's
+/// Unique attribute values, such as usernames. Key: number of the attribute (4 bytes, big-endian) and the value's
 /// key. Value: id of the object that has the value.
 pub(crate) const TABLE: StateTable = StateTable {
     shape: TableKeyValueTypes::BytesToId,
@@ -49,7 +49,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     Ok(())
 }
 
-/// Returns true if a unique value may belong to a deleted object, or may be a reserved login name.
+/// Returns true if a unique value may belong to a deleted object, or may be a reserved username.
 fn may_be_held(batch: &TableWriteBatch<'_>, key: &[u8], id: &ObjectId) -> Result<bool, Fault> {
     let of = unique_key(key).map(|key| key.attribute);
     Ok(of == Some(LOGIN_NAME) || object::find(batch, id)?.is_none())

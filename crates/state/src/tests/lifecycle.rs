@@ -57,7 +57,7 @@ fn setup() -> impl Iterator<Item = Action> {
         .chain([
             create_group(OWNED, OWNED),
             create_group(RULED, RULED),
-            set(group(OWNED), "owned_by", login_name(OWNER).as_str()),
+            set(group(OWNED), "owned_by", username(OWNER).as_str()),
             set(group(OWNED), "takes_requests", "true"),
             set(group(OWNED), "review_period", "10d"),
             Operation::Configure(settings.to_vec()),

@@ -13,8 +13,8 @@ use quorid_storage::{
 use tempfile::TempDir;
 
 use super::{
-    command, create, create_group, create_token, define, definition, filled, login_name, object_id,
-    store,
+    command, create, create_group, create_token, define, definition, filled, object_id, store,
+    username,
 };
 use crate::{
     DirectoryStore,
@@ -120,7 +120,7 @@ fn a_damaged_snapshot_is_refused_and_the_state_is_unchanged() {
 }
 
 /// Creates a directory state with three accounts, a group that has the first account as a member,
-/// an account that was deleted while it was in the group, and a reserved login name that the third
+/// an account that was deleted while it was in the group, and a reserved username that the third
 /// account had earlier.
 fn with_a_group(folder: &TempDir) -> DirectoryStore {
     let store = filled(folder, 3);
@@ -164,7 +164,7 @@ fn with_a_group(folder: &TempDir) -> DirectoryStore {
             let rename = Operation::Change {
                 target: ObjectSelector::AccountId(object_id(2)),
                 expected_version: None,
-                edits: vec![AttributeEdit::login_name(&login_name(61))],
+                edits: vec![AttributeEdit::username(&username(61))],
                 verifier: HashChange::Keep,
                 members: None,
             };

@@ -15,13 +15,13 @@ fn account_id(number: u64) -> ObjectId {
 }
 
 fn create_account(number: u64) -> Operation {
-    let name = LoginName::parse(&format!("name{number}")).expect("valid");
+    let name = Username::parse(&format!("name{number}")).expect("valid");
     Operation::Create {
         id: account_id(number),
         kind: ObjectKind::User,
         edits: vec![
-            AttributeEdit::login_name(&name),
-            AttributeEdit::real_name(&RealName::parse("Some One").expect("valid")),
+            AttributeEdit::username(&name),
+            AttributeEdit::full_name(&FullName::parse("Some One").expect("valid")),
         ],
         verifier: None,
         members: Vec::new(),

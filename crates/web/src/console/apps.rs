@@ -224,7 +224,7 @@ async fn with_secret(visit: &Visit, named: &ObjectSelector) -> Result<Reply, Ser
 }
 
 fn secret_page(visit: &Visit, app: &DirectoryObject, secret: &str) -> Result<Page, ServiceError> {
-    let mut page = Page::new(format!("Settings for {}", app.login_name()))
+    let mut page = Page::new(format!("Settings for {}", app.username()))
         .with_success("Copy the client secret now: it is shown only once, and no server stores it.")
         .link("I have copied it", path(&app.id));
     let (settings, addresses) = settings(visit, app, Some(secret))?;

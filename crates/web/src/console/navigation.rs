@@ -23,8 +23,8 @@ pub(super) fn frame(visit: &Visit) -> NavigationBar {
     let account = &visit.visitor.account;
     let is_admitted = !visit.visitor.must_add_factor;
     let mut frame = NavigationBar {
-        name: account.login_name().to_owned(),
-        avatar: Avatar::of_account(account.login_name(), account.text(REAL_NAME)),
+        name: account.username().to_owned(),
+        avatar: Avatar::of_account(account.username(), account.text(REAL_NAME)),
         is_staff: is_admitted && visit.is_staff(),
         entries: Vec::new(),
         own: Vec::new(),

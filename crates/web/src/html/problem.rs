@@ -133,8 +133,8 @@ fn weak_password(language: Language, why: WeakPasswordReason) -> String {
             return language.plural("password-short", chars_min as u64, &[]);
         }
         WeakPasswordReason::Common => "password-common",
-        WeakPasswordReason::LoginName => "password-login-name",
-        WeakPasswordReason::RealName => "password-real-name",
+        WeakPasswordReason::Username => "password-login-name",
+        WeakPasswordReason::FullName => "password-real-name",
         WeakPasswordReason::Email => "password-email",
         WeakPasswordReason::SiteName => "password-site-name",
         WeakPasswordReason::Predictable => "password-predictable",
@@ -323,7 +323,7 @@ mod tests {
             AccessDenied::BarePassword.into(),
             ServiceError::SourceUnavailable,
             PasswordHashingError::Busy { queue: 1 }.into(),
-            PasswordHashingError::Weak(WeakPasswordReason::RealName).into(),
+            PasswordHashingError::Weak(WeakPasswordReason::FullName).into(),
             ServiceError::TooManyFailures {
                 wait: Duration::from_secs(61),
             },

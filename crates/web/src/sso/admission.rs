@@ -40,7 +40,7 @@ pub(super) fn report(
         ),
         LoginRefusal::App(_) => ("refusal-app", name.clone()),
     };
-    let reason = format!("{} has no access to {denied}", account.login_name());
+    let reason = format!("{} has no access to {denied}", account.username());
     request.service().audit().client_refused(
         &request.caller,
         "issue_token",
@@ -59,7 +59,7 @@ pub(super) fn report(
     };
     let language = request.language(Some(account));
     let values = [
-        ("name", account.login_name()),
+        ("name", account.username()),
         ("app", name),
         ("reason", &why),
     ];

@@ -22,7 +22,7 @@ pub(super) fn page(
 ) -> BrowserReply {
     let language = visitor.language(request);
     let values = [("app", app.registration.name.as_str())];
-    let login_name = visitor.user.account.login_name();
+    let username = visitor.user.account.username();
     let mut section = PageSection::default().lead(language.format("consent-lead", &values));
     for scope in pending.request.scopes.iter() {
         section = section.item(scopes::describe(language, scope));
@@ -51,7 +51,7 @@ pub(super) fn page(
     };
     let page = Page::new(language.format("consent-title", &values))
         .language(language)
-        .lead(language.format("login-as", &[("name", login_name)]))
+        .lead(language.format("login-as", &[("name", username)]))
         .section(section.form(form("allow", language.text("consent-allow"), false)))
         .section(PageSection::default().form(form("deny", language.text("consent-cancel"), true)));
     BrowserReply::Page(page)

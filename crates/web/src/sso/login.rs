@@ -145,15 +145,15 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     Ok(page_or_login(request, forms, &parameters, hint).await)
 }
 
-/// Shows the login page with `login_name` filled in, or handles its form.
+/// Shows the login page with `username` filled in, or handles its form.
 async fn page_or_login(
     request: &SsoHttpRequest,
     forms: LoginForms<'_>,
     form: &FormValues,
-    login_name: &str,
+    username: &str,
 ) -> BrowserReply {
     if !request.is_post {
-        return BrowserReply::Page(forms.first_page(login_name));
+        return BrowserReply::Page(forms.first_page(username));
     }
     if !forms::is_same_origin(&request.headers, &request.uri) {
         let text = forms.language.text("login-other-site");

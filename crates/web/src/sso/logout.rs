@@ -93,7 +93,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
                     language.format("logout-by-app", &[("app", &app.registration.name)])
                 }
                 (None, Some(user)) => {
-                    language.format("login-as", &[("name", user.account.login_name())])
+                    language.format("login-as", &[("name", user.account.username())])
                 }
                 (None, None) => language.text("logout-apps-remain").to_owned(),
             };

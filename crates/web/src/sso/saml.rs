@@ -7,7 +7,7 @@ use std::fmt::Display;
 use axum::response::{IntoResponse as _, Response};
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use http::{StatusCode, header};
-use quorid_directory::{LoginName, ObjectSelector};
+use quorid_directory::{ObjectSelector, Username};
 use quorid_oidc::{
     AuthorizationRequest, NonRedirectableError, OidcPromptParameter, PendingAuthorization,
     STATE_BYTES_MAX, SamlLogin, closest_redirect_uri,
@@ -169,7 +169,7 @@ pub(super) fn find_app(
     request: &SsoHttpRequest,
     text: &str,
 ) -> Result<Option<SsoApp>, ServiceError> {
-    let by_name = || LoginName::parse(text).ok().map(ObjectSelector::LoginName);
+    let by_name = || Username::parse(text).ok().map(ObjectSelector::Username);
     let named = text
         .parse()
         .ok()

@@ -236,22 +236,22 @@ impl DirectoryModelFromCommittedLog {
         let (which, made) = match (asked, change.done) {
             (
                 TestClientRequest::Create {
-                    login_name,
-                    real_name,
+                    login_name: username,
+                    real_name: full_name,
                     numbered,
                     ..
                 },
                 ObjectChangeKind::Created,
             ) => {
-                let named = object.login_name() == login_name.login_name.as_str();
+                let named = object.username() == username.login_name.as_str();
                 let numbered = object.values(POSIX_NUMBER).is_empty() != *numbered;
                 (
                     None,
-                    named && numbered && object.text(REAL_NAME) == real_name,
+                    named && numbered && object.text(REAL_NAME) == full_name,
                 )
             }
             (TestClientRequest::Rename { account, to, .. }, ObjectChangeKind::Changed) => {
-                (Some(account), object.login_name() == to.login_name.as_str())
+                (Some(account), object.username() == to.login_name.as_str())
             }
             (TestClientRequest::SetPassword { account, .. }, ObjectChangeKind::Changed) => {
                 (Some(account), object.password_version.is_some())
@@ -266,7 +266,7 @@ impl DirectoryModelFromCommittedLog {
                 match account {
                     TestRequestAccountSelector::Id(id) => object.id.to_string() == *id,
                     TestRequestAccountSelector::Name(name) => {
-                        object.login_name() == name.login_name.as_str()
+                        object.username() == name.login_name.as_str()
                     }
                 },
             ),

@@ -1,5 +1,5 @@
 //! Independent model of the retention rules: deleted accounts and groups can be restored for some time, and released
-//! login names stay reserved for their last owner. Until then, no other account or group may get their unique values.
+//! usernames stay reserved for their last owner. Until then, no other account or group may get their unique values.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use quorid_directory::{
     Retention, Schema, StateChangeEvent, Time, UniqueValueKey,
 };
 
-/// Deleted accounts and groups and reserved login names, with the times at which their retention ends.
+/// Deleted accounts and groups and reserved usernames, with the times at which their retention ends.
 #[derive(Default)]
 pub(super) struct DeletedObjectRetentionModel {
     settings: BTreeMap<DirectorySetting, u64>,
@@ -16,7 +16,7 @@ pub(super) struct DeletedObjectRetentionModel {
     objects: BTreeMap<ObjectId, DirectoryObject>,
     /// Deleted accounts and groups that can still be restored, each with the time at which that ends.
     deleted: BTreeMap<ObjectId, (DirectoryObject, Time)>,
-    /// Released login names, each with its last owner and the time at which the reservation ends.
+    /// Released usernames, each with its last owner and the time at which the reservation ends.
     reserved: BTreeMap<UniqueValueKey, (ObjectId, Time)>,
 }
 
@@ -37,7 +37,7 @@ impl DeletedObjectRetentionModel {
         } else {
             self.clock.max(command.time)
         };
-        // A deleted object or reserved login name whose retention has expired stays expired, even if a wrong clock
+        // A deleted object or reserved username whose retention has expired stays expired, even if a wrong clock
         // ended the retention.
         let deleted = self.deleted.values_mut().map(|(_, until)| until);
         let reserved = self.reserved.values_mut().map(|(_, until)| until);
@@ -47,7 +47,7 @@ impl DeletedObjectRetentionModel {
             }
         }
         if let (Operation::FreeName { name }, false) = (&command.operation, refused) {
-            self.reserved.remove(&UniqueValueKey::login_name(name));
+            self.reserved.remove(&UniqueValueKey::username(name));
         }
     }
 
@@ -57,7 +57,7 @@ impl DeletedObjectRetentionModel {
     }
 
     /// Checks that a unique value which `holder` gets is not reserved for a deleted account or group, or for the last
-    /// owner of a login name. Returns a description of the violation.
+    /// owner of a username. Returns a description of the violation.
     pub(super) fn breaks_a_rule(
         &self,
         schema: &Schema,
@@ -86,12 +86,12 @@ impl DeletedObjectRetentionModel {
         }
         if let StateChangeEvent::ObjectStored(object) = event {
             let before = self.objects.insert(object.id, object.clone());
-            let renamed = before.filter(|before| login_name(before) != login_name(object));
+            let renamed = before.filter(|before| username(before) != username(object));
             if let Some(before) = renamed {
                 self.reserve(&before);
             }
             self.deleted.remove(&object.id);
-            self.reserved.remove(&login_name(object));
+            self.reserved.remove(&username(object));
         }
         if let StateChangeEvent::ObjectRemoved { id } = event
             && let Some(object) = self.objects.remove(id)
@@ -113,19 +113,19 @@ impl DeletedObjectRetentionModel {
         }
     }
 
-    /// Reserves the login name of an account that was renamed or deleted.
+    /// Reserves the username of an account that was renamed or deleted.
     fn reserve(&mut self, before: &DirectoryObject) {
         let ms = self.setting(DirectorySetting::ReservedNames);
         if before.kind.is_account() && ms > 0 {
             let until = Time(self.clock.0.saturating_add(ms));
-            self.reserved.insert(login_name(before), (before.id, until));
+            self.reserved.insert(username(before), (before.id, until));
         }
     }
 }
 
-fn login_name(object: &DirectoryObject) -> UniqueValueKey {
+fn username(object: &DirectoryObject) -> UniqueValueKey {
     UniqueValueKey {
         attribute: LOGIN_NAME,
-        key: object.login_name().as_bytes().to_vec(),
+        key: object.username().as_bytes().to_vec(),
     }
 }

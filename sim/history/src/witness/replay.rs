@@ -41,7 +41,7 @@ pub(super) struct DirectoryModelFromCommittedLog {
     pub(super) memberships: BTreeSet<GroupMembership>,
     /// Members of each group over time, by the id of the group.
     pub(super) members: BTreeMap<ObjectId, ValuesByRevision<BTreeSet<ObjectId>>>,
-    /// Deleted accounts and groups that can be restored, and reserved login names.
+    /// Deleted accounts and groups that can be restored, and reserved usernames.
     pub(super) retention: DeletedObjectRetentionModel,
     /// Account or group that each POSIX number was assigned to, including deleted ones.
     pub(super) numbers: BTreeMap<u64, ObjectId>,
@@ -326,17 +326,15 @@ impl DirectoryModelFromCommittedLog {
         let id = match which {
             TestRequestAccountSelector::Id(id) => id.parse::<ObjectId>().ok()?,
             TestRequestAccountSelector::Name(name) => {
-                let key = UniqueValueKey::login_name(&name.login_name);
+                let key = UniqueValueKey::username(&name.login_name);
                 *as_of(self.unique.get(&key), revision)?
             }
         };
         let object = as_of(self.objects.get(&id), revision);
-        // The index of login names can still map a reserved name to its last owner, which has another name now.
+        // The index of usernames can still map a reserved name to its last owner, which has another name now.
         object.filter(|object| match which {
             TestRequestAccountSelector::Id(_) => true,
-            TestRequestAccountSelector::Name(name) => {
-                object.login_name() == name.login_name.as_str()
-            }
+            TestRequestAccountSelector::Name(name) => object.username() == name.login_name.as_str(),
         })
     }
 

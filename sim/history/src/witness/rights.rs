@@ -2,9 +2,9 @@
 
 use quorid_api::Reason;
 use quorid_directory::{
-    Command, CommandOutcome, DirectoryObject, HashChange, LoginName, ObjectId, ObjectKind,
-    ObjectSelector, ObjectView as _, Operation as Asks, Principal, Schema, TokenId, TokenPurpose,
-    UniqueValueKey,
+    Command, CommandOutcome, DirectoryObject, HashChange, ObjectId, ObjectKind, ObjectSelector,
+    ObjectView as _, Operation as Asks, Principal, Schema, TokenId, TokenPurpose, UniqueValueKey,
+    Username,
 };
 
 use super::{
@@ -187,8 +187,8 @@ impl DirectoryModelFromCommittedLog {
     }
 
     fn id_of(&self, by: &TestClientCredentials, at: u64) -> Option<&ObjectId> {
-        let name = LoginName::parse(by.login_name).expect("the names are valid");
-        as_of(self.unique.get(&UniqueValueKey::login_name(&name)), at)
+        let name = Username::parse(by.login_name).expect("the names are valid");
+        as_of(self.unique.get(&UniqueValueKey::username(&name)), at)
     }
 
     /// Whether the log entry at this revision stores a password of the client's account.

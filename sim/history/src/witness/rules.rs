@@ -15,7 +15,7 @@ use super::{
 enum EventForInvariantCheck<'e> {
     /// New content of an account or group. `None` if it was deleted.
     Object(ObjectId, Option<&'e DirectoryObject>),
-    /// New owner of a unique value, such as a login name. `None` if the value is free.
+    /// New owner of a unique value, such as a username. `None` if the value is free.
     Unique(&'e UniqueValueKey, Option<ObjectId>),
     /// A change of a group's members. True if the member was added, false if it was removed.
     Member(&'e GroupMembership, bool),
@@ -225,7 +225,7 @@ impl DirectoryModelFromCommittedLog {
                     })
                 }
                 EventForInvariantCheck::Object(id, None) => {
-                    // After a deletion, the index of unique values still has a reserved login name, and all values of
+                    // After a deletion, the index of unique values still has a reserved username, and all values of
                     // an account or group that can be restored.
                     let all_kept = self.retention.has(&id);
                     let mut held = self.unique.keys().filter(|key| {

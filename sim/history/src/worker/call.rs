@@ -43,13 +43,13 @@ impl TestClientRequestSender {
             | TestClientRequest::ListMembers { .. } => self.send_group_request(asked).await,
             TestClientRequest::Create {
                 request,
-                login_name,
-                real_name,
+                login_name: username,
+                real_name: full_name,
                 numbered,
             } => {
                 let account = NewAccount {
-                    login_name: login_name.spelled.clone(),
-                    real_name: real_name.clone(),
+                    login_name: username.spelled.clone(),
+                    real_name: full_name.clone(),
                     request_id: Some(request.uuid()),
                     assign_posix_number: *numbered,
                     password: self.with_password.then(|| PASSWORD.into()),

@@ -2,15 +2,15 @@
 //! roles at the same time.
 
 use quorid_api::Client;
-use quorid_directory::{GroupName, LoginName};
+use quorid_directory::{GroupName, Username};
 
 use super::{TestClient, TestClientEnvironment};
 use crate::operation::{
-    LoginNameWithAlternateSpelling, TestClientCredentials, TestClientRequest,
-    TestRequestAccountSelector,
+    TestClientCredentials, TestClientRequest, TestRequestAccountSelector,
+    UsernameWithAlternateSpelling,
 };
 
-/// Login names of the test accounts that get roles. These accounts are created, disabled and get new passwords, but are
+/// Usernames of the test accounts that get roles. These accounts are created, disabled and get new passwords, but are
 /// never renamed or deleted.
 pub const STAFF: [&str; 3] = ["mona", "hedy", "paul"];
 
@@ -22,7 +22,7 @@ const ROLES: [(&str, &str); 2] = [("managers", "user_manager"), ("desk", "help_d
 
 /// Login of a test client, with the API client that sends this login in each request.
 pub struct LoggedInTestClient {
-    /// Login name and password with which the test client logs in.
+    /// Username and password with which the test client logs in.
     pub by: TestClientCredentials,
     /// Client that authenticates each request with this login and has no certificate.
     pub client: Client,
@@ -115,7 +115,7 @@ impl<W: TestClientEnvironment> TestClient<W> {
             _ => {
                 let asked = TestClientRequest::Create {
                     request,
-                    login_name: self.login_name(),
+                    login_name: self.username(),
                     real_name: "By a manager".to_owned(),
                     numbered: false,
                 };
@@ -125,9 +125,9 @@ impl<W: TestClientEnvironment> TestClient<W> {
     }
 }
 
-fn plain(name: &str) -> LoginNameWithAlternateSpelling {
-    LoginNameWithAlternateSpelling {
-        login_name: LoginName::parse(name).expect("the names are valid"),
+fn plain(name: &str) -> UsernameWithAlternateSpelling {
+    UsernameWithAlternateSpelling {
+        login_name: Username::parse(name).expect("the names are valid"),
         spelled: name.to_owned(),
     }
 }

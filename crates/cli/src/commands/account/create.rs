@@ -56,12 +56,12 @@ pub(crate) struct CreateAccountArgs {
 impl CreateAccountArgs {
     /// Arguments of `quorid create` that create a service account, for a program.
     pub(crate) fn service(
-        login_name: String,
+        username: String,
         password: PasswordInputCliOptions,
         attributes: InitialAttributes,
     ) -> Self {
         Self {
-            login_name,
+            login_name: username,
             real_name: None,
             service: true,
             password,
@@ -81,10 +81,10 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
         let why = format!("`{given}` would become the full name, but looks like ATTRIBUTE=VALUE");
         return Err(CommandFailure::usage(why).hint(format!("--set {given}")));
     }
-    let real_name = match args.real_name {
+    let full_name = match args.real_name {
         Some(name) => name,
         None if args.service => String::new(),
-        None => operating_user::real_name(&args.login_name, context.is_authenticated())?,
+        None => operating_user::full_name(&args.login_name, context.is_authenticated())?,
     };
     let (assign_posix_number, attributes) = (args.attributes.posix, args.attributes.values());
     if args.invite {
@@ -111,7 +111,7 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
         .client(args.dry_run)
         .create_account(NewAccount {
             login_name: args.login_name,
-            real_name,
+            real_name: full_name,
             service: args.service,
             assign_posix_number,
             attributes,

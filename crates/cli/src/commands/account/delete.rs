@@ -30,10 +30,10 @@ pub(crate) struct DeleteAccountArgs {
 }
 
 impl DeleteAccountArgs {
-    /// Arguments of `quorid delete` that delete the account with this login name, whatever its etag.
-    pub(crate) fn for_account(login_name: String) -> Self {
+    /// Arguments of `quorid delete` that delete the account with this username, whatever its etag.
+    pub(crate) fn for_account(username: String) -> Self {
         Self {
-            login_name,
+            login_name: username,
             password: PasswordInputCliOptions::default(),
             etag: None,
             dry_run: false,

@@ -68,12 +68,12 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
     let account = set_disabled(name, "true", &context.client).await?;
     let revision = context.client.session_revision();
     let until = time_of_ms(now_ms().saturating_add(longest_token_lifetime_ms(&apps)));
-    let login_name = escape(&account.login_name);
+    let username = escape(&account.login_name);
     let receipt = async || {
         let has_just_left = account.etag == Revision(revision).etag();
         let id = AccountName::meant_by(&account.id);
         let receipt = Receipt::wait(&id, &account.login_name, has_just_left, context).await;
-        receipt.map_err(|failure| failure.after(&format!("{login_name} is disabled")))
+        receipt.map_err(|failure| failure.after(&format!("{username} is disabled")))
     };
     if context.out.is_json() {
         let mut json = json!({
@@ -92,7 +92,7 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
         return receipt.check();
     }
     context.out.line(format!(
-        "{login_name} is disabled: all servers deny access as of revision {revision}"
+        "{username} is disabled: all servers deny access as of revision {revision}"
     ))?;
     for app in &apps {
         let client_id = escape(&app.client_id);

@@ -1,4 +1,4 @@
-//! `quorid lookup`: shows the account with a login name, a mail address or a UUID.
+//! `quorid lookup`: shows the account with a username, a mail address or a UUID.
 
 use clap::Args;
 use quorid_api::AccountName;
@@ -34,7 +34,7 @@ pub(crate) async fn run(args: LookupAccountArgs, context: &Context) -> CommandRe
     .await
 }
 
-/// Shows an account by its login name or UUID.
+/// Shows an account by its username or UUID.
 pub(crate) async fn show(
     name: AccountName,
     read: &ConsistencyOptions,

@@ -106,14 +106,14 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
 /// there is a terminal, asks for it and sends the change again.
 pub(crate) async fn with_current_password<T>(
     given: Option<Password>,
-    login_name: &str,
+    username: &str,
     context: &Context,
     send: impl AsyncFn(Option<Password>) -> Result<T, Error>,
 ) -> CommandResult<T> {
     let may_ask = given.is_none() && password::can_ask();
     match send(given).await {
         Err(Error::Rejected(why)) if may_ask && why.reason == Reason::PasswordNeeded => {
-            let password = read_current_password(PasswordInputSource::Ask, login_name, context)?;
+            let password = read_current_password(PasswordInputSource::Ask, username, context)?;
             Ok(send(Some(password)).await?)
         }
         result => Ok(result?),
@@ -123,24 +123,20 @@ pub(crate) async fn with_current_password<T>(
 /// Reads the account's current password from the given source.
 pub(crate) fn read_current_password(
     source: PasswordInputSource,
-    login_name: &str,
+    username: &str,
     context: &Context,
 ) -> CommandResult<Password> {
     let prompt = PasswordPrompt {
-        text: &format!("Current password for {}: ", escape(login_name)),
+        text: &format!("Current password for {}: ", escape(username)),
         twice: false,
         option: "--password",
     };
     password::read(source, prompt, context.out)
 }
 
-fn new(
-    source: PasswordInputSource,
-    login_name: &str,
-    context: &Context,
-) -> CommandResult<Password> {
+fn new(source: PasswordInputSource, username: &str, context: &Context) -> CommandResult<Password> {
     let prompt = PasswordPrompt {
-        text: &format!("New password for {}: ", escape(login_name)),
+        text: &format!("New password for {}: ", escape(username)),
         twice: true,
         option: "--new-password",
     };

@@ -1,4 +1,4 @@
-//! Name of the operating system's user, for an account that is created without a real name.
+//! Name of the operating system's user, for an account that is created without a full name.
 
 use std::{env, fs, process::Command};
 
@@ -8,18 +8,18 @@ use crate::shared::errors::{CommandFailure, CommandResult};
 #[derive(Debug, PartialEq, Eq)]
 struct OperatingSystemUser {
     login: String,
-    /// Full name of the operating system's user, or the login name if the system has no full name.
+    /// Full name of the operating system's user, or the username if the system has no full name.
     full_name: String,
 }
 
-/// Default real name for a new account: the full name of the operating system's user who runs
-/// `quorid`. If the client authenticates (`known`) and `login_name` is not that user's, the account
-/// is for somebody else, so its login name becomes the real name.
-pub(crate) fn real_name(login_name: &str, known: bool) -> CommandResult<String> {
+/// Default full name for a new account: the full name of the operating system's user who runs
+/// `quorid`. If the client authenticates (`known`) and `username` is not that user's, the account
+/// is for somebody else, so its username becomes the full name.
+pub(crate) fn full_name(username: &str, known: bool) -> CommandResult<String> {
     let uid = rustix::process::getuid().as_raw();
     match operating_user(uid) {
-        Some(user) if !known || user.login.eq_ignore_ascii_case(login_name) => Ok(user.full_name),
-        Some(_) | None if known => Ok(login_name.to_owned()),
+        Some(user) if !known || user.login.eq_ignore_ascii_case(username) => Ok(user.full_name),
+        Some(_) | None if known => Ok(username.to_owned()),
         Some(_) | None => Err(CommandFailure::usage(format!(
             "cannot find a name for user {uid} on this system, so a full name is required"
         ))
@@ -28,7 +28,7 @@ pub(crate) fn real_name(login_name: &str, known: bool) -> CommandResult<String> 
 }
 
 /// Looks up a user of the operating system in `/etc/passwd`, then by `getent`, which also knows the users of a
-/// directory service. If neither knows the user, the login name comes from the environment.
+/// directory service. If neither knows the user, the username comes from the environment.
 fn operating_user(uid: u32) -> Option<OperatingSystemUser> {
     fs::read_to_string("/etc/passwd")
         .ok()
@@ -55,7 +55,7 @@ fn getent(uid: u32) -> Option<String> {
 }
 
 /// Finds a user of the operating system in lines of the form `login:password:uid:gid:gecos:home:shell`. The full name
-/// is the text before the first comma of the gecos field, in which `&` stands for the login name.
+/// is the text before the first comma of the gecos field, in which `&` stands for the username.
 fn user_of(uid: u32, passwd: &str) -> Option<OperatingSystemUser> {
     passwd.lines().find_map(|line| {
         let fields: Vec<_> = line.split(':').collect();
@@ -96,7 +96,7 @@ cy:x:1002:1002:& Young:/home/cy:/bin/sh
 ";
 
     #[test]
-    fn the_full_name_is_used_or_else_the_login_name() {
+    fn the_full_name_is_used_or_else_the_username() {
         for (uid, name) in [
             (0, Some("root")),
             (1000, Some("Ana Lima")),

@@ -133,18 +133,18 @@ impl Line {
 }
 
 impl Receipt {
-    fn new(receipt: proto::Receipt, login_name: &str) -> Self {
+    fn new(receipt: proto::Receipt, username: &str) -> Self {
         Self {
             receipt: receipt.confirmations.into_iter().map(Line::from).collect(),
             by_hand: receipt.by_hand.into_iter().map(Line::from).collect(),
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
         }
     }
 
     /// Waits for the confirmations. Unless the account `has_just_left`, the apps are asked anew.
     pub(crate) async fn wait(
         account: &AccountName,
-        login_name: &str,
+        username: &str,
         has_just_left: bool,
         context: &Context,
     ) -> CommandResult<Self> {
@@ -154,7 +154,7 @@ impl Receipt {
         } else {
             context.client.fresh_receipt(account, wait).await?
         };
-        Ok(Self::new(receipt, login_name))
+        Ok(Self::new(receipt, username))
     }
 
     pub(crate) fn to_text(&self) -> String {

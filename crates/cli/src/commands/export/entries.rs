@@ -40,7 +40,7 @@ pub(super) struct LdifExporter<'a> {
     text: LdifWriter,
     /// DN of each account that another LDAP entry refers to, by account id. None if the account does not exist.
     referenced: HashMap<String, Option<String>>,
-    /// Login names of all service accounts, which are needed for the DNs of group members. A directory has few service
+    /// Usernames of all service accounts, which are needed for the DNs of group members. A directory has few service
     /// accounts.
     services: HashSet<String>,
 }
@@ -154,20 +154,20 @@ impl<'a> LdifExporter<'a> {
         };
         classes.extend(is_posix.then_some("posixAccount"));
         classes.extend(is_extended.then_some("extensibleObject"));
-        let login_name = &account.login_name;
+        let username = &account.login_name;
         let mut filled_in = Vec::new();
         if !is_service && !has("sn") {
             let last = account.real_name.split_whitespace().last();
-            filled_in.push(("sn", last.unwrap_or(login_name).to_owned()));
+            filled_in.push(("sn", last.unwrap_or(username).to_owned()));
         }
         if is_service && is_posix {
-            filled_in.push(("cn", login_name.clone()));
+            filled_in.push(("cn", username.clone()));
         }
         if is_posix && !has("homeDirectory") {
-            filled_in.push(("homeDirectory", format!("/home/{login_name}")));
+            filled_in.push(("homeDirectory", format!("/home/{username}")));
         }
-        self.entry(&self.tree.entry(kind, login_name), &classes);
-        self.text.attribute("uid", login_name);
+        self.entry(&self.tree.entry(kind, username), &classes);
+        self.text.attribute("uid", username);
         if !is_service {
             self.text.attribute("cn", &account.real_name);
         }

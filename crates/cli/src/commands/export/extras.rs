@@ -48,7 +48,7 @@ impl Cell {
 /// The source of the extra columns.
 pub(super) struct Extras<'a> {
     wanted: BTreeSet<Extra>,
-    /// Names of groups, by login name.
+    /// Names of groups, by username.
     groups: BTreeMap<String, Vec<String>>,
     memberships: Memberships,
     /// Name of the attribute with the second factors.

@@ -117,7 +117,7 @@ fn users_table(affected: &Impact) -> String {
 enum LoginRequirementHolder {
     /// The group with this name stores the requirement in an attribute.
     Group(String),
-    /// The app with this login name stores the requirement in an attribute.
+    /// The app with this username stores the requirement in an attribute.
     App(String),
     /// This setting of the directory stores the requirement for all users with a role.
     Roles(DirectorySetting),

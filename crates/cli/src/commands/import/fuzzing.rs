@@ -154,8 +154,8 @@ fn written_again(line: &ParsedAccount, format: AccountFileFormat) {
     let (kind, header, text) = match format {
         AccountFileFormat::Csv => {
             let password = line.password.as_deref().unwrap_or_default();
-            let real_name = line.real_name.as_deref().unwrap_or_default();
-            let values = [password, real_name, &line.login_name];
+            let full_name = line.real_name.as_deref().unwrap_or_default();
+            let values = [password, full_name, &line.login_name];
             // Skip the round-trip check for a CSV row whose values are all empty, because an import
             // ignores such rows.
             if values.iter().all(|value| value.trim_ascii().is_empty()) {

@@ -438,21 +438,21 @@ impl Report for ImportProgressReporter {
         self.progress.suspend(|| self.show(&text))
     }
 
-    fn deleted(&mut self, login_name: &str) -> Result<(), CommandFailure> {
+    fn deleted(&mut self, username: &str) -> Result<(), CommandFailure> {
         *self.deleted.get_or_insert_default() += 1;
         let text = match (self.out.is_json(), self.is_dry_run) {
-            (true, _) => to_json(&json!({"login_name": login_name, "action": "delete"}))?,
-            (false, true) => format!("{} would be deleted", escape(login_name)),
-            (false, false) => format!("{} was deleted", escape(login_name)),
+            (true, _) => to_json(&json!({"login_name": username, "action": "delete"}))?,
+            (false, true) => format!("{} would be deleted", escape(username)),
+            (false, false) => format!("{} was deleted", escape(username)),
         };
         self.progress.suspend(|| self.show(&text))
     }
 
-    fn loses(&mut self, login_name: &str, loss: &Loss) -> Result<(), CommandFailure> {
+    fn loses(&mut self, username: &str, loss: &Loss) -> Result<(), CommandFailure> {
         self.sync.get_or_insert_default().losses += 1;
         let text = if self.out.is_json() {
             let action = if loss.is_disabled { "disable" } else { "leave" };
-            to_json(&json!({"login_name": login_name, "action": action, "groups": loss.groups}))?
+            to_json(&json!({"login_name": username, "action": action, "groups": loss.groups}))?
         } else {
             let mut steps: Vec<_> = loss
                 .is_disabled
@@ -464,27 +464,27 @@ impl Report for ImportProgressReporter {
                     .iter()
                     .map(|group| format!("remove from {group}")),
             );
-            escape(&format!("{login_name}: {}", steps.join(", "))).into_owned()
+            escape(&format!("{username}: {}", steps.join(", "))).into_owned()
         };
         self.progress.suspend(|| self.show(&text))
     }
 
     /// JSON has these users in the summary, because scripts may not expect new kinds of lines.
-    fn gains(&mut self, login_name: &str, gain: Gain) -> Result<(), CommandFailure> {
+    fn gains(&mut self, username: &str, gain: Gain) -> Result<(), CommandFailure> {
         let sync = self.sync.get_or_insert_default();
         let mut steps = Vec::new();
         if gain.is_adopted {
-            sync.adopted.push(login_name.to_owned());
+            sync.adopted.push(username.to_owned());
             steps.push("adopt");
         }
         if gain.is_enabled {
-            sync.enabled.push(login_name.to_owned());
+            sync.enabled.push(username.to_owned());
             steps.push("enable");
         }
         if self.out.is_json() {
             return Ok(());
         }
-        let text = format!("{}: {}", escape(login_name), steps.join(", "));
+        let text = format!("{}: {}", escape(username), steps.join(", "));
         self.progress.suspend(|| self.show(&text))
     }
 
@@ -533,9 +533,9 @@ impl Report for ImportProgressReporter {
         self.passed_over = counts;
     }
 
-    fn accepted(&mut self, login_name: &str) {
+    fn accepted(&mut self, username: &str) {
         if let Some(imported) = &mut self.imported {
-            imported.push(AccountName::Login(login_name.to_owned()));
+            imported.push(AccountName::Login(username.to_owned()));
         }
     }
 }
@@ -605,9 +605,9 @@ mod tests {
         }
     }
 
-    fn bad(login_name: &str) -> Listed {
+    fn bad(username: &str) -> Listed {
         Listed {
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             cause: Reason::InvalidLoginName.into(),
             message: "it has a\u{7}".to_owned(),
         }

@@ -40,7 +40,7 @@ struct Permissions {
     confirms_names: bool,
 }
 
-/// Login names of the accounts that a provider has created, and that an admin should look at.
+/// Usernames of the accounts that a provider has created, and that an admin should look at.
 #[derive(Default, Serialize)]
 struct Exceptions {
     accounts_with_password: Vec<String>,

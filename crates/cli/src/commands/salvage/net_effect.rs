@@ -16,7 +16,7 @@ use quorid_directory::{Schema, SchemaAttribute};
 pub(super) struct NetEffect {
     pub(super) id: String,
     pub(super) is_group: bool,
-    /// Login name or group name after the last change.
+    /// Username or group name after the last change.
     pub(super) name: String,
     pub(super) is_created: bool,
     pub(super) is_restored: bool,

@@ -210,7 +210,7 @@ impl<'a> LostChangeWriter<'a> {
         assign_posix_number: bool,
         request_id: Option<Uuid>,
     ) -> CommandResult<Result<Uuid, Error>> {
-        let [_, _, real_name] = [LOGIN_NAME, GROUP_NAME, REAL_NAME].map(|name| values.remove(name));
+        let [_, _, full_name] = [LOGIN_NAME, GROUP_NAME, REAL_NAME].map(|name| values.remove(name));
         let attributes = values
             .into_iter()
             .map(|(name, values)| Attribute { name, values });
@@ -228,7 +228,7 @@ impl<'a> LostChangeWriter<'a> {
         let service = self.copy.is_service(&object_id(effect)?);
         let new = NewAccount {
             login_name: effect.name.clone(),
-            real_name: real_name.unwrap_or_default().concat(),
+            real_name: full_name.unwrap_or_default().concat(),
             service: service.or_failure(CommandFailure::input, READING)?,
             attributes,
             assign_posix_number,

@@ -59,7 +59,7 @@ causes! {
     InvalidLine = "INVALID_LINE",
     /// An account of an import file is imported without an invalid value.
     ValueLeftOut = "VALUE_LEFT_OUT",
-    /// A line of an import file describes a user, but the account with this login name is a service account, or the
+    /// A line of an import file describes a user, but the account with this username is a service account, or the
     /// reverse.
     KindDiffers = "KIND_DIFFERS",
     /// The servers rejected some lines of an import file.

@@ -47,7 +47,7 @@ async fn a_manager_invites_everybody_but_no_account_with_a_role_and_cancels() {
     assert_has(&page, "Next page");
     mail.wait_for(29).await;
 
-    // The button of a row also has the login name, for screen readers.
+    // The button of a row also has the username, for screen readers.
     let page = page.map(|page| page.replacen(">Cancel<span", ">Cancel</button><span", 1));
     let page = browser.press(at, &page, "Cancel", &[]).await;
     assert_has(&page, "1 canceled.");

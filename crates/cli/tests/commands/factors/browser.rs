@@ -21,28 +21,18 @@ impl CliTestCluster {
     }
 
     /// Creates a user with a password, who then adds an authenticator app in the web console.
-    pub(crate) async fn add_user_with_totp(&self, login_name: &str) -> EnrolledTotpApp {
+    pub(crate) async fn add_user_with_totp(&self, username: &str) -> EnrolledTotpApp {
         let password = self.write_file("password", PASSWORD);
-        self.succeed(&[
-            "create",
-            login_name,
-            "Ana Lima",
-            "--password-file",
-            &password,
-        ]);
+        self.succeed(&["create", username, "Ana Lima", "--password-file", &password]);
         let (at, mut browser) = (Server(&self.cluster, 0), Browser::default());
-        browser.log_in(at, login_name).await;
+        browser.log_in(at, username).await;
         browser.add_totp([at; 2]).await
     }
 
     /// Logs in with the password and then with a code, in a new browser. The error is the page that refuses the code.
-    pub(crate) async fn log_in_with_code(
-        &self,
-        login_name: &str,
-        code: &str,
-    ) -> Result<(), String> {
+    pub(crate) async fn log_in_with_code(&self, username: &str, code: &str) -> Result<(), String> {
         let (at, mut browser) = (Server(&self.cluster, 0), Browser::default());
-        let page = browser.log_in(at, login_name).await;
+        let page = browser.log_in(at, username).await;
         let answer = browser
             .press(at, &page, "Continue", &[("code", code)])
             .await;

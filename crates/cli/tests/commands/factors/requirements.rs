@@ -32,7 +32,7 @@ fn warnings(directory: &CliTestCluster, command: &str) -> String {
     warnings
 }
 
-/// Returns the login names that a dry run of `quorid mfa require` lists, separated by spaces.
+/// Returns the usernames that a dry run of `quorid mfa require` lists, separated by spaces.
 fn affected(directory: &CliTestCluster, options: &str) -> String {
     let planned = json_of(
         directory,

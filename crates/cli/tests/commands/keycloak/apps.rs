@@ -63,10 +63,10 @@ fn access_claims(tokens: &Value) -> Option<Value> {
 
 impl CliTestCluster {
     /// The claims of the access token after a new login by password.
-    pub(super) async fn claims_of(&self, login_name: &str, client_id: &str) -> Option<Value> {
+    pub(super) async fn claims_of(&self, username: &str, client_id: &str) -> Option<Value> {
         let at = Server(&self.cluster, 0);
         let mut browser = Browser::default();
-        browser.log_in(at, login_name).await;
+        browser.log_in(at, username).await;
         claims(at, &mut browser, &app(client_id)).await
     }
 }

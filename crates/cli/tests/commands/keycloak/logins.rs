@@ -25,9 +25,9 @@ fn code(seed: &str) -> String {
 }
 
 impl CliTestCluster {
-    pub(crate) async fn password_suffices(&self, login_name: &str) -> bool {
+    pub(crate) async fn password_suffices(&self, username: &str) -> bool {
         let (at, mut browser) = (Server(&self.cluster, 0), Browser::default());
-        browser.log_in(at, login_name).await;
+        browser.log_in(at, username).await;
         browser.is_logged_in(at).await
     }
 

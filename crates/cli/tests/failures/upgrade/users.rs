@@ -26,7 +26,7 @@ pub(super) struct Users {
     /// Public app on a device. Its refresh token is replaced at each use.
     cli: App,
     notices: Notices,
-    /// Login names of all users.
+    /// Usernames of all users.
     names: Vec<String>,
     /// Users with a second factor that no login has used. A code works once in 30 s, so each check takes another.
     unused: Vec<(String, EnrolledTotpApp)>,

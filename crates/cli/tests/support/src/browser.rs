@@ -79,16 +79,16 @@ impl Browser {
         &mut self,
         at: Server<'_>,
         page: &Response,
-        login_name: &str,
+        username: &str,
     ) -> Response {
-        let fields = [("name", login_name), ("password", PASSWORD)];
+        let fields = [("name", username), ("password", PASSWORD)];
         self.press(at, page, "Log in", &fields).await
     }
 
     /// Gives the password at the web console.
-    pub async fn log_in(&mut self, at: Server<'_>, login_name: &str) -> Response {
+    pub async fn log_in(&mut self, at: Server<'_>, username: &str) -> Response {
         let page = self.open(at, "/console/login").await;
-        self.give_password(at, &page, login_name).await
+        self.give_password(at, &page, username).await
     }
 
     /// Whether the web console accepts the session.

@@ -136,7 +136,7 @@ impl Applicant {
         &self,
         service: &DirectoryObject,
     ) -> impl Iterator<Item = (&str, Time)> {
-        let name = service.login_name();
+        let name = service.username();
         self.grants.iter().filter_map(move |(grant, until)| {
             Some((grant.strip_prefix(name)?.strip_prefix(':')?, *until))
         })

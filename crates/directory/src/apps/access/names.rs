@@ -28,7 +28,7 @@ pub enum NameCheck {
 pub fn identifies_by_name(app: &DirectoryObject) -> bool {
     app.texts(REDIRECT_URI)
         .any(|uri| uri.ends_with(PROXY_CALLBACK))
-        || Subject::chosen_by(app) == Subject::LoginName
+        || Subject::chosen_by(app) == Subject::Username
         || !app.values(SAML_SCOPE).is_empty()
 }
 

@@ -192,7 +192,7 @@ impl<'a, V: StateView> Timeline<'a, V> {
     pub(super) fn named(&self, selector: &ObjectSelector) -> Result<Vec<ObjectId>, V::Error> {
         let name = match selector {
             ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => return Ok(vec![*id]),
-            ObjectSelector::LoginName(name) => name.to_string(),
+            ObjectSelector::Username(name) => name.to_string(),
             ObjectSelector::GroupName(name) => name.to_string(),
         };
         let holder = selector.find_in(self.present, |id| self.present.object(id))?;

@@ -124,9 +124,9 @@ pub fn is_plain_http(url: &str) -> bool {
     authority.contains('@') || !host.is_some_and(is_loopback)
 }
 
-/// The aliases of a service, and the login name of a client.
+/// The aliases of a service, and the username of a client.
 fn client_ids(service: &DirectoryObject) -> impl Iterator<Item = (AttributeNumber, &str)> {
-    let name = is_oauth_client(service).then(|| (LOGIN_NAME, service.login_name()));
+    let name = is_oauth_client(service).then(|| (LOGIN_NAME, service.username()));
     service
         .texts(CLIENT_ALIAS)
         .map(|alias| (CLIENT_ALIAS, alias))

@@ -157,7 +157,7 @@ fn use_factor<E>(
             if has_stalled && !credential.is_synced {
                 return Err(refused(factor.id));
             }
-            // Every challenge that was issued before this login names a lower revision.
+            // Every challenge that was issued before this usernames a lower revision.
             credential.next_step = revision.0;
             credential.sign_count = proof.sign_count;
         }

@@ -484,7 +484,7 @@ impl RequestFieldHasher {
     fn selector(&mut self, selector: &ObjectSelector) -> &mut Self {
         match selector {
             ObjectSelector::AccountId(id) => self.tag(1).bytes(id.as_bytes()),
-            ObjectSelector::LoginName(name) => self.tag(2).text(name.as_str()),
+            ObjectSelector::Username(name) => self.tag(2).text(name.as_str()),
             ObjectSelector::GroupId(id) => self.tag(3).bytes(id.as_bytes()),
             ObjectSelector::GroupName(name) => self.tag(4).text(name.as_str()),
         }

@@ -34,15 +34,15 @@ fn characters() -> impl Iterator<Item = char> {
 fn a_parsed_name_with_any_character_parses_to_itself() {
     for character in characters() {
         for text in [format!("{character}\u{301}"), format!("א{character}א")] {
-            if let Ok(name) = login_name(&text) {
-                assert_eq!(login_name(&name), Ok(name.clone()), "login name {text:?}");
+            if let Ok(name) = username(&text) {
+                assert_eq!(username(&name), Ok(name.clone()), "login name {text:?}");
                 assert!(!name.contains(char::is_control), "{text:?}");
                 assert!(!name.contains(is_reserved), "{text:?}");
             }
         }
-        if let Ok(name) = real_name(&character.to_string()) {
+        if let Ok(name) = full_name(&character.to_string()) {
             assert_eq!(
-                real_name(&name),
+                full_name(&name),
                 Ok(name.clone()),
                 "real name {character:?}"
             );
@@ -51,13 +51,13 @@ fn a_parsed_name_with_any_character_parses_to_itself() {
     }
 }
 
-/// If PRECIS allows a character in login names, its lower-case form must be allowed too.
+/// If PRECIS allows a character in usernames, its lower-case form must be allowed too.
 #[test]
-fn every_character_of_the_class_can_be_in_a_login_name() {
+fn every_character_of_the_class_can_be_in_a_username() {
     let class = IdentifierClass::default();
     for character in characters().filter(|character| !is_reserved(*character)) {
         if class.get_value_from_char(character) == DerivedPropertyValue::PValid {
-            let name = login_name(&character.to_string());
+            let name = username(&character.to_string());
             let lone = Err(InvalidNameReason::Direction {
                 kind: NameKind::Login,
             });
@@ -66,10 +66,10 @@ fn every_character_of_the_class_can_be_in_a_login_name() {
     }
 }
 
-/// The tables for case mapping and for allowed characters are of different Unicode versions. Login names must still not
+/// The tables for case mapping and for allowed characters are of different Unicode versions. Usernames must still not
 /// depend on the case in which users type them.
 #[test]
-fn every_character_that_is_a_login_name_is_the_same_one_in_capitals() {
+fn every_character_that_is_a_username_is_the_same_one_in_capitals() {
     for character in characters() {
         let small = character.to_string();
         let mut capitals = character.to_uppercase();
@@ -81,8 +81,8 @@ fn every_character_that_is_a_login_name_is_the_same_one_in_capitals() {
         if !capital.to_lowercase().eq([character]) {
             continue;
         }
-        if let Ok(name) = login_name(&small) {
-            assert_eq!(login_name(&capital.to_string()), Ok(name), "{small:?}");
+        if let Ok(name) = username(&small) {
+            assert_eq!(username(&capital.to_string()), Ok(name), "{small:?}");
         }
     }
 }
@@ -91,18 +91,18 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(2000) })]
 
     #[test]
-    fn short_and_long_way_give_the_same_login_name(text in "[ -~]{0,70}") {
-        if let Some(short) = ascii_login_name(&text) {
-            prop_assert_eq!(until_stable(&text, enforce_login_name), Ok(Some(short)));
+    fn short_and_long_way_give_the_same_username(text in "[ -~]{0,70}") {
+        if let Some(short) = ascii_username(&text) {
+            prop_assert_eq!(until_stable(&text, enforce_username), Ok(Some(short)));
         } else {
-            prop_assert!(login_name(&text).is_err());
+            prop_assert!(username(&text).is_err());
         }
     }
 
     #[test]
-    fn short_and_long_way_give_the_same_real_name(text in "[!-~]{1,9}( {1,2}[!-~]{1,9}){0,3} ?") {
-        let long = until_stable(&text, enforce_real_name);
-        if let Some(short) = ascii_real_name(&text) {
+    fn short_and_long_way_give_the_same_full_name(text in "[!-~]{1,9}( {1,2}[!-~]{1,9}){0,3} ?") {
+        let long = until_stable(&text, enforce_full_name);
+        if let Some(short) = ascii_full_name(&text) {
             prop_assert_eq!(long, Ok(Some(short)));
         } else {
             prop_assert!(long.is_ok());
@@ -111,17 +111,17 @@ proptest! {
 
     #[test]
     fn parsed_names_parse_to_themselves(text in awkward()) {
-        if let Ok(name) = login_name(&text) {
-            prop_assert_eq!(login_name(&name), Ok(name));
+        if let Ok(name) = username(&text) {
+            prop_assert_eq!(username(&name), Ok(name));
         }
-        if let Ok(name) = real_name(&text) {
-            prop_assert_eq!(real_name(&name), Ok(name));
+        if let Ok(name) = full_name(&text) {
+            prop_assert_eq!(full_name(&name), Ok(name));
         }
     }
 
     #[test]
     fn any_text_is_parsed_or_refused(text in any::<String>()) {
-        let _ = login_name(&text).map_err(|error| error.to_string());
-        let _ = real_name(&text).map_err(|error| error.to_string());
+        let _ = username(&text).map_err(|error| error.to_string());
+        let _ = full_name(&text).map_err(|error| error.to_string());
     }
 }

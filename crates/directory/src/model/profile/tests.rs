@@ -1,21 +1,21 @@
 use super::*;
 
 fn login(text: &str) -> String {
-    match login_name(text) {
+    match username(text) {
         Ok(name) => name,
         Err(error) => panic!("{text:?}: {error}"),
     }
 }
 
 fn real(text: &str) -> String {
-    match real_name(text) {
+    match full_name(text) {
         Ok(name) => name,
         Err(error) => panic!("{text:?}: {error}"),
     }
 }
 
 #[test]
-fn login_names_that_differ_in_case_width_or_unicode_form_are_the_same() {
+fn usernames_that_differ_in_case_width_or_unicode_form_are_the_same() {
     for (a, b) in [
         ("ana", "ANA"),
         ("ana", "ａｎａ"),
@@ -49,7 +49,7 @@ fn login_names_that_differ_in_case_width_or_unicode_form_are_the_same() {
 }
 
 #[test]
-fn login_names_that_only_look_alike_are_different() {
+fn usernames_that_only_look_alike_are_different() {
     for (a, b) in [
         ("ana", "anа"),
         ("ana", "anna"),
@@ -65,7 +65,7 @@ fn login_names_that_only_look_alike_are_different() {
 }
 
 #[test]
-fn login_names_of_many_scripts_are_kept() {
+fn usernames_of_many_scripts_are_kept() {
     for name in [
         "a",
         "7",
@@ -116,7 +116,7 @@ fn greek_and_cherokee_have_the_form_that_readers_expect() {
 }
 
 #[test]
-fn invalid_login_names_say_which_character_where() {
+fn invalid_usernames_say_which_character_where() {
     for (text, code_point, position, fault) in [
         ("ana maria", 0x20, 4, CharacterError::Space),
         ("ana\u{A0}maria", 0xA0, 4, CharacterError::Space),
@@ -154,13 +154,13 @@ fn invalid_login_names_say_which_character_where() {
             position,
             fault,
         };
-        assert_eq!(login_name(text), Err(expected), "{text:?}");
+        assert_eq!(username(text), Err(expected), "{text:?}");
     }
 }
 
 #[test]
 fn reserved_characters_are_refused_wherever_they_stand() {
-    for reserved in LoginName::RESERVED.chars() {
+    for reserved in Username::RESERVED.chars() {
         let wide = char::from_u32(u32::from(reserved) + 0xFEE0).expect("a full-width form");
         for text in [
             format!("a{reserved}b"),
@@ -168,7 +168,7 @@ fn reserved_characters_are_refused_wherever_they_stand() {
             format!("{wide}a"),
         ] {
             let refused = matches!(
-                login_name(&text),
+                username(&text),
                 Err(InvalidNameReason::Character {
                     fault: CharacterError::Reserved,
                     ..
@@ -180,7 +180,7 @@ fn reserved_characters_are_refused_wherever_they_stand() {
 }
 
 #[test]
-fn login_names_that_mix_directions_are_refused() {
+fn usernames_that_mix_directions_are_refused() {
     for text in [
         "אabc",
         "abcא",
@@ -192,7 +192,7 @@ fn login_names_that_mix_directions_are_refused() {
         "\u{5B0}א",
         "aא1",
     ] {
-        let refused = login_name(text);
+        let refused = username(text);
         assert_eq!(
             refused,
             Err(InvalidNameReason::Direction {
@@ -204,7 +204,7 @@ fn login_names_that_mix_directions_are_refused() {
 }
 
 #[test]
-fn uuids_are_no_login_names() {
+fn uuids_are_no_usernames() {
     for text in [
         "01890a5d-ac96-774b-bcce-b302099a8057",
         "01890A5D-AC96-774B-BCCE-B302099A8057",
@@ -212,17 +212,13 @@ fn uuids_are_no_login_names() {
         "{01890a5d-ac96-774b-bcce-b302099a8057}",
         "０1890a5d-ac96-774b-bcce-b302099a8057",
     ] {
-        assert_eq!(
-            login_name(text),
-            Err(InvalidNameReason::ObjectId),
-            "{text:?}"
-        );
+        assert_eq!(username(text), Err(InvalidNameReason::ObjectId), "{text:?}");
     }
     login("01890a5d-ac96-774b-bcce-b302099a805");
 }
 
 #[test]
-fn bounds_of_login_names_are_in_characters_of_the_normal_form() {
+fn bounds_of_usernames_are_in_characters_of_the_normal_form() {
     let kind = NameKind::Login;
     for unit in [
         "a",
@@ -235,21 +231,21 @@ fn bounds_of_login_names_are_in_characters_of_the_normal_form() {
         let longest = login(&unit.repeat(64));
         assert_eq!(longest.chars().count(), 64);
         assert!(longest.len() <= kind.bytes_max());
-        let refused = login_name(&unit.repeat(65));
+        let refused = username(&unit.repeat(65));
         assert_eq!(
             refused,
             Err(InvalidNameReason::TooLong { kind, chars: 65 }),
             "{unit:?}"
         );
     }
-    assert_eq!(login_name(""), Err(InvalidNameReason::Empty { kind }));
+    assert_eq!(username(""), Err(InvalidNameReason::Empty { kind }));
     let bytes = kind.input_bytes_max() + 1;
-    let refused = login_name(&"a".repeat(bytes));
+    let refused = username(&"a".repeat(bytes));
     assert_eq!(refused, Err(InvalidNameReason::Oversized { kind, bytes }));
 }
 
 #[test]
-fn real_names_keep_case_and_lose_superfluous_spaces() {
+fn full_names_keep_case_and_lose_superfluous_spaces() {
     for (text, expected) in [
         ("Ana María", "Ana María"),
         ("  Ana \t".trim_end_matches('\t'), "Ana"),
@@ -271,11 +267,11 @@ fn real_names_keep_case_and_lose_superfluous_spaces() {
 }
 
 #[test]
-fn invalid_real_names_say_why() {
+fn invalid_full_names_say_why() {
     let kind = NameKind::Real;
     for empty in ["", " ", "\u{A0}\u{3000}"] {
         assert_eq!(
-            real_name(empty),
+            full_name(empty),
             Err(InvalidNameReason::Empty { kind }),
             "{empty:?}"
         );
@@ -298,11 +294,11 @@ fn invalid_real_names_say_why() {
             position,
             fault,
         };
-        assert_eq!(real_name(text), Err(expected), "{text:?}");
+        assert_eq!(full_name(text), Err(expected), "{text:?}");
     }
     for unit in ["a", "é", "王"] {
         real(&unit.repeat(128));
-        let refused = real_name(&unit.repeat(129));
+        let refused = full_name(&unit.repeat(129));
         assert_eq!(
             refused,
             Err(InvalidNameReason::TooLong { kind, chars: 129 })
@@ -314,21 +310,21 @@ fn invalid_real_names_say_why() {
 fn messages_name_the_bound_the_place_and_a_remedy() {
     for (error, expected) in [
         (
-            login_name("a b"),
+            username("a b"),
             "the username has U+0020 at position 2, which is a space; \
              use letters, digits, and `.`, `_`, `-`, `'` or `@`",
         ),
         (
-            real_name("a\u{1B}"),
+            full_name("a\u{1B}"),
             "the full name has U+001B at position 2, which is a control character; \
              use letters, digits, spaces and visible marks",
         ),
         (
-            login_name(""),
+            username(""),
             "the username is empty; it must be 1 to 64 characters long",
         ),
         (
-            login_name(&"x".repeat(65)),
+            username(&"x".repeat(65)),
             "the username has 65 characters; the maximum is 64",
         ),
     ] {
@@ -346,6 +342,6 @@ fn only_the_mark_of_a_guest_may_have_a_number_sign() {
         ("a#b#ext#@t.example", None),
         ("ana#ext#", None),
     ] {
-        assert_eq!(login_name(text).ok().as_deref(), expected, "{text}");
+        assert_eq!(username(text).ok().as_deref(), expected, "{text}");
     }
 }

@@ -2,7 +2,7 @@
 
 use super::AttributeNumber;
 
-/// Number of the attribute for the login name of an account.
+/// Number of the attribute for the username of an account.
 pub const LOGIN_NAME: AttributeNumber = AttributeNumber(1);
 /// Number of the attribute for the display name of a user.
 pub const REAL_NAME: AttributeNumber = AttributeNumber(2);
@@ -159,9 +159,9 @@ pub const NEEDS_PKCE: AttributeNumber = AttributeNumber(76);
 pub(crate) const PROVIDER_ALLOWS_LOCAL_LOGINS: AttributeNumber = AttributeNumber(77);
 /// Number of the attribute that admits the guests of a tenant of Entra ID.
 pub(crate) const PROVIDER_ALLOWS_GUESTS: AttributeNumber = AttributeNumber(78);
-/// Number of the attribute that confirms the login names of a provider's new accounts.
+/// Number of the attribute that confirms the usernames of a provider's new accounts.
 pub(crate) const PROVIDER_CONFIRMS_NAMES: AttributeNumber = AttributeNumber(79);
-/// Number of the attribute for the login name that a manager has confirmed.
+/// Number of the attribute for the username that a manager has confirmed.
 pub const CONFIRMED_LOGIN_NAME: AttributeNumber = AttributeNumber(80);
 /// Number of the attribute that closes an app or an API to accounts whose self-chosen name is not confirmed.
 pub(crate) const NEEDS_CONFIRMED_NAME: AttributeNumber = AttributeNumber(81);

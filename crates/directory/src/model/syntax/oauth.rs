@@ -11,7 +11,7 @@ use crate::{
         claim::{Subject, claim_path},
         client::{Flow, KEYCLOAK},
     },
-    model::name::LoginName,
+    model::name::Username,
     provisioning::{Feature, UserName},
 };
 
@@ -82,7 +82,7 @@ pub enum OauthSyntax {
     ApiAddress,
     /// A scope of an API.
     Scope,
-    /// The login name of a service, a colon, and a scope or a role.
+    /// The username of a service, a colon, and a scope or a role.
     Grant,
     /// The name of a claim, `=`, and the name of an attribute.
     Claim,
@@ -100,9 +100,9 @@ pub enum OauthSyntax {
     ClaimValue,
     /// The name of a provider's claim, `=`, and the name of a SCIM client.
     LinkingClaim,
-    /// The login name of a provider, a colon, and a [`ClaimValue`](Self::ClaimValue).
+    /// The username of a provider, a colon, and a [`ClaimValue`](Self::ClaimValue).
     ProviderClaim,
-    /// The login name of a provider, a colon, and a subject. Its case matters.
+    /// The username of a provider, a colon, and a subject. Its case matters.
     Workload,
     /// A [`Link`](crate::providers::Link).
     #[strum(serialize = "provider_link")]
@@ -184,7 +184,7 @@ impl OauthSyntax {
                 let (service, name) = text.split_once(':').unwrap_or_default();
                 let fits = (1..=Self::Scope.bytes_max()).contains(&name.len());
                 shape(fits && name.chars().all(is_scope_character), GRANT)?;
-                Ok(format!("{}:{name}", LoginName::parse(service)?.as_str()))
+                Ok(format!("{}:{name}", Username::parse(service)?.as_str()))
             }
             Self::Claim => {
                 all(text, CLAIM, |c| c.is_ascii_graphic())?;

@@ -4,7 +4,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
 use super::{AttributeSyntax, ValueError, all, shape, within};
-use crate::model::{id::ObjectId, name::LoginName, value::AttributeValue};
+use crate::model::{id::ObjectId, name::Username, value::AttributeValue};
 
 const FLAG: &str = "true or false";
 const TIME: &str = "a time in UTC such as 2026-12-31T18:00:00Z, or a date such as 2026-12-31";
@@ -176,11 +176,11 @@ pub(super) fn ssh_key(text: String) -> Result<String, ValueError> {
     Ok(text)
 }
 
-/// Parses the id or the login name of an account. The two cannot be confused, because a UUID is not a valid login name.
+/// Parses the id or the username of an account. The two cannot be confused, because a UUID is not a valid username.
 pub(super) fn reference(text: &str) -> Result<String, ValueError> {
     let text = text.trim();
     within(text, AttributeSyntax::Reference.bytes_max())?;
-    match (text.parse::<ObjectId>(), LoginName::parse(text)) {
+    match (text.parse::<ObjectId>(), Username::parse(text)) {
         (Ok(id), _) => Ok(id.to_string()),
         (Err(_), Ok(name)) => Ok(name.as_str().to_owned()),
         (Err(_), Err(_)) => Err(ValueError::Shape {

@@ -1,7 +1,7 @@
 //! Syntaxes for providers, their claims, and workloads.
 
 use super::{ValueError, all, shape};
-use crate::{model::name::LoginName, providers::Link};
+use crate::{model::name::Username, providers::Link};
 
 const PRESETS: [&str; 4] = ["google", "entra", "gitlab", "github"];
 const QUIRKS: [&str; 5] = [
@@ -85,11 +85,11 @@ pub(super) fn link(text: &str) -> Result<String, ValueError> {
 fn of_provider<'a>(
     text: &'a str,
     expected: &'static str,
-) -> Result<(LoginName, &'a str), ValueError> {
+) -> Result<(Username, &'a str), ValueError> {
     all(text, expected, |c| !c.is_control())?;
     let (provider, rest) = text.split_once(':').unwrap_or_default();
     shape(!rest.is_empty(), expected)?;
-    Ok((LoginName::parse(provider)?, rest))
+    Ok((Username::parse(provider)?, rest))
 }
 
 fn pair(text: &str, expected: &'static str) -> Result<String, ValueError> {

@@ -1,4 +1,4 @@
-//! Login names that a stranger has chosen.
+//! Usernames that a stranger has chosen.
 
 use quorid_directory::{
     DirectoryObject, NewTokenSpec, OauthAppGrant, Time,
@@ -131,7 +131,7 @@ fn an_app_can_be_closed_to_unconfirmed_names() {
             .directory
             .objects()
             .values()
-            .find(|account| account.login_name() == "ben");
+            .find(|account| account.username() == "ben");
         let Ok(ben) = Applicant::read(&log.directory, ben.expect("stored").clone(), Time(0));
         for (flag, refusal) in [("true", refusal), ("false", None)] {
             let app =
@@ -187,7 +187,7 @@ fn open_wiki(log: &mut Log, session: &Principal, grant: u8) -> Result<(), Reject
         grant: Some(login),
         ..token(grant, TokenPurpose::Grant)
     };
-    let name = stored(log, BEN).login_name().to_owned();
+    let name = stored(log, BEN).username().to_owned();
     run(log, session.clone(), create_token(by_login(&name), grant))
 }
 

@@ -14,7 +14,7 @@ use crate::error::{IoErrorContextExt as _, LabError, LabResult};
 const SAMPLES: &str = include_str!("../../../../../samples/accounts.csv");
 /// Exit code of a `quorid` command that did not find the account.
 const NOT_FOUND: i32 = 3;
-/// Login name of the account that the tour of `quorid demo` looks up, if it exists.
+/// Username of the account that the tour of `quorid demo` looks up, if it exists.
 const PREFERRED: &str = "joão.brandão";
 
 pub(super) async fn tell(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) -> LabResult {

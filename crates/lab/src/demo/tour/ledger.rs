@@ -11,8 +11,8 @@ use crate::{demo::writers::WriteResults, error::LabResult};
 /// Accounts whose creation the cluster has acknowledged, by id.
 #[derive(Debug, Default)]
 pub(super) struct DemoAcknowledgedAccounts {
-    login_names: BTreeMap<String, String>,
-    /// Login names of accounts whose creation has an unknown outcome. These accounts may exist.
+    usernames: BTreeMap<String, String>,
+    /// Usernames of accounts whose creation has an unknown outcome. These accounts may exist.
     possible: BTreeSet<String>,
 }
 
@@ -29,34 +29,33 @@ impl DemoAcknowledgedAccounts {
     pub(super) fn begin(accounts: Vec<Account>) -> Self {
         let entry = |account: Account| (account.id, account.login_name);
         Self {
-            login_names: accounts.into_iter().map(entry).collect(),
+            usernames: accounts.into_iter().map(entry).collect(),
             possible: BTreeSet::new(),
         }
     }
 
     pub(super) fn add(&mut self, written: &WriteResults) {
         for created in &written.acknowledged {
-            self.login_names
+            self.usernames
                 .insert(created.id.clone(), created.login_name.clone());
         }
         let failed = written.failed.iter().map(|(name, _)| name.clone());
         self.possible.extend(failed);
     }
 
-    pub(super) fn rename(&mut self, id: &str, login_name: &str) {
-        self.login_names
-            .insert(id.to_owned(), login_name.to_owned());
+    pub(super) fn rename(&mut self, id: &str, username: &str) {
+        self.usernames.insert(id.to_owned(), username.to_owned());
     }
 
     pub(super) fn len(&self) -> usize {
-        self.login_names.len()
+        self.usernames.len()
     }
 
     fn compare(&self, held: &[Account]) -> DemoAccountDiscrepancies {
         let mut difference = DemoAccountDiscrepancies::default();
         let mut found = 0;
         for account in held {
-            match self.login_names.get(&account.id) {
+            match self.usernames.get(&account.id) {
                 Some(name) => {
                     found += 1;
                     difference.renamed += usize::from(*name != account.login_name);
@@ -67,7 +66,7 @@ impl DemoAcknowledgedAccounts {
                 }
             }
         }
-        difference.missing = self.login_names.len() - found;
+        difference.missing = self.usernames.len() - found;
         difference
     }
 }
@@ -122,10 +121,10 @@ pub(super) async fn verify(tour: &mut DemoTourState<'_>) -> LabResult {
 mod tests {
     use super::*;
 
-    fn account(id: &str, login_name: &str) -> Account {
+    fn account(id: &str, username: &str) -> Account {
         Account {
             id: id.to_owned(),
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             ..Account::default()
         }
     }

@@ -86,7 +86,7 @@ pub(in crate::deliveries) async fn examine(
                 "--add scim_lacks=read --add scim_lacks=patch",
             ),
         ] {
-            let app = view.app.login_name();
+            let app = view.app.username();
             let advice = applies.then(|| format!("{why}; run: quorid modify {app} {option}"));
             findings.advice.extend(advice);
         }
@@ -94,7 +94,7 @@ pub(in crate::deliveries) async fn examine(
             let local_user = namesake_of(&view, user).map_err(unreadable)?;
             findings
                 .namesakes
-                .extend(local_user.map(|local_user| local_user.login_name().to_owned()));
+                .extend(local_user.map(|local_user| local_user.username().to_owned()));
         }
     }
     findings.namesakes.sort();

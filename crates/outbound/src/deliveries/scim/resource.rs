@@ -285,7 +285,7 @@ fn stated_values(local_user: &ScimUser) -> [Edit; 9] {
     ]
 }
 
-/// The values of a user. Missing parts of the name come from the real name, unless the target has parts that make it up.
+/// The values of a user. Missing parts of the name come from the full name, unless the target has parts that make it up.
 pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> Vec<Edit> {
     let (given, family) = current
         .map(|user| {
@@ -316,7 +316,7 @@ pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> 
     values
 }
 
-/// Splits the real name into a given and a family name: at a part that is stated, at a comma, or before the last word.
+/// Splits the full name into a given and a family name: at a part that is stated, at a comma, or before the last word.
 fn name_parts(local_user: &ScimUser) -> (String, String) {
     let whole = local_user.display_name.as_str();
     let (given, family) = (
@@ -440,10 +440,10 @@ fn is_same(one: &str, other: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn scim_user(real_name: &str, given_name: &str, family_name: &str) -> ScimUser {
+    fn scim_user(full_name: &str, given_name: &str, family_name: &str) -> ScimUser {
         ScimUser {
             user_name: "ana".to_owned(),
-            display_name: real_name.to_owned(),
+            display_name: full_name.to_owned(),
             given_name: given_name.to_owned(),
             family_name: family_name.to_owned(),
             ..ScimUser::default()
@@ -451,7 +451,7 @@ mod tests {
     }
 
     #[test]
-    fn missing_parts_of_the_name_come_from_the_real_name() {
+    fn missing_parts_of_the_name_come_from_the_full_name() {
         for (stated, given, family) in [
             (scim_user("Ana Lima", "", ""), "Ana", json!("Lima")),
             (

@@ -10,7 +10,7 @@ use crate::{
     Error, Result,
     app::{
         attribute::CLIENT_ALIAS,
-        spec::{CheckedSpec, login_name},
+        spec::{CheckedSpec, username},
         stored::{self, is_client, values},
     },
     names::Names,
@@ -28,8 +28,7 @@ pub(super) async fn check(
         Err(Error::invalid(why).hint(format!("quorid app show {}", other.login_name)))
     };
     for alias in spec.values(CLIENT_ALIAS) {
-        let is_other_name =
-            *alias != spec.name && login_name(alias).is_ok_and(|name| name == *alias);
+        let is_other_name = *alias != spec.name && username(alias).is_ok_and(|name| name == *alias);
         if !is_other_name || values(own, CLIENT_ALIAS).contains(alias) {
             continue;
         }

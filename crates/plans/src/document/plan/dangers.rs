@@ -15,7 +15,7 @@ use crate::{
 };
 
 impl Plan<'_> {
-    /// A sentence for each danger. `caller` is the login name by which the run has its rights, unless it has a certificate.
+    /// A sentence for each danger. `caller` is the username by which the run has its rights, unless it has a certificate.
     pub async fn dangers(&self, caller: Option<&str>, client: &Client) -> Result<Vec<String>> {
         let mut dangers = self.losses();
         let before = self.admins(client, None).await?;
@@ -61,7 +61,7 @@ impl Plan<'_> {
         losses
     }
 
-    /// The login names of the accounts with the role `operator`: now, or after these steps and the deletions.
+    /// The usernames of the accounts with the role `operator`: now, or after these steps and the deletions.
     async fn admins(&self, client: &Client, steps: Option<&[Step]>) -> Result<BTreeSet<String>> {
         let is_deleted = |kind, name: &str| {
             steps.is_some()

@@ -166,7 +166,7 @@ impl Planner {
                 }
                 (None, record) => format!(
                     "the entry of {} has the same username; rename one of them",
-                    record.map(ParsedAccount::new_real_name).unwrap_or_default()
+                    record.map(ParsedAccount::new_full_name).unwrap_or_default()
                 ),
             }
         };

@@ -14,7 +14,7 @@ use quorid_formats::account::{ParsedAccount, left_out};
 
 use super::{EMPLOYEE_NUMBER, Mode, Writer};
 use crate::{
-    import::difference::{AccountDiff, is_real_name},
+    import::difference::{AccountDiff, is_full_name},
     names::values,
 };
 
@@ -152,7 +152,7 @@ impl Writer {
         let mut diff = AccountDiff::exact(&self.schema, account, record, &cleared);
         if cleared.iter().any(|name| name == FULL_NAME) {
             diff.real_name =
-                Some(record.new_real_name()).filter(|name| !is_real_name(account, name));
+                Some(record.new_full_name()).filter(|name| !is_full_name(account, name));
         }
         let ownership = self.ownership(&account.attributes, &provided);
         diff.edits

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{Account, Read};
-use quorid_directory::{AccountBar, LoginName};
+use quorid_directory::{AccountBar, Username};
 use quorid_formats::{
     FilePosition, SERVICE,
     account::{ParsedAccount, left_out},
@@ -278,7 +278,7 @@ impl Planner {
             }
             // The server rejects the invalid names of other sources, with a reason of its own.
             if mode == Mode::Sync {
-                LoginName::parse(&record.login_name).map_err(RecordError::InvalidUsername)?;
+                Username::parse(&record.login_name).map_err(RecordError::InvalidUsername)?;
             }
             self.check_new_key(key)?;
             self.privileges.check_new(&record.groups)?;
@@ -289,7 +289,7 @@ impl Planner {
         let had_derived_name = record.has_derived_name;
         let is_named = !had_derived_name && !row.name.is_empty();
         let invalid_name = (is_named && row.name != account.login_name)
-            .then(|| LoginName::parse(&record.login_name).err())
+            .then(|| Username::parse(&record.login_name).err())
             .flatten();
         if let Some(why) = &invalid_name {
             record.left_out.push(left_out("login_name", &row.name, why));

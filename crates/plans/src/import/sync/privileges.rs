@@ -15,7 +15,7 @@ use crate::{
     Error, ErrorKind, Result, document::export::read_privileged_groups, import::report::Loss, rule,
 };
 
-/// The login names of the direct members of each privileged group, by its key.
+/// The usernames of the direct members of each privileged group, by its key.
 #[derive(Default)]
 pub(super) struct Privileges(HashMap<String, BTreeSet<String>>);
 

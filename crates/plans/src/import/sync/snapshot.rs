@@ -125,14 +125,14 @@ impl Snapshot {
     /// An account with the fields that a plan compares.
     pub(super) fn account(&self, index: usize) -> Account {
         let entry = &self.entries[index];
-        let ([login_name, real_name, kind, create_actor], has_password, attributes, referenced): Packed =
+        let ([username, full_name, kind, create_actor], has_password, attributes, referenced): Packed =
             serde_json::from_str(&entry.packed).expect("`pack` wrote this JSON");
         let attributes = attributes.into_iter();
         let referenced = referenced.into_iter();
         Account {
             id: entry.id.to_string(),
-            login_name,
-            real_name,
+            login_name: username,
+            real_name: full_name,
             kind,
             create_actor,
             has_password,
@@ -140,10 +140,10 @@ impl Snapshot {
                 .map(|(name, values)| Attribute { name, values })
                 .collect(),
             referenced: referenced
-                .map(|[attribute, id, login_name]| ReferencedAccount {
+                .map(|[attribute, id, username]| ReferencedAccount {
                     attribute,
                     id,
-                    login_name,
+                    login_name: username,
                 })
                 .collect(),
             ..Account::default()

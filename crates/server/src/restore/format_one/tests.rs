@@ -179,7 +179,7 @@ fn every_account_keeps_id_names_hash_times_addresses_and_version() {
         let text = |name: &str| expected[name].as_str().unwrap_or_default().to_owned();
         let id: ObjectId = text("id").parse().expect("an id");
         let account = view.object(&id).expect("read").expect("it is there");
-        let found = (account.login_name(), account.text(REAL_NAME));
+        let found = (account.username(), account.text(REAL_NAME));
         assert_eq!(
             found,
             (text("login_name").as_str(), text("real_name").as_str())
@@ -359,7 +359,7 @@ struct FormatV1TestAccountRows(BTreeMap<Vec<u8>, Vec<u8>>);
 
 impl FormatV1TestAccountRows {
     fn named(names: &[&str]) -> Self {
-        let row = |(number, login_name): (usize, &&str)| {
+        let row = |(number, username): (usize, &&str)| {
             let id = (number as u128 + 1).to_be_bytes().to_vec();
             let stamp = FormatV1ChangeMetadata {
                 time_ms: 1_800_000_000_000,
@@ -367,7 +367,7 @@ impl FormatV1TestAccountRows {
             };
             let row = FormatV1Account {
                 id: id.clone(),
-                login_name: (*login_name).to_owned(),
+                login_name: (*username).to_owned(),
                 real_name: "Ana".to_owned(),
                 created: Some(stamp.clone()),
                 changed: Some(stamp),
@@ -435,7 +435,7 @@ fn names_that_are_refused_today_are_kept_as_they_are() {
     for (number, name) in names.iter().enumerate() {
         let id = ObjectId::from_bytes((number as u128 + 1).to_be_bytes());
         let account = view.object(&id).expect("read").expect("it is there");
-        assert_eq!(account.login_name(), *name);
+        assert_eq!(account.username(), *name);
     }
 }
 

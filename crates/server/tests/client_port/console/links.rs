@@ -157,18 +157,18 @@ async fn a_link_ends_with_a_newer_link_or_password_and_only_sets_passwords() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_admin_chooses_a_login_name_in_the_browser() {
+async fn a_new_admin_chooses_a_username_in_the_browser() {
     let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let link = link(&server, true).await;
-    let ask = async |login_name: &str| {
+    let ask = async |username: &str| {
         let (path, code) = link.rsplit_once('/').expect("a code");
         let form = format!(
-            "code={code}&name=ana&login_name={login_name}&real_name=Olga&new-password=four+words+at+dawn&again=four+words+at+dawn"
+            "code={code}&name=ana&login_name={username}&real_name=Olga&new-password=four+words+at+dawn&again=four+words+at+dawn"
         );
         server.post(path, &[OWN], &form).await
     };
-    // A password link of an account without a role does not let the user choose a login name.
+    // A password link of an account without a role does not let the user choose a username.
     assert!(!server.get(&link).await.contains("login_name"));
 
     let admin = server.connect_as_admin().await;
@@ -195,7 +195,7 @@ async fn a_new_admin_chooses_a_login_name_in_the_browser() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_link_for_a_role_other_than_admin_does_not_ask_for_a_login_name() {
+async fn a_link_for_a_role_other_than_admin_does_not_ask_for_a_username() {
     let server = TestServer::start_with(AccessMode::Closed, true).await;
     create_ana(&server).await;
     let link = link(&server, true).await;

@@ -214,8 +214,8 @@ async fn a_forgotten_password_is_reset_by_mail_without_revealing_accounts() {
     assert_eq!(ask("Ana%40Example.org").await, nobody);
     let mail = next(&mut mails).await;
     assert!(mail.contains("To: ana@example.org\r\n"), "{mail}");
-    // A second password mail to the same account within a short time is not sent, whether the account is given by login
-    // name or by address.
+    // A second password mail to the same account within a short time is not sent, whether the account is given by username
+    // or by address.
     assert_eq!(ask("ana").await, nobody);
     let answer = set(&server, link(&mail), "four+words").await;
     assert_eq!(status(&answer), "303", "{answer}");

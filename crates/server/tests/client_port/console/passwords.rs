@@ -22,10 +22,10 @@ use crate::{
 
 const WEAK: &str = "many-words-of-OLGA";
 
-async fn create(server: &TestServer, login_name: &str, password: &str) -> Result<Account, Status> {
+async fn create(server: &TestServer, username: &str, password: &str) -> Result<Account, Status> {
     let request = CreateAccountRequest {
         account: Some(Account {
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             real_name: "Somebody".to_owned(),
             ..Account::default()
         }),
@@ -60,7 +60,7 @@ async fn no_interface_stores_a_password_with_a_name() {
     );
 
     let mut client = accounts(&server.connect_as_admin().await);
-    for (name, login_name, real_name) in [
+    for (name, username, full_name) in [
         ("olga", "", ""),
         ("ana", "", WEAK),
         ("ana", "of-olga", "Ana"),
@@ -68,8 +68,8 @@ async fn no_interface_stores_a_password_with_a_name() {
         let change = UpdateAccountRequest {
             account: Some(Account {
                 name: format!("accounts/login:{name}"),
-                login_name: login_name.to_owned(),
-                real_name: real_name.to_owned(),
+                login_name: username.to_owned(),
+                real_name: full_name.to_owned(),
                 ..Account::default()
             }),
             new_password: WEAK.to_owned(),
@@ -148,7 +148,7 @@ async fn scim_creates_no_user_without_their_password_in_an_open_directory() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_page_refuses_a_password_with_the_login_name() {
+async fn every_page_refuses_a_password_with_the_username() {
     let server = TestServer::start(AccessMode::Closed).await;
     create_ana(&server).await;
     let mut pages = vec![links::set(&server, &links::link(&server, false).await, "ANA").await];

@@ -8,7 +8,7 @@ use std::{
 use futures_util::FutureExt as _;
 use ldap3_proto::proto::{LdapModifyType, LdapResultCode};
 use quorid_directory::{
-    DirectoryLimit, GroupMemberEdits, GroupName, LoginName, ObjectSelector, Rejection, Revision,
+    DirectoryLimit, GroupMemberEdits, GroupName, ObjectSelector, Rejection, Revision, Username,
 };
 use quorid_runtime::access::AccessMode;
 use quorid_service::{
@@ -99,8 +99,8 @@ impl<'s> ServiceTestClient<'s> {
 
     /// Adds or removes all accounts. Each is named five times, so that the request is staged.
     async fn change_all(&self, added: bool) -> Result<(), ServiceError> {
-        let name = |number| LoginName::parse(&format!("p{}", number % USERS)).expect("valid");
-        let all = (0..5 * USERS).map(name).map(ObjectSelector::LoginName);
+        let name = |number| Username::parse(&format!("p{}", number % USERS)).expect("valid");
+        let all = (0..5 * USERS).map(name).map(ObjectSelector::Username);
         let (add, remove) = all.partition(|_| added);
         let request = ChangeRequest {
             members: Some(GroupMemberEdits { add, remove }),
@@ -174,7 +174,7 @@ async fn fewer_members_are_staged_if_they_are_in_many_groups() {
 
     // One account that is named 3,000 times stands for as many. With 40 groups each, a step takes 625.
     for (name, expected_steps) in [("p0", 0), ("p1", 5)] {
-        let member = ObjectSelector::LoginName(LoginName::parse(name).expect("valid"));
+        let member = ObjectSelector::Username(Username::parse(name).expect("valid"));
         let request = ChangeRequest {
             members: Some(GroupMemberEdits {
                 add: vec![member; 3_000],

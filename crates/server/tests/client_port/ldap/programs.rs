@@ -71,7 +71,7 @@ async fn a_certificate_binds_as_its_admin_only() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_real_name_provides_the_given_name() {
+async fn a_full_name_provides_the_given_name() {
     let (_server, mut admin) = start().await;
     assert_eq!(read(&mut admin, ANA, "givenName").await, "Ana");
     for (filter, expected) in [

@@ -515,7 +515,7 @@ async fn searches_and_their_pages_do_not_reveal_that_a_user_is_in_hidden_groups(
     assert_eq!(has_next_page[0], has_next_page[1]);
 }
 
-/// Returns the login names on all pages of xena's search, or `needs` and the setting that the error asks for.
+/// Returns the usernames on all pages of xena's search, or `needs` and the setting that the error asks for.
 async fn search_as_xena(channel: &Channel, kinds: AccountKinds, filter: &str) -> String {
     let mut request = ListAccountsRequest {
         filter: filter.to_owned(),

@@ -120,13 +120,13 @@ impl Apis {
     /// Replaces the values of an account's attribute.
     async fn replace(
         &self,
-        login_name: &str,
+        username: &str,
         attribute: &str,
         values: &[&str],
     ) -> Result<(), Status> {
         let request = UpdateAccountRequest {
             account: Some(Account {
-                name: format!("accounts/login:{login_name}"),
+                name: format!("accounts/login:{username}"),
                 ..Account::default()
             }),
             edits: replacement(attribute, values),

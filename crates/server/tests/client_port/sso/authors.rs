@@ -5,7 +5,7 @@ use quorid_api::proto::{
     AddTimedMembersRequest, GetGroupRequest, ListChangesRequest, changes_client::ChangesClient,
     groups_client::GroupsClient,
 };
-use quorid_directory::{ChangeMetadata, LoginName};
+use quorid_directory::{ChangeMetadata, Username};
 use quorid_runtime::access::AccessMode;
 use serde_json::Value;
 
@@ -85,7 +85,7 @@ async fn neither_a_stranger_on_its_host_nor_an_account_passes_for_the_server() {
     let [actor, address] = last_author(&testbed).await;
     assert_eq!(actor, "anyone");
     assert!(address.starts_with("127.0.0.1:"), "{address}");
-    assert!(LoginName::parse(ChangeMetadata::SERVER_LABEL).is_err());
+    assert!(Username::parse(ChangeMetadata::SERVER_LABEL).is_err());
     let mut browser = testbed.browser();
     browser.log_in("/console", "server").await.page();
     for (by, has_server, has_stranger) in [

@@ -189,9 +189,9 @@ impl SsoTestBrowser {
     }
 
     /// Opens a path that leads to the login page, and logs in there with the password of all test accounts.
-    pub(super) async fn log_in(&mut self, path: &str, login_name: &str) -> TestBrowserRedirectEnd {
+    pub(super) async fn log_in(&mut self, path: &str, username: &str) -> TestBrowserRedirectEnd {
         let (_, page) = self.open(path).await.page();
-        let fields = [("name", login_name), ("password", "sesame")];
+        let fields = [("name", username), ("password", "sesame")];
         self.press(&page, "Log in", &fields).await
     }
 

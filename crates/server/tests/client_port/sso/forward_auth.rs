@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use http::{Response, header};
-use quorid_directory::{LoginName, ObjectSelector};
+use quorid_directory::{ObjectSelector, Username};
 use quorid_service::ReadConsistency;
 use ring::digest::{SHA256, digest};
 
@@ -250,7 +250,7 @@ async fn requests_keep_the_session_alive() {
     let (bed, mut ana) = start().await;
     ana.log_in(PAGE).await;
     let (service, admin) = (bed.servers[0].server.service(), admin_caller());
-    let named = ObjectSelector::LoginName(LoginName::parse("ana").expect("valid"));
+    let named = ObjectSelector::Username(Username::parse("ana").expect("valid"));
     let found = service
         .objects()
         .get(&admin, &named, false, ReadConsistency::Stale);

@@ -75,9 +75,9 @@ async fn add_users(testbed: &SsoTestbed, numbers: Range<usize>) {
     stream::iter(numbers).for_each_concurrent(16, add).await;
 }
 
-async fn id_of(testbed: &SsoTestbed, login_name: &str) -> String {
+async fn id_of(testbed: &SsoTestbed, username: &str) -> String {
     let request = GetAccountRequest {
-        name: format!("accounts/login:{login_name}"),
+        name: format!("accounts/login:{username}"),
         with_groups: true,
         ..GetAccountRequest::default()
     };

@@ -14,7 +14,7 @@ use crate::{
 const ANA: [(&str, &str); 2] = [("name", "ana"), ("password", "sesame")];
 
 #[tokio::test]
-async fn a_current_mail_address_replaces_the_login_name() {
+async fn a_current_mail_address_replaces_the_username() {
     let testbed = SsoTestbed::start().await;
     let gitea = testbed.gitea.authorization(&[]);
     let log_in = async |name| testbed.browser().log_in(&gitea, name).await;

@@ -39,12 +39,12 @@ async fn two_servers_that_get_one_code_at_the_same_moment_make_one_grant() {
 /// Redeems all authorization codes of a user, each at two servers, and compares the answers with
 /// the stored grants.
 async fn redeem_all(testbed: &SsoTestbed, keys: &Value, user: usize) {
-    let login_name = format!("person{user}");
-    testbed.create_user(&login_name).await;
+    let username = format!("person{user}");
+    testbed.create_user(&username).await;
     let mut browser = SsoTestBrowser::new(testbed.http[user % 3].clone());
     // The scope `openid` is omitted to save time: without it, the servers sign no ID tokens.
     let path = testbed.cli.authorization(&[("scope", "email")]);
-    browser.log_in(&path, &login_name).await.code();
+    browser.log_in(&path, &username).await.code();
     let grants = stream::iter(0..CODES).map(async |number| {
         let code = browser.clone().open(&path).await.code();
         let [one, other] = [number, number + 1].map(|server| &testbed.http[server % 3]);
@@ -145,11 +145,11 @@ async fn no_server_gives_a_token_after_a_logout_or_for_a_disabled_account() {
 
 async fn end_access(testbed: &SsoTestbed, round: usize, end: TestAccessLossCause) {
     let (gitea, http) = (&testbed.gitea, &testbed.http);
-    let login_name = format!("person{round}");
-    testbed.create_user(&login_name).await;
+    let username = format!("person{round}");
+    testbed.create_user(&username).await;
     let mut browser = SsoTestBrowser::new(http[round % 3].clone());
     let path = gitea.authorization(&[]);
-    browser.log_in(&path, &login_name).await.code();
+    browser.log_in(&path, &username).await.code();
     let tokens = testbed.tokens(gitea, &mut browser, &[]).await;
     let (early, late) = (
         browser.open(&path).await.code(),
@@ -161,7 +161,7 @@ async fn end_access(testbed: &SsoTestbed, round: usize, end: TestAccessLossCause
     let redeemed = gitea.redeem(&http[(round + 1) % 3], &early);
     let ends = async {
         match end {
-            TestAccessLossCause::Disabled => testbed.set(&login_name, "disabled", "true").await,
+            TestAccessLossCause::Disabled => testbed.set(&username, "disabled", "true").await,
             TestAccessLossCause::LoggedOut => {
                 let hint = tokens["id_token"].as_str().expect("an ID token");
                 let form = encoded(&[("id_token_hint", hint)]);

@@ -133,9 +133,9 @@ impl Site {
         browser
     }
 
-    pub(super) async fn account(&self, login_name: &str) -> Option<Account> {
+    pub(super) async fn account(&self, username: &str) -> Option<Account> {
         let request = GetAccountRequest {
-            name: format!("accounts/login:{login_name}"),
+            name: format!("accounts/login:{username}"),
             ..GetAccountRequest::default()
         };
         let found = accounts(&self.admin).get_account(request).await;
@@ -145,12 +145,8 @@ impl Site {
             .ok()
     }
 
-    pub(super) async fn values(&self, login_name: &str, attribute: &str) -> Vec<String> {
-        let attributes = self
-            .account(login_name)
-            .await
-            .expect("an account")
-            .attributes;
+    pub(super) async fn values(&self, username: &str, attribute: &str) -> Vec<String> {
+        let attributes = self.account(username).await.expect("an account").attributes;
         attributes
             .into_iter()
             .filter(|stored| stored.name == attribute)
@@ -172,10 +168,10 @@ pub(super) fn with(mut claims: Value, changes: Value) -> Value {
 }
 
 #[track_caller]
-pub(super) fn assert_is(end: End, login_name: &str) {
+pub(super) fn assert_is(end: End, username: &str) {
     assert_page(
         end,
         200,
-        &format!("<bdi>{login_name}</bdi>\n<button class=\"quiet\">Log out"),
+        &format!("<bdi>{username}</bdi>\n<button class=\"quiet\">Log out"),
     );
 }

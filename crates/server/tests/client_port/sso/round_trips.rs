@@ -82,8 +82,8 @@ async fn set_lease_ms(site: &SsoTestbed, value: Option<u64>) {
     .await;
 }
 
-fn dn(login_name: &str) -> String {
-    format!("uid={login_name},ou=people,{LDAP_BASE}")
+fn dn(username: &str) -> String {
+    format!("uid={username},ou=people,{LDAP_BASE}")
 }
 
 async fn count_flows(site: &Apis, visitor: &mut Visitor) -> BTreeMap<&'static str, u64> {

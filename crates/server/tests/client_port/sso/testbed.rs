@@ -314,8 +314,8 @@ impl SsoTestbed {
     }
 
     /// Creates a user with the password of all test accounts.
-    pub(super) async fn create_user(&self, login_name: &str) {
-        create(&self.admin, "person", login_name, &[]).await;
+    pub(super) async fn create_user(&self, username: &str) {
+        create(&self.admin, "person", username, &[]).await;
     }
 
     /// Creates a group with a member. A role comes without the requirement for MFA, so that the
@@ -336,8 +336,8 @@ impl SsoTestbed {
     }
 
     /// Changes an attribute of an account.
-    pub(super) async fn set(&self, login_name: &str, attribute: &str, value: &str) {
-        crate::changes::set(&self.admin, login_name, attribute, value).await;
+    pub(super) async fn set(&self, username: &str, attribute: &str, value: &str) {
+        crate::changes::set(&self.admin, username, attribute, value).await;
     }
 }
 
@@ -360,9 +360,9 @@ pub(super) fn threads() -> Arc<dyn Executor> {
 }
 
 /// Creates a client secret, and returns its text.
-pub(super) async fn create_secret(admin: &Channel, login_name: &str) -> String {
+pub(super) async fn create_secret(admin: &Channel, username: &str) -> String {
     let secret = CreateTokenRequest {
-        account: format!("accounts/login:{login_name}"),
+        account: format!("accounts/login:{username}"),
         purpose: "client_secret".to_owned(),
         ..CreateTokenRequest::default()
     };
@@ -375,7 +375,7 @@ pub(super) async fn create_secret(admin: &Channel, login_name: &str) -> String {
 pub(super) async fn create(
     admin: &Channel,
     kind: &str,
-    login_name: &str,
+    username: &str,
     attributes: &[(&str, &str)],
 ) {
     let has = |name| attributes.iter().any(|(given, _)| *given == name);
@@ -404,7 +404,7 @@ pub(super) async fn create(
     };
     let request = CreateAccountRequest {
         account: Some(Account {
-            login_name: login_name.to_owned(),
+            login_name: username.to_owned(),
             real_name: text("Ana Lima"),
             kind: kind.to_owned(),
             attributes: attributes.collect(),

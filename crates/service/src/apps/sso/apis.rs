@@ -5,7 +5,7 @@
 
 use quorid_directory::{
     API_ADDRESS, API_SCOPE, ApiAccess, CALLS_API, DirectoryObject, IDENTITY_SCOPES, LoginMethod,
-    LoginName, ObjectId, ObjectSelector, ObjectView as _, Time,
+    ObjectId, ObjectSelector, ObjectView as _, Time, Username,
     access::{self, Refusal, Target},
     called_apis,
     client::{Flow, has_keycloak_format},
@@ -158,7 +158,7 @@ impl Sso<'_> {
                 && !scopes.iter().any(|scope| has_scope(api, scope))
         };
         if let Some(api) = apis.iter().find(is_left_out) {
-            return Err(GrantError::NoScopeOf(api.login_name().to_owned()));
+            return Err(GrantError::NoScopeOf(api.username().to_owned()));
         }
         let mut chosen = apis.iter().map(|api| ChosenApi {
             id: api.id.to_string(),
@@ -303,8 +303,8 @@ fn named_apis(
     for target in targets {
         let api = match view.holder_of(API_ADDRESS, target)? {
             None if !is_strict => continue,
-            None => match LoginName::parse(target) {
-                Ok(name) => view.find(&ObjectSelector::LoginName(name))?.ok(),
+            None => match Username::parse(target) {
+                Ok(name) => view.find(&ObjectSelector::Username(name))?.ok(),
                 Err(_) => None,
             },
             api => api,

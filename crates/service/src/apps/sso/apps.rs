@@ -39,7 +39,7 @@ pub struct SsoApp {
     pub signing_algorithm: JwtSigningAlgorithm,
     /// Whether the app opens only shortly after a login.
     pub needs_fresh_login: bool,
-    /// Login name of the service account, by which admins know it.
+    /// Username of the service account, by which admins know it.
     pub login_name: String,
     /// Whether any program can use the app's client id, as those of agents can. Users are then asked at each login.
     pub is_agent: bool,
@@ -136,7 +136,7 @@ impl Reader {
         Ok(OpenTo::new(app.text(OPEN_TO), groups))
     }
 
-    /// Returns the groups that grant a scope or a role at the service with this login name, sorted by name.
+    /// Returns the groups that grant a scope or a role at the service with this username, sorted by name.
     pub async fn groups_that_grant(
         &self,
         service: &str,
@@ -332,7 +332,7 @@ pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
             name: app
                 .texts(APP_NAME)
                 .next()
-                .unwrap_or(app.login_name())
+                .unwrap_or(app.username())
                 .to_owned(),
             redirect_uris: all(REDIRECT_URI),
             logout_uris: all(LOGOUT_URI),
@@ -348,7 +348,7 @@ pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
             }
             address => address.to_owned(),
         },
-        login_name: app.login_name().to_owned(),
+        login_name: app.username().to_owned(),
         is_agent: is_agent(&app),
         account: Arc::clone(&app),
     }

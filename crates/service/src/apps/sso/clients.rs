@@ -3,9 +3,9 @@
 use data_encoding::HEXLOWER;
 use quorid_directory::{
     ALLOWS_ENDPOINT_AUDIENCE, ALLOWS_REGISTRATION, AccountToken, Assertion, AttributeValue,
-    CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, DirectoryObject, LoginName, ObjectSelector,
+    CLIENT_ALIAS, CLIENT_KEY, CLIENT_KEYS_ADDRESS, DirectoryObject, ObjectSelector,
     ObjectView as _, Operation, PresentedToken, Principal, Revision, SearchKey, Time, TokenPurpose,
-    is_app, is_oauth_client,
+    Username, is_app, is_oauth_client,
 };
 use quorid_oidc::{
     ClientAssertion, JwtVerificationKey, OauthClientCredentials, ProofKey, RegistrationRequest,
@@ -241,7 +241,7 @@ impl Sso<'_> {
     }
 }
 
-/// Finds a client by an alias, or else by its login name in any case. Only admins set aliases, so no name counts that is
+/// Finds a client by an alias, or else by its username in any case. Only admins set aliases, so no name counts that is
 /// the alias of another client.
 fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault> {
     let named = |account, client_id: &str| {
@@ -252,13 +252,13 @@ fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault
     if let Some(account) = view.holder_of(CLIENT_ALIAS, client_id)? {
         return Ok(named(account, client_id));
     }
-    let Ok(name) = LoginName::parse(client_id) else {
+    let Ok(name) = Username::parse(client_id) else {
         return Ok(None);
     };
-    let Ok(account) = view.find(&ObjectSelector::LoginName(name))? else {
+    let Ok(account) = view.find(&ObjectSelector::Username(name))? else {
         return Ok(None);
     };
-    let name = account.login_name().to_owned();
+    let name = account.username().to_owned();
     let is_taken = view
         .holder_of(CLIENT_ALIAS, &name)?
         .is_some_and(|holder| holder.id != account.id);

@@ -61,8 +61,8 @@ impl Sso<'_> {
         } else {
             access.account_claims()
         };
-        let login_name = access.profile.account().login_name();
-        Ok(Ok(claims.introspection(&sso.issuer, login_name, data)))
+        let username = access.profile.account().username();
+        Ok(Ok(claims.introspection(&sso.issuer, username, data)))
     }
 
     async fn introspect_refresh_token(
@@ -102,7 +102,7 @@ impl Sso<'_> {
         let mut answer = json!({
             "active": true,
             "client_id": client.app.registration.client_id,
-            "username": active.profile.account().login_name(),
+            "username": active.profile.account().username(),
             "sub": active.user.sub,
             "scope": scopes.join(" "),
             "iss": sso.issuer.as_str(),

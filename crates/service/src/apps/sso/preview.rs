@@ -99,7 +99,7 @@ impl Sso<'_> {
             proof_key: None,
         };
         let app = &client.app;
-        let name = account.login_name().to_owned();
+        let name = account.username().to_owned();
         if account.id == app.id {
             return match self
                 .machine_access(&client, &ApiRequest::new(&request.scope, &request.resource))

@@ -127,7 +127,7 @@ impl Profile {
             preferred_username: if account.id == service.id && has_keycloak_format(service) {
                 format!("service-account-{}", usual_id(service).to_lowercase())
             } else {
-                account.login_name().to_owned()
+                account.username().to_owned()
             },
             name: text(REAL_NAME),
             given_name: text(GIVEN_NAME),

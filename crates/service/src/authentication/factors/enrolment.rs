@@ -58,7 +58,7 @@ impl Factors<'_> {
         };
         let sso = self.issuer()?;
         Ok(TotpEnrolment {
-            uri: seed.uri(sso.organisation(), user.account.login_name()),
+            uri: seed.uri(sso.organisation(), user.account.username()),
             text: seed.text(),
             sealed: self.seal_step(SecondFactorStep::TotpEnrolment, &state)?,
         })
@@ -134,7 +134,7 @@ impl Factors<'_> {
     ) -> Result<PasskeyChallenge, SecondFactorError> {
         let owner = PasskeyOwner {
             id: *account.id.as_bytes(),
-            login_name: account.login_name(),
+            login_name: account.username(),
             display_name: account.text(REAL_NAME),
         };
         let tokens = self.service.node.read()?.tokens_at(&account.id, None)?;

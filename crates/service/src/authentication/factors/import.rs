@@ -1,9 +1,9 @@
 //! Imports the credentials that users and apps had at another identity server.
 
 use quorid_directory::{
-    DirectoryObject, FORMER_SUBJECT, Import, ImportedAccount, ImportedCredentials, LoginName,
-    NewTokenSpec, ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, PresentedToken,
-    RequestId, TokenLabel, TokenPurpose, TokenScope,
+    DirectoryObject, FORMER_SUBJECT, Import, ImportedAccount, ImportedCredentials, NewTokenSpec,
+    ObjectId, ObjectKind, ObjectSelector, ObjectView as _, Operation, PresentedToken, RequestId,
+    TokenLabel, TokenPurpose, TokenScope, Username,
     providers::{Link, is_provider},
 };
 use quorid_factors::{PasskeyAssertion, RegisteredPasskey, TotpSeed};
@@ -31,7 +31,7 @@ pub struct ForeignCredentials {
     /// Passkeys with their labels.
     pub passkeys: Vec<(RegisteredPasskey, TokenLabel)>,
     /// Name of a provider, the user's subject there, and their name there. An empty subject removes the link.
-    pub links: Vec<(LoginName, String, String)>,
+    pub links: Vec<(Username, String, String)>,
 }
 
 /// Reason why an import has failed.
@@ -129,7 +129,7 @@ impl Factors<'_> {
         let view = self.service.node.read()?;
         for (name, subject, label) in foreign.links {
             let provider = view
-                .find(&ObjectSelector::LoginName(name.clone()))?
+                .find(&ObjectSelector::Username(name.clone()))?
                 .ok()
                 .filter(is_provider);
             let provider = provider.ok_or_else(|| {

@@ -343,7 +343,7 @@ impl Factors<'_> {
             self.service
                 .authentication
                 .guard
-                .report(caller, account.login_name(), None);
+                .report(caller, account.username(), None);
             self.service
                 .audit()
                 .record_denied_login(caller, &account, &error.to_string());
@@ -382,7 +382,7 @@ impl Factors<'_> {
             self.service
                 .authentication
                 .guard
-                .report(caller, user.login_name(), None);
+                .report(caller, user.username(), None);
             self.service
                 .audit()
                 .record_denied_login(caller, &user, &error.to_string());

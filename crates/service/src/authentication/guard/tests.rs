@@ -3,7 +3,7 @@
 use std::{cell::RefCell, collections::HashMap, time::Duration};
 
 use futures_util::future::join_all;
-use quorid_directory::{ClientAddress, LoginName};
+use quorid_directory::{ClientAddress, Username};
 use quorid_node::IfNotLeader;
 use quorid_passwords::{PasswordHashingError, PasswordSettings, Scope};
 use quorid_runtime::seams::{Executor, ThreadRandom};
@@ -44,7 +44,7 @@ impl Executor for SimulatedHashThreadPool {
     }
 }
 
-/// Number of password guesses that the server has checked, for each login name.
+/// Number of password guesses that the server has checked, for each username.
 type TestPasswordGuessCounts = RefCell<HashMap<String, u32>>;
 
 async fn guard() -> (PasswordGuessThrottle, StoredHash) {
@@ -109,7 +109,7 @@ impl<'a> SimulatedLoginClient<'a> {
     async fn log_in(&self, name: &str, typed: &str, is: &StoredHash) -> Result<bool, ServiceError> {
         let attempt = LoginAttempt {
             caller: &self.caller,
-            named: &ObjectSelector::LoginName(LoginName::parse(name).expect("valid")),
+            named: &ObjectSelector::Username(Username::parse(name).expect("valid")),
             account: None,
             passwords: &[&password(typed)],
             verifier: Some(is.clone()),
@@ -128,7 +128,7 @@ impl<'a> SimulatedLoginClient<'a> {
         start.elapsed()
     }
 
-    /// Sends password guesses until the end of the simulated attack. `name` returns the login name
+    /// Sends password guesses until the end of the simulated attack. `name` returns the username
     /// for each guess.
     async fn guesses(
         &self,

@@ -13,7 +13,7 @@ use crate::{AtRevision, Caller, ServiceError};
 /// A page of the logins of all accounts, at all servers.
 #[derive(Debug)]
 pub struct AllLogins {
-    /// Id and login name of an account, with equal logins at one server. The newest are first.
+    /// Id and username of an account, with equal logins at one server. The newest are first.
     pub entries: Vec<(ObjectId, String, LoginEntry)>,
     /// The time before which the next page begins; `None` on the last one.
     pub next: Option<Time>,
@@ -65,7 +65,7 @@ impl Logins<'_> {
             if !sees_addresses {
                 repeats.attempt.address = None;
             }
-            if let Some(name) = login_name(&view, &account)? {
+            if let Some(name) = username(&view, &account)? {
                 entries.push((account, name, entry(&view, repeats)?));
             }
         }
@@ -88,7 +88,7 @@ impl Logins<'_> {
         let view = self.service.node.read()?;
         let mut kept = Vec::new();
         for logins in all.chunk_by(|one, other| one.0 == other.0) {
-            if login_name(&view, &logins[0].0)?.is_some() {
+            if username(&view, &logins[0].0)?.is_some() {
                 kept.extend(logins);
             }
         }
@@ -121,10 +121,10 @@ pub(super) fn newest(
 }
 
 /// The name of an account that exists or can be restored.
-fn login_name(view: &ReadView, id: &ObjectId) -> Result<Option<String>, Fault> {
+fn username(view: &ReadView, id: &ObjectId) -> Result<Option<String>, Fault> {
     let account = match view.object(id)? {
         None => view.tombstone(id)?.map(|tombstone| tombstone.object),
         found => found,
     };
-    Ok(account.map(|account| account.login_name().to_owned()))
+    Ok(account.map(|account| account.username().to_owned()))
 }

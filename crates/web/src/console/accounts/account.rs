@@ -154,7 +154,7 @@ fn with_links(
     if is_provider(account) && visit.has(Role::Operator) {
         page = page.link(
             visit.language.text("desk-provider"),
-            Url::Provider(account.login_name()),
+            Url::Provider(account.username()),
         );
     }
     if is_oauth_client(account) && visit.has(Role::Operator) {
@@ -221,7 +221,7 @@ pub(crate) async fn password_page(
         return Ok(page.lead(visit.language.text("desk-no-password-right")));
     }
     let form = PageForm {
-        username: Some(object.login_name().to_owned()),
+        username: Some(object.username().to_owned()),
         fields: vec![new_password::field(
             visit.service(),
             visit.language,

@@ -94,7 +94,7 @@ struct WebConsoleImportProgress {
     rejected: RejectedImportLines,
     /// Values that accounts are imported without, and other remarks on lines that are not rejected.
     remarks: RejectedImportLines,
-    /// Line, login name and real name of the first accounts that are created.
+    /// Line, username and full name of the first accounts that are created.
     first_created: Vec<[String; 3]>,
     /// The groups that are created, each with its number of members.
     new_groups: Vec<(String, usize)>,

@@ -32,8 +32,8 @@ pub(super) async fn sections(
     app: &DirectoryObject,
     picker: &GroupPicker,
 ) -> Result<(Option<PageSection>, Option<PageSection>), ServiceError> {
-    let groups = reading.groups_that_grant(app.login_name()).await?;
-    let prefix = format!("{}:", app.login_name());
+    let groups = reading.groups_that_grant(app.username()).await?;
+    let prefix = format!("{}:", app.username());
     let mut grants = Vec::new();
     for group in &groups {
         let values = group.values(GRANTS).iter().map(ToString::to_string);
@@ -46,7 +46,7 @@ pub(super) async fn sections(
     let scopes: Vec<_> = scopes.collect();
     let values = scopes
         .iter()
-        .map(|scope| grant_value(app.login_name(), scope));
+        .map(|scope| grant_value(app.username(), scope));
     let values: Vec<_> = values.collect();
     let mut scope_rows = Vec::new();
     for (scope, value) in scopes.iter().zip(&values) {
@@ -181,6 +181,6 @@ fn requested(
         let text = format!("There is no group \"{name}\".");
         return Ok(Err((StatusCode::NOT_FOUND, text)));
     };
-    let grant = grant_value(app.login_name(), form.get(field).trim());
+    let grant = grant_value(app.username(), form.get(field).trim());
     Ok(parse(&grant).map(|value| (group.id, EditAction::Add(value))))
 }

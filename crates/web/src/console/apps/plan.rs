@@ -91,7 +91,7 @@ pub(crate) async fn of_edits(
         return Ok(None);
     }
     let client = visit.client(visit.caller.clone());
-    let spec = CheckedSpec::with_attributes(app.login_name(), attributes);
+    let spec = CheckedSpec::with_attributes(app.username(), attributes);
     let mut plan = Plan::single(spec, Mode::Replace, &client, &Pasted::default()).await?;
     if is_dry_run(visit) {
         plan.validate(&client).await?;
@@ -99,7 +99,7 @@ pub(crate) async fn of_edits(
     let renamed = edits.iter().find(|edit| edit.attribute == LOGIN_NAME);
     plan.changes.extend(renamed.map(|edit| Change {
         name: "login_name".to_owned(),
-        old: vec![app.login_name().to_owned()],
+        old: vec![app.username().to_owned()],
         new: texts(edit),
     }));
     Ok(Some(plan))

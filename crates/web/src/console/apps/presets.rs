@@ -36,7 +36,7 @@ pub(super) fn settings(
         return Ok(Vec::new());
     };
     let values = SnippetValues {
-        name: app.login_name(),
+        name: app.username(),
         client_id: usual_id(app),
         url: plain_address(app.text(APP_ADDRESS)).unwrap_or_default(),
         secret,

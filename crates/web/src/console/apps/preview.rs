@@ -2,7 +2,7 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    API_ADDRESS, DirectoryObject, LoginName, ObjectId, ObjectSelector,
+    API_ADDRESS, DirectoryObject, ObjectId, ObjectSelector, Username,
     app::{App, Kind},
     is_api, is_app,
 };
@@ -115,9 +115,9 @@ fn request(
     };
     let account = match form.get("person").trim() {
         "" => Some(client),
-        typed => match LoginName::parse(typed) {
+        typed => match Username::parse(typed) {
             Ok(name) => reading
-                .find(&ObjectSelector::LoginName(name))?
+                .find(&ObjectSelector::Username(name))?
                 .map(|object| object.id),
             Err(_) => None,
         },

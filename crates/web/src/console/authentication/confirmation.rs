@@ -1,7 +1,7 @@
 //! Confirmation of changes that outlive a session, so that nobody else can make them at an unattended browser. A visitor
 //! enters their password again. One who has no password logs in again.
 
-use quorid_directory::{ClearTextPassword, LoginName, check_factor_change};
+use quorid_directory::{ClearTextPassword, Username, check_factor_change};
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{Caller, LoginCredentials, ServiceError};
 
@@ -31,12 +31,10 @@ pub(crate) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
             .map_err(|why| ServiceError::rejected(why, service.revision()))?;
         return Ok(visit.caller.clone());
     }
-    let login_name = LoginName::parse(user.account.login_name()).ok();
+    let username = Username::parse(user.account.username()).ok();
     let password = ClearTextPassword::presented(visit.form.get("password")).ok();
-    let (login_name, password) = login_name
-        .zip(password)
-        .ok_or(AccessDenied::WrongPassword)?;
-    Ok(visit.with(Some(LoginCredentials::new(login_name, password))))
+    let (username, password) = username.zip(password).ok_or(AccessDenied::WrongPassword)?;
+    Ok(visit.with(Some(LoginCredentials::new(username, password))))
 }
 
 /// Returns the URL path of the login that a visitor without a password must pass first, if the route needs a

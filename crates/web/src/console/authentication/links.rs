@@ -10,8 +10,8 @@ use std::{fmt::Display, sync::Arc};
 
 use http::{HeaderMap, StatusCode, request::Parts};
 use quorid_directory::{
-    AttributeEdit, DirectoryObject, LoginName, MAIL, ObjectSelector, PresentedToken, REAL_NAME,
-    RealName, TokenPurpose, has_credential,
+    AttributeEdit, DirectoryObject, FullName, MAIL, ObjectSelector, PresentedToken, REAL_NAME,
+    TokenPurpose, Username, has_credential,
 };
 use quorid_factors::PasskeyError;
 use quorid_frontend::links::WELCOME;
@@ -225,7 +225,7 @@ impl OpenLink<'_> {
         let section = PageSection::default()
             .fact(
                 language.text("link-login-name"),
-                self.holder.account.login_name(),
+                self.holder.account.username(),
             )
             .form(
                 PageForm::new(Url::NewPassword, language.text("login-continue"))
@@ -245,7 +245,7 @@ impl OpenLink<'_> {
         let own_methods = Url::Factors.to_string();
         let next = session::return_path(headers).unwrap_or(&own_methods);
         let forms = LoginForms::of_console(self.web, self.language, next).again();
-        let page = forms.first_page(self.holder.account.login_name());
+        let page = forms.first_page(self.holder.account.username());
         let cookies = [
             session::receipt_cookie(&receipt),
             session::return_cookie(None),
@@ -364,14 +364,14 @@ impl OpenLink<'_> {
         };
         let mut edits = Vec::new();
         if self.with_names && self.holder.may_rename_itself {
-            let name = LoginName::parse(form.get("login_name"));
+            let name = Username::parse(form.get("login_name"));
             let name = name.map_err(|why| invalid("link-invalid-login-name", &why))?;
-            edits.push(AttributeEdit::login_name(&name));
+            edits.push(AttributeEdit::username(&name));
         }
         if self.with_names {
-            let name = RealName::parse(form.get("real_name"));
+            let name = FullName::parse(form.get("real_name"));
             let name = name.map_err(|why| invalid("link-invalid-real-name", &why))?;
-            edits.push(AttributeEdit::real_name(&name));
+            edits.push(AttributeEdit::full_name(&name));
         }
         Ok(edits)
     }
@@ -388,7 +388,7 @@ impl OpenLink<'_> {
     /// Creates the link's page. Its one form is that for a password; the script adds the button for a passkey.
     fn page(&self, form: &FormValues) -> Result<Page, ServiceError> {
         let (service, language, account) = (&self.web.service, self.language, &self.holder.account);
-        let (login_name, real_name) = (
+        let (username_label, full_name) = (
             language.text("link-login-name"),
             language.text("link-real-name"),
         );
@@ -400,17 +400,17 @@ impl OpenLink<'_> {
         let (mut section, mut fields, mut username) = (PageSection::default(), Vec::new(), None);
         if self.with_names && self.holder.may_rename_itself {
             fields.push(
-                named("login_name", login_name, "username")
+                named("login_name", username_label, "username")
                     .with_help(language.text("link-login-name-help")),
             );
         } else {
-            username = Some(account.login_name().to_owned());
-            section = section.fact(login_name, account.login_name());
+            username = Some(account.username().to_owned());
+            section = section.fact(username_label, account.username());
         }
         if self.with_names {
-            fields.push(named("real_name", real_name, "name"));
+            fields.push(named("real_name", full_name, "name"));
         } else {
-            section = section.fact(real_name, account.text(REAL_NAME));
+            section = section.fact(full_name, account.text(REAL_NAME));
         }
         fields.push(new_password::field(service, language, Some(account)));
         fields.push(HtmlFormField {
@@ -422,7 +422,7 @@ impl OpenLink<'_> {
         });
         let mut hidden = vec![
             ("code", self.code.to_owned()),
-            ("name", account.login_name().to_owned()),
+            ("name", account.username().to_owned()),
         ];
         if self.holder.is_newcomer || account.password_version.is_none() {
             hidden.push((FIRST, "yes".to_owned()));

@@ -3,9 +3,9 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    AttributeEdit, AttributeValue, DirectoryObject, DirectorySetting, EditAction, LoginName,
-    LoginRequirement, ObjectKind, ObjectSelector, REAL_NAME, Role, SECOND_FACTORS, SearchFilter,
-    SettingChange, access::OpenTo, has_second_factor, is_app,
+    AttributeEdit, AttributeValue, DirectoryObject, DirectorySetting, EditAction, LoginRequirement,
+    ObjectKind, ObjectSelector, REAL_NAME, Role, SECOND_FACTORS, SearchFilter, SettingChange,
+    Username, access::OpenTo, has_second_factor, is_app,
 };
 use quorid_plans::requirement::{AffectedUser, Impact};
 use quorid_service::{ChangeRequest, Fault, Reader, ServiceError, SsoAvailability};
@@ -72,7 +72,7 @@ impl Scope {
             "everybody" => Ok(Self::Everybody),
             "roles" => Ok(Self::Roles),
             "app" => {
-                let named = LoginName::parse(name).ok().map(ObjectSelector::LoginName);
+                let named = Username::parse(name).ok().map(ObjectSelector::Username);
                 let found = named
                     .map(|selector| reading.find(&selector))
                     .transpose()?
@@ -302,7 +302,7 @@ async fn preview(
     users.sort_by_key(has_second_factor);
     let without = users.iter().filter(|user| !has_second_factor(user)).count();
     let affected = users.iter().map(|person| AffectedUser {
-        login_name: person.login_name().to_owned(),
+        login_name: person.username().to_owned(),
         has_second_factor: has_second_factor(person),
     });
     let mut summary = PageSection::default()

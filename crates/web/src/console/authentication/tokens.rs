@@ -49,7 +49,7 @@ async fn page(visit: &Visit, named: &ObjectSelector) -> Result<Page, ServiceErro
         None => false,
     };
     let lead = "Apps and scripts log in with a token instead of a password.";
-    let title = account.as_ref().map_or("", |account| account.login_name());
+    let title = account.as_ref().map_or("", |account| account.username());
     let mut page = Page::new(format!("Tokens of {title}"))
         .link("Back", to.trim_end_matches("/tokens"))
         .section(PageSection::default().lead(lead).table(table));
@@ -121,7 +121,7 @@ pub(crate) async fn table(
 fn to(named: &ObjectSelector) -> String {
     match named {
         ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => Url::Tokens(*id).into(),
-        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => Url::Console.into(),
+        ObjectSelector::Username(_) | ObjectSelector::GroupName(_) => Url::Console.into(),
     }
 }
 

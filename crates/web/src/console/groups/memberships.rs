@@ -2,8 +2,8 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    DirectoryObject, GroupMemberEdits, GroupMembership, GroupName, LoginName, ObjectId, ObjectKind,
-    ObjectSelector, Origin, REAL_NAME, Role, TimedMembers, parse_reason,
+    DirectoryObject, GroupMemberEdits, GroupMembership, GroupName, ObjectId, ObjectKind,
+    ObjectSelector, Origin, REAL_NAME, Role, TimedMembers, Username, parse_reason,
 };
 use quorid_languages::Language;
 use quorid_service::{AllowedObjectActions, ChangeRequest, Reader, ServiceError};
@@ -514,7 +514,7 @@ pub(crate) fn find_member(
         Some((kind @ ("account" | "group"), name)) => (kind, name),
         Some(_) | None => ("", typed),
     };
-    let account = LoginName::parse(name).ok().map(ObjectSelector::LoginName);
+    let account = Username::parse(name).ok().map(ObjectSelector::Username);
     let group = GroupName::parse(name).ok().map(ObjectSelector::GroupName);
     let account = if kind == "group" { None } else { account };
     let group = if kind == "account" { None } else { group };

@@ -2,8 +2,8 @@
 
 use http::StatusCode;
 use quorid_directory::{
-    DirectoryObject, GroupMemberEdits, LoginName, ObjectId, ObjectKind, ObjectSelector, Revision,
-    TimedMembers,
+    DirectoryObject, GroupMemberEdits, ObjectId, ObjectKind, ObjectSelector, Revision,
+    TimedMembers, Username,
 };
 use quorid_service::{
     ChangeRequest, ServiceError,
@@ -112,11 +112,11 @@ pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceE
 
 /// The account whose name was typed, or else the ticked members.
 async fn named_members(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
-    if let Ok(name) = LoginName::parse(visit.form.get("member").trim()) {
+    if let Ok(name) = Username::parse(visit.form.get("member").trim()) {
         let account = visit
             .reading()
             .await?
-            .find(&ObjectSelector::LoginName(name))?;
+            .find(&ObjectSelector::Username(name))?;
         return Ok(account
             .map(|account| ObjectSelector::AccountId(account.id))
             .into_iter()

@@ -50,7 +50,7 @@ pub(crate) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Rep
     let mut page = Page::new("Activity");
     let id = match named {
         ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => *id,
-        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => {
+        ObjectSelector::Username(_) | ObjectSelector::GroupName(_) => {
             return Ok(Reply::To(Url::Console.into()));
         }
     };

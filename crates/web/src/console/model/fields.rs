@@ -57,7 +57,7 @@ pub(crate) fn label_from_name(name: &str) -> String {
 }
 
 /// Formats the values of an attribute for a web console page, one on each line. References to accounts are shown as
-/// login names.
+/// usernames.
 pub(crate) fn format_values(
     reading: &Reader,
     row: &SchemaAttribute,

@@ -66,7 +66,7 @@ pub(crate) fn path_of(named: &ObjectSelector) -> Url<'static> {
     match named {
         ObjectSelector::AccountId(id) => path(ObjectKind::User, *id),
         ObjectSelector::GroupId(id) => path(ObjectKind::Group, *id),
-        ObjectSelector::LoginName(_) | ObjectSelector::GroupName(_) => Url::Console,
+        ObjectSelector::Username(_) | ObjectSelector::GroupName(_) => Url::Console,
     }
 }
 

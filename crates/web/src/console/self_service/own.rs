@@ -91,7 +91,7 @@ pub(crate) fn password_page(visit: &Visit) -> Result<Page, ServiceError> {
     };
     let new = new_password::field(visit.service(), language, Some(&visit.visitor.account));
     let form = PageForm {
-        username: Some(visit.visitor.account.login_name().to_owned()),
+        username: Some(visit.visitor.account.username().to_owned()),
         fields: current.into_iter().chain([new]).collect(),
         ..PageForm::new(Url::OwnPassword, language.text(title))
     };
@@ -156,7 +156,7 @@ pub(crate) async fn change_password(
         return Ok(Reply::To(next));
     }
     let forms = LoginForms::of_console(&visit.web, language, &next);
-    let begun = forms.with_password(&visit.caller, headers, account.login_name(), new.expose());
+    let begun = forms.with_password(&visit.caller, headers, account.username(), new.expose());
     Ok(match begun.await {
         Ok(outcome) => outcome.console_response(language, &next),
         // The password was changed, but no new session could be started, so the visitor has to log in.

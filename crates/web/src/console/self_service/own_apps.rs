@@ -39,8 +39,7 @@ pub(crate) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
         "welcome" => {
             let greeting = language.format("home-welcome", &[("name", first_name(account))]);
             apps.title = Some(std::mem::replace(&mut page.title, greeting));
-            page =
-                page.lead(language.format("home-welcome-lead", &[("name", account.login_name())]));
+            page = page.lead(language.format("home-welcome-lead", &[("name", account.username())]));
         }
         "password" => page = page.with_success(language.text("password-changed")),
         "ended" => page = page.with_success(language.text("home-access-ended")),
@@ -84,7 +83,7 @@ fn first_name(account: &DirectoryObject) -> &str {
         .map(|attribute| account.text(attribute));
     names
         .find(|name| !name.is_empty())
-        .unwrap_or(account.login_name())
+        .unwrap_or(account.username())
 }
 
 /// Creates the section with a tile for each app, or with what the visitor can do without apps.

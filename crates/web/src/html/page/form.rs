@@ -46,8 +46,8 @@ pub(crate) struct PageForm {
     /// Whether the form is sent by GET like a search, but its result is another page.
     pub(crate) is_query: bool,
     pub(crate) hidden: Vec<(&'static str, String)>,
-    /// Login name of the account whose password the form sets, under which password managers store the password. `None`
-    /// if the form sets none, or has a field for the login name.
+    /// Username of the account whose password the form sets, under which password managers store the password. `None`
+    /// if the form sets none, or has a field for the username.
     pub(crate) username: Option<String>,
     pub(crate) fields: Vec<HtmlFormField>,
     pub(crate) submit: &'static str,
@@ -73,7 +73,7 @@ pub(crate) enum PasskeyFormAction {
     Register,
     /// The browser creates a passkey instead of the password that the form asks for.
     Welcome,
-    /// A passkey replaces login name and password.
+    /// A passkey replaces username and password.
     LogIn,
     /// A passkey is the second factor after a password.
     Confirm,
@@ -300,7 +300,7 @@ impl HtmlFormField {
         }
     }
 
-    /// Whether the field is for a login name or a code, whose letters a phone must not change.
+    /// Whether the field is for a username or a code, whose letters a phone must not change.
     pub(super) fn is_verbatim(&self) -> bool {
         self.autocomplete.is_some_and(|autocomplete| {
             autocomplete.starts_with("username") || autocomplete == "one-time-code"

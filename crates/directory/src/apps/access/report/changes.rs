@@ -74,7 +74,7 @@ pub enum Cause {
         revision: Revision,
         /// Its time and author.
         stamp: ChangeMetadata,
-        /// The login name that the author had then; empty if it is no account, or was purged.
+        /// The username that the author had then; empty if it is no account, or was purged.
         author_name: String,
         /// The author's reason; usually empty.
         reason: String,

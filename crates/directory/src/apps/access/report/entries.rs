@@ -55,7 +55,7 @@ pub struct Holder {
     pub id: ObjectId,
     /// A user or a service.
     pub kind: ObjectKind,
-    /// Its login name.
+    /// Its username.
     pub login_name: String,
     /// Empty for a service.
     pub real_name: String,
@@ -419,7 +419,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
         let holder = Holder {
             id: account.id,
             kind: account.kind,
-            login_name: account.login_name().to_owned(),
+            login_name: account.username().to_owned(),
             real_name: account.text(REAL_NAME).to_owned(),
             has_factor: has_second_factor(account),
         };

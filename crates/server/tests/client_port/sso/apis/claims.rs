@@ -1,6 +1,6 @@
 //! The claims that an admin chooses for an app or an API, and their preview.
 
-use quorid_directory::{LoginName, ObjectSelector};
+use quorid_directory::{ObjectSelector, Username};
 use quorid_service::{Preview, PreviewRequest};
 use serde_json::{Value, json};
 
@@ -11,7 +11,7 @@ use crate::{
 };
 
 async fn preview(apis: &Apis, app: &str, account: &str, resource: &str) -> Preview {
-    let named = |name| ObjectSelector::LoginName(LoginName::parse(name).expect("a name"));
+    let named = |name| ObjectSelector::Username(Username::parse(name).expect("a name"));
     let request = PreviewRequest {
         app: named(app),
         account: named(account),

@@ -6,7 +6,7 @@ use quorid_api::proto::{
     CheckPasswordRequest, CountLoginsRequest, ListLoginsRequest, ListLoginsResponse, LoginHour,
     logins_client::LoginsClient,
 };
-use quorid_directory::{ClearTextPassword, LoginName, ObjectSelector, PresentedToken, TokenSecret};
+use quorid_directory::{ClearTextPassword, ObjectSelector, PresentedToken, TokenSecret, Username};
 use quorid_factors::TestAuthenticator;
 use quorid_service::{LoginCredentials, ReadConsistency};
 use serde_json::json;
@@ -22,9 +22,9 @@ use crate::{
     support::{LDAP_BASE, TestServer, accounts, admin_caller, with_login},
 };
 
-fn request(login_name: &str) -> ListLoginsRequest {
+fn request(username: &str) -> ListLoginsRequest {
     ListLoginsRequest {
-        account: format!("accounts/login:{login_name}"),
+        account: format!("accounts/login:{username}"),
         read: None,
     }
 }
@@ -39,10 +39,10 @@ async fn list(channel: &Channel, request: Request<ListLoginsRequest>) -> ListLog
 }
 
 /// Returns the entries of an account as sorted lines, once only the `missing` servers give no answer.
-async fn lines_without(testbed: &SsoTestbed, login_name: &str, missing: &[String]) -> Vec<String> {
+async fn lines_without(testbed: &SsoTestbed, username: &str, missing: &[String]) -> Vec<String> {
     let complete = async {
         loop {
-            let listed = list(&testbed.admin, Request::new(request(login_name))).await;
+            let listed = list(&testbed.admin, Request::new(request(username))).await;
             if listed.missing_servers == missing {
                 return listed.logins;
             }
@@ -65,8 +65,8 @@ async fn lines_without(testbed: &SsoTestbed, login_name: &str, missing: &[String
     lines
 }
 
-async fn lines(testbed: &SsoTestbed, login_name: &str) -> Vec<String> {
-    lines_without(testbed, login_name, &[]).await
+async fn lines(testbed: &SsoTestbed, username: &str) -> Vec<String> {
+    lines_without(testbed, username, &[]).await
 }
 
 /// Returns the numbers of successful and failed logins in the last 24 hours.
@@ -80,9 +80,9 @@ async fn totals(testbed: &SsoTestbed) -> (u64, u64) {
     hours.iter().fold((0, 0), sum)
 }
 
-async fn bind(server: &TestServer, login_name: &str, password: &str) {
+async fn bind(server: &TestServer, username: &str, password: &str) {
     let mut ldap = LdapTestClient::stranger(server).await;
-    ldap.bind(&format!("uid={login_name},{LDAP_BASE}"), password)
+    ldap.bind(&format!("uid={username},{LDAP_BASE}"), password)
         .await;
 }
 
@@ -238,13 +238,13 @@ async fn the_help_desk_sees_no_addresses_and_ends_sessions_which_other_users_can
     }
 
     let service = testbed.servers[0].server.service();
-    let name = |name| LoginName::parse(name).expect("valid");
+    let name = |name| Username::parse(name).expect("valid");
     let [hedy, xena] = ["hedy", "xena"].map(|username| {
         let password = ClearTextPassword::parse("sesame").expect("valid");
         let login = LoginCredentials::new(name(username), password);
         admin_caller().without_certificate().with_login(Some(login))
     });
-    let named = ObjectSelector::LoginName(name("ana"));
+    let named = ObjectSelector::Username(name("ana"));
     let ana = service
         .objects()
         .get(&hedy, &named, false, ReadConsistency::Stale)

@@ -24,17 +24,17 @@ use crate::{
 pub(super) const MFA: (&str, &str) = ("acr_values", "mfa");
 pub(super) const REFUSED: &str = "Gitea requires a confirmed MFA method";
 
-fn link_request(login_name: &str) -> CreatePasswordLinkRequest {
+fn link_request(username: &str) -> CreatePasswordLinkRequest {
     CreatePasswordLinkRequest {
-        account: format!("accounts/login:{login_name}"),
+        account: format!("accounts/login:{username}"),
         ..CreatePasswordLinkRequest::default()
     }
 }
 
 /// Returns the path of a password link that an admin has made.
-pub(super) async fn link(testbed: &SsoTestbed, login_name: &str) -> String {
+pub(super) async fn link(testbed: &SsoTestbed, username: &str) -> String {
     let mut tokens = TokensClient::new(testbed.admin.clone());
-    let link = tokens.create_password_link(link_request(login_name)).await;
+    let link = tokens.create_password_link(link_request(username)).await;
     mail::link(&link.expect("created").into_inner().url).to_owned()
 }
 

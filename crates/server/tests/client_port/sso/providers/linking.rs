@@ -17,9 +17,9 @@ use crate::{
 
 const NOT_LINKED: &str = "No account here is linked";
 
-async fn password_link(site: &Site, login_name: &str) -> String {
+async fn password_link(site: &Site, username: &str) -> String {
     let request = CreatePasswordLinkRequest {
-        account: format!("accounts/login:{login_name}"),
+        account: format!("accounts/login:{username}"),
         ..CreatePasswordLinkRequest::default()
     };
     let created = TokensClient::new(site.admin.clone())
@@ -29,9 +29,9 @@ async fn password_link(site: &Site, login_name: &str) -> String {
     url[url.find("/console/").expect("a page of the console")..].to_owned()
 }
 
-fn deletion(login_name: &str) -> DeleteAccountRequest {
+fn deletion(username: &str) -> DeleteAccountRequest {
     DeleteAccountRequest {
-        name: format!("accounts/login:{login_name}"),
+        name: format!("accounts/login:{username}"),
         ..DeleteAccountRequest::default()
     }
 }

@@ -18,7 +18,7 @@ pub enum GrantError {
     /// The client secret is not one of this client.
     #[error("the client secret is wrong or was revoked")]
     WrongSecret {
-        /// Login name of the client.
+        /// Username of the client.
         app: String,
     },
     /// The client assertion is valid, but not new.
@@ -50,7 +50,7 @@ pub enum GrantError {
     /// The API does not have a requested scope.
     #[error("the API has no scope `{0}`")]
     UnknownScope(String),
-    /// A login names scopes, but none of this API among its several.
+    /// A usernames scopes, but none of this API among its several.
     #[error("the request names the API `{0}`, but none of its scopes")]
     NoScopeOf(String),
     /// A login would give the app neither data nor an API.

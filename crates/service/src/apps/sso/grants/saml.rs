@@ -58,7 +58,7 @@ impl SsoApp {
             format: match Subject::chosen_by(app) {
                 Subject::Id | Subject::Former => NameFormat::Persistent,
                 Subject::Mail => NameFormat::Mail,
-                Subject::LoginName => NameFormat::Unspecified,
+                Subject::Username => NameFormat::Unspecified,
             },
             has_subject: !app.values(SUBJECT).is_empty(),
             is_strict: app.is_set(SAML_STRICT),
@@ -81,7 +81,7 @@ impl Sso<'_> {
         ))
     }
 
-    /// Finds an enabled SAML app by its id or login name.
+    /// Finds an enabled SAML app by its id or username.
     pub fn saml_app_named(self, named: &ObjectSelector) -> Result<Option<SsoApp>, ServiceError> {
         Ok(self.enabled_saml_app(self.service.node.read()?.find(named)?.ok()))
     }

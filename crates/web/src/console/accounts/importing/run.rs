@@ -5,7 +5,7 @@ use std::{panic::AssertUnwindSafe, sync::Arc};
 use futures_util::{FutureExt as _, stream};
 use parking_lot::Mutex;
 use quorid_api::Client;
-use quorid_directory::{LoginName, ObjectSelector};
+use quorid_directory::{ObjectSelector, Username};
 use quorid_formats::{FilePosition, entries::IgnoredLdifItemCounts};
 use quorid_plans::{
     Error, ErrorKind,
@@ -123,8 +123,8 @@ impl Report for Tally<'_> {
             (None, Effect::Updated | Effect::Unchanged) => state.unchanged += 1,
             (None, Effect::Created) => {
                 state.created += 1;
-                let name = LoginName::parse(&object.name);
-                state.to_invite.extend(name.map(ObjectSelector::LoginName));
+                let name = Username::parse(&object.name);
+                state.to_invite.extend(name.map(ObjectSelector::Username));
                 if state.first_created.len() < SHOWN_MAX {
                     let row = [position.line.to_string(), object.name, object.real_name];
                     state.first_created.push(row);

@@ -1,8 +1,8 @@
 //! The filters of the page *Changes*, as the parameters of its URL give them.
 
 use quorid_directory::{
-    ChangeAuthor, ChangeMetadata, ChangeRecord, HistoryRecord, LoginName, ObjectChangeKind,
-    ObjectKind, ObjectSelector, PasswordEffect, Revision, Time,
+    ChangeAuthor, ChangeMetadata, ChangeRecord, HistoryRecord, ObjectChangeKind, ObjectKind,
+    ObjectSelector, PasswordEffect, Revision, Time, Username,
 };
 use quorid_service::{Reader, ServiceError};
 
@@ -57,9 +57,9 @@ fn is_of(record: &HistoryRecord, kind: ObjectKind) -> bool {
 pub(super) struct Filter {
     /// Part of the object's name, in lower case.
     object: String,
-    /// Login name of the author, the name in an admin's certificate, or `the server`.
+    /// Username of the author, the name in an admin's certificate, or `the server`.
     by: String,
-    /// The account with the login name `by`.
+    /// The account with the username `by`.
     account: Option<ChangeAuthor>,
     kind: Option<fn(&HistoryRecord) -> bool>,
     change: Option<fn(&ChangeRecord) -> bool>,
@@ -69,7 +69,7 @@ pub(super) struct Filter {
 impl Filter {
     pub(super) fn parse(visit: &Visit, reading: &Reader) -> Result<Self, ServiceError> {
         let text = |name| visit.query.get(name).trim();
-        let named = LoginName::parse(text("by")).map(ObjectSelector::LoginName);
+        let named = Username::parse(text("by")).map(ObjectSelector::Username);
         let account = named
             .ok()
             .map(|selector| reading.find(&selector))

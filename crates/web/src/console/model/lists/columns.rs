@@ -25,8 +25,8 @@ const MEMBERS_MAX: usize = 1_000;
 /// Column of a list of accounts or groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ListColumn {
-    LoginName,
-    RealName,
+    Username,
+    FullName,
     Mail,
     Department,
     State,
@@ -41,8 +41,8 @@ pub(super) enum ListColumn {
 
 impl ListColumn {
     const OF_ACCOUNTS: [Self; 7] = [
-        Self::LoginName,
-        Self::RealName,
+        Self::Username,
+        Self::FullName,
         Self::Mail,
         Self::Department,
         Self::State,
@@ -69,7 +69,7 @@ impl ListColumn {
         }
         let shows_logins = Role::ALL.into_iter().any(|role| visit.has(role));
         let is_visible = |column: &Self| match (column, column.attribute()) {
-            (Self::RealName | Self::Department | Self::Mfa, _) if kind != ListKind::Users => false,
+            (Self::FullName | Self::Department | Self::Mfa, _) if kind != ListKind::Users => false,
             (_, Some(attribute)) => reading.shows_of_users(attribute),
             (Self::LastLogin, _) => shows_logins,
             (Self::State, _) => reading.shows_of_users(DISABLED),
@@ -102,8 +102,8 @@ impl ListColumn {
 
     fn names(self) -> (&'static str, &'static str) {
         match self {
-            Self::LoginName => ("login_name", "profile-login-name"),
-            Self::RealName => ("real_name", "desk-name"),
+            Self::Username => ("login_name", "profile-login-name"),
+            Self::FullName => ("real_name", "desk-name"),
             Self::Mail => ("mail", "desk-mail"),
             Self::Department => ("department", "profile-department"),
             Self::State => ("state", "desk-state"),
@@ -119,12 +119,12 @@ impl ListColumn {
 
     fn attribute(self) -> Option<AttributeNumber> {
         match self {
-            Self::RealName => Some(REAL_NAME),
+            Self::FullName => Some(REAL_NAME),
             Self::Mail => Some(MAIL),
             Self::Department => Some(DEPARTMENT),
             Self::Description => Some(DESCRIPTION),
             Self::Roles => Some(ROLE),
-            Self::LoginName
+            Self::Username
             | Self::GroupName
             | Self::State
             | Self::Mfa
@@ -206,13 +206,13 @@ impl ListColumn {
     }
 
     /// The text by which an object is sorted. Objects with the same value are in the order of their names. Case and
-    /// accents make no difference, except in login names, which are in the order of their index.
+    /// accents make no difference, except in usernames, which are in the order of their index.
     pub(super) fn key(
         self,
         reading: &Reader,
         object: &DirectoryObject,
     ) -> Result<String, ServiceError> {
-        if self == Self::LoginName {
+        if self == Self::Username {
             return Ok(object.name().to_ascii_lowercase());
         }
         let mut key = match self.lines(reading, object)?.into_iter().next() {

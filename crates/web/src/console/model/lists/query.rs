@@ -130,7 +130,7 @@ impl ListQuery {
         let name = if self.is_of_groups() {
             ListColumn::GroupName
         } else {
-            ListColumn::LoginName
+            ListColumn::Username
         };
         self.sort.or(self.text.is_empty().then_some(name))
     }

@@ -4,8 +4,8 @@
 use std::{cmp::Ordering, time::Duration};
 
 use quorid_directory::{
-    AttributeNumber, DirectoryObject, FAMILY_NAME, GROUP_NAME, LOGIN_NAME, LoginName, MAIL,
-    ObjectId, ObjectKind, SearchFilter,
+    AttributeNumber, DirectoryObject, FAMILY_NAME, GROUP_NAME, LOGIN_NAME, MAIL, ObjectId,
+    ObjectKind, SearchFilter, Username,
 };
 use quorid_service::{Reader, RunningDirectorySearch, ServiceError};
 use tokio::time::Instant;
@@ -58,7 +58,7 @@ pub(crate) async fn by_text(
     }
 }
 
-/// Finds the first accounts that match a filter, in the order of their login names.
+/// Finds the first accounts that match a filter, in the order of their usernames.
 pub(crate) async fn by_filter(
     reading: &Reader,
     filter: SearchFilter,
@@ -85,7 +85,7 @@ pub(super) async fn find(
     };
     let search = reading.search(filter, after_id).await?;
     // Service accounts are few among the usernames, so the search index finds them sooner.
-    let follows_login_names =
+    let follows_usernames =
         search.is_scan() && !query.is_descending && query.kind != ListKind::ServiceAccounts;
     let scan = ListScan {
         reading,
@@ -96,7 +96,7 @@ pub(super) async fn find(
     };
     match query.sorted_by() {
         None => scan.by_relevance(after.is_none()).await,
-        Some(ListColumn::LoginName) if follows_login_names => scan.by_login_name(after).await,
+        Some(ListColumn::Username) if follows_usernames => scan.by_username(after).await,
         Some(column) => scan.by_column(column, after).await,
     }
 }
@@ -157,7 +157,7 @@ impl ListScan<'_> {
             return vec![(GROUP_NAME, text.clone())];
         }
         let name =
-            LoginName::parse(text).map_or_else(|_| text.clone(), |name| name.as_str().to_owned());
+            Username::parse(text).map_or_else(|_| text.clone(), |name| name.as_str().to_owned());
         let last_word = text.rsplit(' ').next().unwrap_or(text);
         vec![
             (LOGIN_NAME, name),
@@ -175,11 +175,8 @@ impl ListScan<'_> {
         }
     }
 
-    /// Follows the index of login names, and stops when the page is full.
-    async fn by_login_name(
-        mut self,
-        after: Option<ListPosition>,
-    ) -> Result<FoundPage, ServiceError> {
+    /// Follows the index of usernames, and stops when the page is full.
+    async fn by_username(mut self, after: Option<ListPosition>) -> Result<FoundPage, ServiceError> {
         let (mut objects, mut name) = (
             Vec::new(),
             after.map(|cursor| cursor.key).unwrap_or_default(),
@@ -187,7 +184,7 @@ impl ListScan<'_> {
         while objects.len() <= self.limit && self.goes_on() {
             let found = self
                 .reading
-                .next_by_login_name(&mut self.search, &mut name)
+                .next_by_username(&mut self.search, &mut name)
                 .await?;
             objects.extend(
                 found
@@ -198,7 +195,7 @@ impl ListScan<'_> {
         let is_full = objects.len() > self.limit;
         objects.truncate(self.limit);
         let key = match objects.last() {
-            Some(last) if is_full => last.login_name().to_owned(),
+            Some(last) if is_full => last.username().to_owned(),
             Some(_) | None => name,
         };
         let has_more = is_full || !self.search.has_ended();

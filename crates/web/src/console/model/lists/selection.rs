@@ -279,7 +279,7 @@ fn confirmation(
     let names: Vec<_> = accounts
         .iter()
         .take(PAGE)
-        .map(DirectoryObject::login_name)
+        .map(DirectoryObject::username)
         .collect();
     let more = if accounts.len() > PAGE {
         format!(", and {} more", accounts.len() - PAGE)
@@ -363,7 +363,7 @@ async fn add_to_group(
         .map(drop)
 }
 
-/// Disables, enables or deletes each account. Returns the login names of those that stayed, with the reasons.
+/// Disables, enables or deletes each account. Returns the usernames of those that stayed, with the reasons.
 async fn change_each(
     visit: &Visit,
     action: SelectionAction,
@@ -378,7 +378,7 @@ async fn change_each(
         .iter()
         .zip(outcomes)
         .filter_map(|(account, outcome)| {
-            Some([account.login_name().to_owned(), outcome.err()?.to_string()])
+            Some([account.username().to_owned(), outcome.err()?.to_string()])
         });
     failures.collect()
 }

@@ -2,9 +2,9 @@ use std::{ops::Range, sync::Arc};
 
 use quorid_directory::{
     AccountToken, AttributeEdit, ChangeAuthor, ChangeMetadata, ClientAddress, Command, CommonName,
-    DirectorySetting, GroupMemberEdits, GroupName, HashChange, LoginMethod, LoginName,
-    OauthAppGrant, ObjectKind, ObjectSelector, Operation, Principal, RealName, RequestId,
-    SettingChange, StateChangeEvent, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest,
+    DirectorySetting, FullName, GroupMemberEdits, GroupName, HashChange, LoginMethod,
+    OauthAppGrant, ObjectKind, ObjectSelector, Operation, Principal, RequestId, SettingChange,
+    StateChangeEvent, TokenLabel, TokenPurpose, TokenScope, TokenSecretDigest, Username,
 };
 use quorid_state::{DirectoryStore, encode_command};
 use quorid_storage::{DataDirectory, RaftLogPosition, StateStoreOptions};
@@ -49,8 +49,8 @@ impl Site {
         };
         for number in ACCOUNTS {
             let edits = vec![
-                AttributeEdit::login_name(&LoginName::parse(&format!("p{number}")).unwrap()),
-                AttributeEdit::real_name(&RealName::parse("Some One").unwrap()),
+                AttributeEdit::username(&Username::parse(&format!("p{number}")).unwrap()),
+                AttributeEdit::full_name(&FullName::parse("Some One").unwrap()),
             ];
             site.run(Operation::Create {
                 id: id(number),

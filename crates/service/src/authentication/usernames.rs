@@ -3,8 +3,8 @@
 
 use data_encoding::HEXLOWER;
 use quorid_directory::{
-    AttributeSyntax, AttributeValue, DirectoryObject, LoginName, MAIL, ObjectId, ObjectSelector,
-    ObjectView as _, UniqueValueKey, alias_key, aliases,
+    AttributeSyntax, AttributeValue, DirectoryObject, MAIL, ObjectId, ObjectSelector,
+    ObjectView as _, UniqueValueKey, Username, alias_key, aliases,
 };
 use quorid_state::ReadView;
 use sha2::{Digest as _, Sha256};
@@ -14,42 +14,36 @@ use crate::{Authenticator, Caller, LoginCredentials, ServiceError};
 impl Authenticator<'_> {
     /// Returns the username under which to check a password, so that all names of a user share one count of wrong
     /// passwords. `None` if the text cannot name a user. The result must not be shown to the client.
-    pub async fn resolve_login_name(
+    pub async fn resolve_username(
         self,
         caller: &Caller,
         typed: &str,
-    ) -> Result<Option<LoginName>, ServiceError> {
-        let name = LoginName::parse(typed).ok();
-        let normal = name.as_ref().map_or(typed, LoginName::as_str);
+    ) -> Result<Option<Username>, ServiceError> {
+        let name = Username::parse(typed).ok();
+        let normal = name.as_ref().map_or(typed, Username::as_str);
         if !is_qualified(normal) {
             return Ok(name);
         }
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
         if let Some(account) = find_by_any_name(&view, typed)? {
-            return Ok(LoginName::from_stored(account.login_name().to_owned()).ok());
+            return Ok(Username::from_stored(account.username().to_owned()).ok());
         }
         let folded = fold(typed);
-        Ok(match LoginName::parse(&folded) {
-            Ok(name)
-                if view
-                    .find(&ObjectSelector::LoginName(name.clone()))?
-                    .is_err() =>
-            {
-                Some(name)
-            }
+        Ok(match Username::parse(&folded) {
+            Ok(name) if view.find(&ObjectSelector::Username(name.clone()))?.is_err() => Some(name),
             Ok(_) | Err(_) => placeholder_name(&folded),
         })
     }
 }
 
-/// Whether this login name leads to the account.
+/// Whether this username leads to the account.
 pub(crate) fn is_name_of(
     view: &ReadView,
-    name: &LoginName,
+    name: &Username,
     account: &DirectoryObject,
 ) -> Result<bool, ServiceError> {
-    if name.as_str() == account.login_name() {
+    if name.as_str() == account.username() {
         return Ok(true);
     }
     Ok(find_by_username_or_alias(view, name)?.is_some_and(|found| found.id == account.id))
@@ -59,9 +53,9 @@ pub(crate) fn is_name_of(
 /// too, so that a name never means two users.
 pub(crate) fn find_by_username_or_alias(
     view: &ReadView,
-    name: &LoginName,
+    name: &Username,
 ) -> Result<Option<DirectoryObject>, ServiceError> {
-    if let Ok(account) = view.find(&ObjectSelector::LoginName(name.clone()))? {
+    if let Ok(account) = view.find(&ObjectSelector::Username(name.clone()))? {
         return Ok(Some(account));
     }
     let Some(owner) = alias_owner(view, name.as_str())? else {
@@ -88,17 +82,17 @@ fn alias_owner(view: &ReadView, typed: &str) -> Result<Option<ObjectId>, Service
 impl LoginCredentials {
     /// Parses the name in a login: a username, or an alias such as `CORP\ana`.
     #[must_use]
-    pub fn parse_name(typed: &str) -> Option<LoginName> {
+    pub fn parse_name(typed: &str) -> Option<Username> {
         if typed.contains('\\') && !typed.contains(char::is_control) {
-            return LoginName::from_stored(typed.to_ascii_lowercase()).ok();
+            return Username::from_stored(typed.to_ascii_lowercase()).ok();
         }
-        LoginName::parse(typed).ok()
+        Username::parse(typed).ok()
     }
 }
 
 /// The text under which wrong passwords for all spellings of an unknown address are counted.
 fn fold(typed: &str) -> String {
-    let name = LoginName::parse(typed).map(|name| name.folded().to_string());
+    let name = Username::parse(typed).map(|name| name.folded().to_string());
     let address = |_| {
         AttributeSyntax::Mail
             .parse(typed)
@@ -107,11 +101,11 @@ fn fold(typed: &str) -> String {
     AttributeSyntax::Mail.fold(name.or_else(address).as_deref().unwrap_or(typed))
 }
 
-/// Returns a name that no account can have, for an unknown address that is no valid login name. Its passwords are hashed
+/// Returns a name that no account can have, for an unknown address that is no valid username. Its passwords are hashed
 /// and counted like all others; a quick refusal would reveal that the address is unknown.
-fn placeholder_name(address: &str) -> Option<LoginName> {
+fn placeholder_name(address: &str) -> Option<Username> {
     let digest = Sha256::digest(address.to_ascii_lowercase());
-    LoginName::from_stored(format!("mail:{}", HEXLOWER.encode(&digest[..8]))).ok()
+    Username::from_stored(format!("mail:{}", HEXLOWER.encode(&digest[..8]))).ok()
 }
 
 /// Finds an account by its username, or else by its email address. Other spellings of either count only if the exact
@@ -120,15 +114,15 @@ pub(crate) fn find_by_any_name(
     view: &ReadView,
     named: &str,
 ) -> Result<Option<DirectoryObject>, ServiceError> {
-    let name = LoginName::parse(named).ok();
-    let normal = name.as_ref().map_or(named, LoginName::as_str);
+    let name = Username::parse(named).ok();
+    let normal = name.as_ref().map_or(named, Username::as_str);
     let by_name = name
         .clone()
-        .map(|name| view.find(&ObjectSelector::LoginName(name)));
+        .map(|name| view.find(&ObjectSelector::Username(name)));
     let by_name = by_name.transpose()?.and_then(Result::ok);
     if by_name
         .as_ref()
-        .is_some_and(|found| found.login_name() == normal)
+        .is_some_and(|found| found.username() == normal)
     {
         return Ok(by_name);
     }
