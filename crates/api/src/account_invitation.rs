@@ -1,4 +1,4 @@
-//! Calls that invite users by mail.
+//! Calls that invite users by email.
 
 use futures_util::Stream;
 use uuid::Uuid;
@@ -16,8 +16,8 @@ use crate::{
 pub const INVITATIONS_MAX: usize = 500;
 
 impl Client {
-    /// Queues invitations for up to [`INVITATIONS_MAX`] accounts, and returns a result for each. The leader mails them
-    /// later. With `again`, accounts that were sent a mail get another one. Supports [dry runs](Self::dry_run).
+    /// Queues invitations for up to [`INVITATIONS_MAX`] accounts, and returns a result for each. The leader emails them
+    /// later. With `again`, accounts that were sent an email get another one. Supports [dry runs](Self::dry_run).
     pub async fn send_invitations(
         &self,
         accounts: &[AccountName],

@@ -160,7 +160,7 @@ impl Client {
             .await
     }
 
-    /// Lets the server at this address send a test mail. The response says whether its mail server
+    /// Lets the server at this address send a test email. The response says whether its SMTP server
     /// has accepted it. Only for admins.
     pub async fn send_test_mail(
         &self,

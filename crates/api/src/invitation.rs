@@ -59,7 +59,7 @@ impl Invitation {
         format!("{PREFIX}{}", BASE64_URL_SAFE_NO_PAD.encode(bytes))
     }
 
-    /// Parses the invitation token in a text. The token may be broken into lines, quoted as in a mail, or have text
+    /// Parses the invitation token in a text. The token may be broken into lines, quoted as in an email, or have text
     /// around it, such as the command that it was printed with.
     pub fn parse(token: &str) -> Result<Self, InvalidToken> {
         /// Maximum number of characters after a token that look like a part of it.

@@ -1,4 +1,5 @@
-//! Calls about settings of all servers: mail, scheduled backups and certificates; and their checks.
+//! Calls about settings of all servers: email, scheduled backups and certificates; and their
+//! checks.
 
 use std::time::Duration;
 
@@ -15,14 +16,14 @@ use crate::{
 const LEADER_WAIT: Duration = Duration::from_secs(4);
 
 impl Client {
-    /// Returns the settings for mail and backups, and the state of the backups. Only for admins.
+    /// Returns the settings for email and backups, and the state of the backups. Only for admins.
     pub async fn site(&self) -> Result<SiteSettings, Error> {
         self.read(Read::Linearizable, GetSiteRequest {}).await
     }
 
-    /// Changes the settings for mail or backups, and returns the new ones. Only for admins.
+    /// Changes the settings for email or backups, and returns the new ones. Only for admins.
     pub async fn change_site(&self, change: ChangeSiteRequest) -> Result<SiteSettings, Error> {
-        // The server first tries the mail server or the bucket.
+        // The server first tries the SMTP server or the bucket.
         let plan = self.long_call_plan(CallTargetServers::Leader, true);
         let mut trail = FailedCallTries::default();
         self.call(&plan, change, &mut trail).await

@@ -165,7 +165,7 @@ pub(crate) enum CliCommand {
     Cluster(cluster::ClusterCliCommand),
     /// Shows, sets and tests the email settings
     #[command(name = "email", subcommand)]
-    Mail(mail::MailCliCommand),
+    Mail(mail::EmailCliCommand),
     /// Creates and shows the cluster's certificates
     #[command(subcommand)]
     Cert(cert::CertCliCommand),

@@ -176,7 +176,7 @@ pub use permissions::{
 };
 pub use provisioning::secret_path::secret_path;
 pub use site::{
-    BackupSchedule, Bucket, BucketRole, FormerHost, Site, SiteMail, SiteText,
+    BackupSchedule, Bucket, BucketRole, FormerHost, Site, SiteEmail, SiteText,
     acme::{Acme, AcmeAccount, AcmeAttempts, AcmeOrder, AcmeSettings, PublicCertificate},
     certificates::{AdminCertificate, Certificates, Expiring, Renewals, SealedKey, SentWarning},
     color::RgbColor,

@@ -421,7 +421,7 @@ fn check_roles<O: ObjectView>(
             };
             match purpose {
                 // An unauthenticated client may request a password reset link, but never sees it: a server sends the
-                // link to the account's mail address.
+                // link to the account's email address.
                 TokenPurpose::PasswordLink
                     if asking == ClientWithRoles::Anyone
                         && target.kind == ObjectKind::User

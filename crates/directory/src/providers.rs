@@ -3,7 +3,7 @@
 //! A provider is a service account with a `provider_issuer`. A server verifies its tokens, and proposes a [`Step`] with the
 //! provider's secret as the principal. The rules decide which account that opens.
 //!
-//! **Invariant:** only a [`Link`] leads from a provider to an account. No step compares names or mail addresses.
+//! **Invariant:** only a [`Link`] leads from a provider to an account. No step compares names or email addresses.
 //!
 //! **Invariant:** only an admin gives an account that a provider has created a way to log in without it
 //! (`providers/binding.rs`). A name that a stranger chose gets no SSH key before it is confirmed (`name_confirmation.rs`).
@@ -67,7 +67,7 @@ pub enum Step {
         link: Link,
         /// Random id of the account.
         id: ObjectId,
-        /// Names and mail address.
+        /// Names and email address.
         edits: Vec<AttributeEdit>,
     },
     /// A provider adds a user to a group that follows its claims, or removes them.

@@ -1,4 +1,4 @@
-//! Settings that hold for all servers: mail, scheduled backups, certificates, and the site's own texts.
+//! Settings that hold for all servers: email, scheduled backups, certificates, and the site's own texts.
 //!
 //! All but the certificates are stored with single sign-on, whose cluster secret encrypts their secrets.
 //!
@@ -16,11 +16,11 @@ use strum::IntoStaticStr;
 
 use crate::model::{Revision, Time};
 
-/// Mail, backups and former names of a site. A server's configuration file overrides mail and backups.
+/// Email, backups and former names of a site. A server's configuration file overrides email and backups.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Site {
-    /// The mail server; `None` if the site has none.
-    pub mail: Option<SiteMail>,
+    /// The SMTP server; `None` if the site has none.
+    pub mail: Option<SiteEmail>,
     /// The schedule of backups.
     pub backups: BackupSchedule,
     /// A backup of an earlier revision is outdated, however young it is.
@@ -29,12 +29,12 @@ pub struct Site {
     pub former_hosts: Vec<FormerHost>,
 }
 
-/// A mail server, and the login there.
+/// An SMTP server, and the login there.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct SiteMail {
+pub struct SiteEmail {
     /// `host:port`.
     pub server: String,
-    /// Sender of mails.
+    /// Sender of emails.
     pub from: String,
     /// `starttls`, `implicit` or `none`.
     pub tls: String,
@@ -168,11 +168,11 @@ impl BackupSchedule {
     pub const KEEP_MAX: u32 = 100_000;
 }
 
-/// A text of the site's own, for pages or mails.
+/// A text of the site's own, for pages or emails.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum SiteText {
-    /// Where users get help: a mail address, a URL or a line of text.
+    /// Where users get help: an email address, a URL or a line of text.
     HelpContact,
     /// URL of the privacy policy.
     PrivacyUrl,

@@ -73,7 +73,7 @@ impl Frontend {
         for admin in &admins {
             let factors = self.service.factors();
             if factors
-                .working_methods(&admin.id, self.mail().is_some())?
+                .working_methods(&admin.id, self.email().is_some())?
                 .gap
                 .is_some()
             {

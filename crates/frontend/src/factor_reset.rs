@@ -1,20 +1,20 @@
-//! Reset of an account's second factors, with a mail to its owner. The web console and the API share it.
+//! Reset of an account's second factors, with an email to its owner. The web console and the API share it.
 
 use quorid_directory::{ObjectSelector, RequestId};
-use quorid_outbound::mail::{Email, MailError};
+use quorid_outbound::mail::{Email, EmailError};
 use quorid_service::{AtRevision, Caller, SecondFactorReset, ServiceError};
 use tracing::{info, warn};
 
 use super::Frontend;
 
-/// Whether the owner of an account was told by mail that their second factors were reset.
+/// Whether the owner of an account was told by email that their second factors were reset.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum FactorResetMailOutcome {
-    /// The mail server has accepted the mail.
+pub enum FactorResetEmailOutcome {
+    /// The SMTP server has accepted the email.
     Sent,
     /// The account had no second factor, or an invitation will tell its owner.
     NotNeeded,
-    /// No mail was sent, for this reason.
+    /// No email was sent, for this reason.
     NotSent(String),
 }
 
@@ -25,17 +25,17 @@ enum NotifyError {
     #[error("the user has no email address")]
     NoAddress,
     #[error(transparent)]
-    Send(#[from] MailError),
+    Send(#[from] EmailError),
 }
 
 impl Frontend {
-    /// Resets the second factors of an account, and tells its owner. A reset stays valid if the mail fails.
+    /// Resets the second factors of an account, and tells its owner. A reset stays valid if the email fails.
     pub async fn reset_factors(
         &self,
         caller: &Caller,
         account: ObjectSelector,
         request: Option<RequestId>,
-    ) -> Result<(AtRevision<SecondFactorReset>, FactorResetMailOutcome), ServiceError> {
+    ) -> Result<(AtRevision<SecondFactorReset>, FactorResetEmailOutcome), ServiceError> {
         let reset = self
             .service
             .factors()
@@ -51,7 +51,7 @@ impl Frontend {
         caller: &Caller,
         account: ObjectSelector,
         request: Option<RequestId>,
-    ) -> Result<(AtRevision<SecondFactorReset>, FactorResetMailOutcome), ServiceError> {
+    ) -> Result<(AtRevision<SecondFactorReset>, FactorResetEmailOutcome), ServiceError> {
         let reset = self
             .service
             .factors()
@@ -62,7 +62,7 @@ impl Frontend {
             .accounts()
             .awaits_reinvitation(&reset.value.account)?
         {
-            FactorResetMailOutcome::NotNeeded
+            FactorResetEmailOutcome::NotNeeded
         } else {
             self.tell_owner(caller, &reset.value).await
         };
@@ -73,18 +73,18 @@ impl Frontend {
         &self,
         caller: &Caller,
         reset: &SecondFactorReset,
-    ) -> FactorResetMailOutcome {
+    ) -> FactorResetEmailOutcome {
         if !reset.had_factors || caller.dry_run {
-            return FactorResetMailOutcome::NotNeeded;
+            return FactorResetEmailOutcome::NotNeeded;
         }
         let account = &reset.owner.login_name;
-        match self.mail_reset(reset).await {
+        match self.email_reset(reset).await {
             Ok(()) => {
                 info!(
                     event = "reset_mailed",
                     account, "sent an MFA reset email to {account:?}"
                 );
-                FactorResetMailOutcome::Sent
+                FactorResetEmailOutcome::Sent
             }
             Err(error) => {
                 let why = error.to_string();
@@ -92,25 +92,25 @@ impl Frontend {
                     event = "mail_failed",
                     account, why, "failed to send an MFA reset email to {account:?}: {why}"
                 );
-                FactorResetMailOutcome::NotSent(why)
+                FactorResetEmailOutcome::NotSent(why)
             }
         }
     }
 
-    async fn mail_reset(&self, reset: &SecondFactorReset) -> Result<(), NotifyError> {
-        let mail = self.mail().ok_or(NotifyError::NotConfigured)?;
+    async fn email_reset(&self, reset: &SecondFactorReset) -> Result<(), NotifyError> {
+        let email_client = self.email().ok_or(NotifyError::NotConfigured)?;
         let owner = &reset.owner;
         if owner.address.is_empty() {
             return Err(NotifyError::NoAddress);
         }
-        let language = mail.language(&owner.locale);
-        let brand = mail.brand(&self.service);
+        let language = email_client.language(&owner.locale);
+        let brand = email_client.brand(&self.service);
         let email = Email::new(language, language.text("notice-factors-reset"))
             .greet(&owner.name)
             .paragraph(&language.format("notice-factors-reset-lead", &[("site", &brand.name)]))
             .paragraph(language.text("notice-factors-reset-next"))
             .paragraph(language.text("notice-factors-reset-unexpected"))
             .fact(language.text("email-username"), &owner.login_name);
-        Ok(mail.send(&owner.address, &brand, &email).await?)
+        Ok(email_client.send(&owner.address, &brand, &email).await?)
     }
 }

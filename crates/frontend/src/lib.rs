@@ -30,7 +30,7 @@ use quorid_net::{
     ports::{LargeResponseLimit, ReverseProxyPortSettings, ShutdownPhase},
     tls::CertificateExpiryMonitor,
 };
-use quorid_outbound::mail::{MailClient, MailSettings, Mailer};
+use quorid_outbound::mail::{EmailClient, EmailSettings, Mailer};
 use quorid_runtime::{
     access::AccessMode,
     seams::{Clock, Executor},
@@ -44,7 +44,7 @@ pub use self::providers::provider_settings;
 pub use self::{
     callers::{caller, caller_of, caller_without_certificate, login},
     servers::StatusCache,
-    test_mail::TestMailError,
+    test_mail::TestEmailError,
 };
 use crate::{backups::BackupPlaces, metrics::Metrics};
 
@@ -54,7 +54,7 @@ pub struct Frontend {
     pub name: String,
     /// Settings that a new server receives, so that it can be configured like this one.
     pub shared: ClusterWideSettings,
-    /// Host and port of the web console, for links in mails and API responses.
+    /// Host and port of the web console, for links in emails and API responses.
     pub console_address: String,
     /// Whether the issuer replaces `console_address`, because that comes from `fallback.url`.
     pub console_follows_issuer: bool,
@@ -62,7 +62,7 @@ pub struct Frontend {
     pub has_default_console_address: bool,
     /// Service layer, which authenticates clients, reads the directory and proposes commands.
     pub service: Arc<DirectoryService>,
-    /// Source of the client for mails.
+    /// Source of the client for emails.
     pub mailer: Arc<Mailer>,
     /// The time of day.
     pub clock: Arc<dyn Clock>,
@@ -93,9 +93,9 @@ pub struct Frontend {
 }
 
 impl Frontend {
-    /// The client for the mail settings in effect. `None` if this server sends no mail.
+    /// The client for the email settings in effect. `None` if this server sends no email.
     #[must_use]
-    pub fn mail(&self) -> Option<Arc<MailClient>> {
+    pub fn email(&self) -> Option<Arc<EmailClient>> {
         self.mailer.client(&self.service)
     }
 
@@ -133,10 +133,10 @@ pub struct ClusterWideSettings {
     pub has_load_balancer: bool,
     /// Address at which browsers and apps reach all servers, spelled as an issuer; none if it is not set.
     pub url: Option<String>,
-    /// Tag of the default language of pages and mails.
+    /// Tag of the default language of pages and emails.
     pub language: &'static str,
-    /// Mail settings of the configuration file; none if it has none.
-    pub mail: Option<MailSettings>,
+    /// Email settings of the configuration file; none if it has none.
+    pub mail: Option<EmailSettings>,
     /// The choices of `quorid init` that other settings override.
     pub fallback: SharedFallback,
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-pub use quorid_outbound::mail::invitations::NO_MAIL_SERVER;
+pub use quorid_outbound::mail::invitations::NO_SMTP_SERVER;
 use quorid_service::{Issuer, SsoAvailability};
 
 use super::Frontend;
@@ -31,14 +31,14 @@ impl Frontend {
         format!("https://{address}console/{path}")
     }
 
-    /// URL for a new password that a user gets by mail. By default it is at the issuer, because the
-    /// cookies that lead back to an app and confirm a factor belong to that host.
-    pub fn mailed_link(&self, code: &str) -> String {
-        self.mailed_page(&format!("{NEW_PASSWORD}/{code}"))
+    /// URL for a new password that a user gets by email. By default it is at the issuer, because
+    /// the cookies that lead back to an app and confirm a factor belong to that host.
+    pub fn emailed_link(&self, code: &str) -> String {
+        self.emailed_page(&format!("{NEW_PASSWORD}/{code}"))
     }
 
-    /// URL for a mail, of the page with this path below the console.
-    pub fn mailed_page(&self, path: &str) -> String {
+    /// URL for an email, of the page with this path below the console.
+    pub fn emailed_page(&self, path: &str) -> String {
         match self.issuer() {
             Some(sso) if self.has_default_console_address => {
                 sso.issuer.url(&format!("/console/{path}"))

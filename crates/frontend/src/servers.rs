@@ -45,7 +45,7 @@ pub struct ClusterMemberStatusReport {
 pub struct ServerStatusReport {
     /// The part that every client may see.
     pub status: ServerStatus,
-    /// Mail and backups, for admins only.
+    /// Email and backups, for admins only.
     pub site: SiteReport,
 }
 
@@ -61,7 +61,7 @@ impl ClusterStatusReport {
             .unwrap_or(0)
     }
 
-    /// Mail and backups at all servers that answer.
+    /// Email and backups at all servers that answer.
     #[must_use]
     pub fn site(&self) -> SiteReport {
         let mut all = SiteReport::default();

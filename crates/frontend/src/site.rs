@@ -1,14 +1,14 @@
-//! Reads, tries and changes the site's settings for mail and backups. The web console and the API share this.
+//! Reads, tries and changes the site's settings for email and backups. The web console and the API share this.
 
 use std::{sync::Arc, time::Duration};
 
 use quorid_api::proto::{self, BackupSettings, ChangeSiteRequest, SiteSettings};
-use quorid_directory::{BackupSchedule, Bucket, BucketRole, SiteMail};
+use quorid_directory::{BackupSchedule, Bucket, BucketRole, SiteEmail};
 use quorid_formats::backup_key::BackupPublicKey;
 use quorid_languages::Language;
 use quorid_outbound::{
     bucket,
-    mail::{MailSettings, MailTlsMode},
+    mail::{EmailSettings, MailTlsMode},
 };
 use quorid_service::{
     AtRevision, Caller, ServiceError, SiteUpdate, SsoUpdate, SsoUpdateError, secret_fingerprint,
@@ -18,7 +18,7 @@ use zeroize::Zeroizing;
 
 use crate::{Frontend, backups};
 
-/// Time limit for trying a mail server or a bucket. Both together stay below a client's default deadline.
+/// Time limit for trying an SMTP server or a bucket. Both together stay below a client's default deadline.
 const TEST_TIMEOUT: Duration = Duration::from_secs(12);
 
 impl Frontend {
@@ -32,11 +32,11 @@ impl Frontend {
             secret.map_or_else(String::new, |secret| secret_fingerprint(secret.as_bytes()))
         };
         Ok(site.map(|site| SiteSettings {
-            mail_secret_fingerprint: fingerprint(site.mail.as_ref().map(|mail| &mail.secret)),
+            mail_secret_fingerprint: fingerprint(site.mail.as_ref().map(|email| &email.secret)),
             bucket_secret_fingerprint: fingerprint(
                 site.backups.bucket.as_ref().map(|bucket| &bucket.secret),
             ),
-            mail: site.mail.map(mail_message),
+            mail: site.mail.map(email_message),
             backups: Some(backups_message(site.backups)),
             backup_gap: self
                 .backup_gap(&report.places)
@@ -65,8 +65,8 @@ impl Frontend {
             requests_backup: request.back_up_now,
             ..SiteUpdate::default()
         };
-        if let Some(mail) = &request.mail {
-            site.mail = Some(self.checked_mail(mail, request, stored.mail).await?);
+        if let Some(email) = &request.mail {
+            site.mail = Some(self.checked_email(email, request, stored.mail).await?);
         }
         if let Some(backups) = &request.backups {
             site.backups = Some(
@@ -81,34 +81,34 @@ impl Frontend {
         sso.configure(caller, update, &self.threads).await.map(drop)
     }
 
-    async fn checked_mail(
+    async fn checked_email(
         &self,
         wanted: &proto::MailSettings,
         request: &ChangeSiteRequest,
-        stored: Option<SiteMail>,
-    ) -> Result<Option<SiteMail>, SsoUpdateError> {
+        stored: Option<SiteEmail>,
+    ) -> Result<Option<SiteEmail>, SsoUpdateError> {
         if *wanted == proto::MailSettings::default() {
             return Ok(None);
         }
-        let mut mail = site_mail(wanted.clone());
-        let settings = MailSettings::parse(&mail, Language::default())
+        let mut email = site_email(wanted.clone());
+        let settings = EmailSettings::parse(&email, Language::default())
             .map_err(|error| invalid(error.key, error))?;
         let mut secret = Zeroizing::default();
-        if !mail.user.is_empty() {
+        if !email.user.is_empty() {
             // Otherwise an admin could have the stored secret sent to a server of their own.
-            let login = |mail: &SiteMail| {
-                [&mail.server, &mail.user, &mail.token_address].map(String::clone)
+            let login = |email: &SiteEmail| {
+                [&email.server, &email.user, &email.token_address].map(String::clone)
             };
-            let kept = stored.filter(|stored| login(stored) == login(&mail));
+            let kept = stored.filter(|stored| login(stored) == login(&email));
             let found = self.secret(&request.mail_secret, kept.map(|kept| kept.secret))?;
             let why = "the password for the mail server is missing; enter it again when you change \
                 the server or the user";
-            (secret, mail.secret) = found.ok_or_else(|| invalid("mail.secret", why))?;
+            (secret, email.secret) = found.ok_or_else(|| invalid("mail.secret", why))?;
         }
         let failed = |why: String| {
             invalid(
                 "mail.server",
-                format!("the mail server {} does not work: {why}", mail.server),
+                format!("the mail server {} does not work: {why}", email.server),
             )
         };
         let client = self
@@ -119,7 +119,7 @@ impl Frontend {
             let tested = in_time(Box::pin(client.test())).await;
             tested.map_err(|why| failed(why.to_string()))?;
         }
-        Ok(Some(mail))
+        Ok(Some(email))
     }
 
     async fn checked_backups(
@@ -279,34 +279,34 @@ fn role(wanted: &BackupSettings) -> Result<Option<BucketRole>, SsoUpdateError> {
         .ok_or_else(|| invalid(ROLE, "the role must be `instance` or `web-identity`"))
 }
 
-fn site_mail(mail: proto::MailSettings) -> SiteMail {
-    SiteMail {
-        server: mail.server,
-        from: mail.from,
-        tls: if mail.tls.is_empty() {
+fn site_email(email: proto::MailSettings) -> SiteEmail {
+    SiteEmail {
+        server: email.server,
+        from: email.from,
+        tls: if email.tls.is_empty() {
             MailTlsMode::default().as_str().to_owned()
         } else {
-            mail.tls
+            email.tls
         },
-        user: mail.user,
-        token_address: mail.token_address,
-        client_id: mail.client_id,
-        scope: mail.scope,
-        invitations_per_minute: mail.invitations_per_minute,
+        user: email.user,
+        token_address: email.token_address,
+        client_id: email.client_id,
+        scope: email.scope,
+        invitations_per_minute: email.invitations_per_minute,
         secret: Vec::new(),
     }
 }
 
-fn mail_message(mail: SiteMail) -> proto::MailSettings {
+fn email_message(email: SiteEmail) -> proto::MailSettings {
     proto::MailSettings {
-        server: mail.server,
-        from: mail.from,
-        tls: mail.tls,
-        user: mail.user,
-        token_address: mail.token_address,
-        client_id: mail.client_id,
-        scope: mail.scope,
-        invitations_per_minute: mail.invitations_per_minute,
+        server: email.server,
+        from: email.from,
+        tls: email.tls,
+        user: email.user,
+        token_address: email.token_address,
+        client_id: email.client_id,
+        scope: email.scope,
+        invitations_per_minute: email.invitations_per_minute,
     }
 }
 

@@ -1,4 +1,4 @@
-//! gRPC service `quorid.v1.AccountInvitations`: invites users by mail.
+//! gRPC service `quorid.v1.AccountInvitations`: invites users by email.
 
 use quorid_api::proto::{
     self, CancelInvitationsRequest, InvitationResult, InvitationResults, ListInvitationsRequest,
@@ -31,10 +31,10 @@ impl GrpcCall<'_> {
         let accounts = accounts(&request.accounts)?;
         let id = convert::request_id(&request.request_id)?;
         let invitations = self.service.account_invitations();
-        if self.frontend.mail().is_none() {
+        if self.frontend.email().is_none() {
             // Only those who may invite learn about the server's settings.
             invitations.inviter(self.caller).await?;
-            return Err(CallError::no_mail_server());
+            return Err(CallError::no_smtp_server());
         }
         let sent = invitations.request(self.caller, &accounts, request.again, id);
         Ok(sent.await?.map(results))

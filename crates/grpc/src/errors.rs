@@ -9,7 +9,7 @@ use quorid_directory::{
     InvalidAttributeDefinition, InvalidNameReason, InvalidRequestId, InvalidSearchFilter,
     InvalidSettingChangeReason, InvalidTokenId, UnknownAttributeError, ValueError,
 };
-use quorid_frontend::links::NO_MAIL_SERVER;
+use quorid_frontend::links::NO_SMTP_SERVER;
 use quorid_oidc::InvalidOidcIssuerUrl;
 use quorid_passwords::{PasswordHashingError, UnsupportedHash};
 use quorid_runtime::access::AccessDenied;
@@ -148,10 +148,10 @@ impl From<RequestError> for Status {
 pub(crate) struct CallError(Status);
 
 impl CallError {
-    /// The error for invitations at a server without mail settings.
-    pub(crate) fn no_mail_server() -> Self {
+    /// The error for invitations at a server without email settings.
+    pub(crate) fn no_smtp_server() -> Self {
         let info = info(Code::FailedPrecondition, Reason::InvalidSetting);
-        Self(info.with("setting", "mail.server").status(NO_MAIL_SERVER))
+        Self(info.with("setting", "mail.server").status(NO_SMTP_SERVER))
     }
 }
 

@@ -32,7 +32,7 @@ impl GrpcCall<'_> {
     ) -> GrpcResult<ResetFactorsResponse> {
         let account = convert::account_name(&request.account)?;
         let id = convert::request_id(&request.request_id)?;
-        let (reset, mail) = if request.reinvite {
+        let (reset, email) = if request.reinvite {
             self.frontend
                 .reset_factors_to_reinvite(self.caller, account, id)
                 .await?
@@ -41,6 +41,6 @@ impl GrpcCall<'_> {
                 .reset_factors(self.caller, account, id)
                 .await?
         };
-        Ok(reset.map(|reset| convert::factor_reset(reset, mail)))
+        Ok(reset.map(|reset| convert::factor_reset(reset, email)))
     }
 }

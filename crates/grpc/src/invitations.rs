@@ -5,7 +5,7 @@ use quorid_api::proto::{
     HoldRequest, HoldResponse, SharedMailSettings, SharedSettings, TakeRequest, TakeResponse,
     invitations_server::Invitations,
 };
-use quorid_outbound::mail::MailSettings;
+use quorid_outbound::mail::EmailSettings;
 use quorid_service::{Exchange, InvitationId, InviteCommandMessage};
 use tonic::{Request, Response, Status};
 
@@ -52,7 +52,7 @@ impl Invitations for GrpcApiServices {
             .submit_request(&caller, &id, asked.request);
         let taken = taken.map_err(to_status)?;
         let shared = &self.0.shared;
-        // This call needs no login, so addresses and mail settings are sent only with the answer to an invitation.
+        // This call needs no login, so addresses and email settings are sent only with the answer to an invitation.
         let listening = match taken.answer {
             None => SharedSettings::default(),
             Some(_) => SharedSettings {
@@ -71,7 +71,7 @@ impl Invitations for GrpcApiServices {
                     .collect(),
                 url: self.0.url().unwrap_or_default(),
                 fallback: Some(shared.fallback.clone()),
-                mail: shared.mail.as_ref().map(shared_mail),
+                mail: shared.mail.as_ref().map(shared_email),
                 language: shared.language.to_owned(),
                 floating_ip: self.0.entrance.floating_ip(),
                 has_acme: service
@@ -100,16 +100,16 @@ impl Invitations for GrpcApiServices {
     }
 }
 
-/// Converts mail settings to those that a new server gets. Password and client secret are not among them.
+/// Converts email settings to those that a new server gets. Password and client secret are not among them.
 #[must_use]
-pub fn shared_mail(mail: &MailSettings) -> SharedMailSettings {
-    let authorities = mail.authorities.as_ref();
-    let oauth = mail.oauth.as_ref();
+pub fn shared_email(email: &EmailSettings) -> SharedMailSettings {
+    let authorities = email.authorities.as_ref();
+    let oauth = email.oauth.as_ref();
     SharedMailSettings {
-        server: mail.server(),
-        from: mail.from.to_string(),
-        tls: mail.tls.as_str().to_owned(),
-        user: mail.user.clone().unwrap_or_default(),
+        server: email.server(),
+        from: email.from.to_string(),
+        tls: email.tls.as_str().to_owned(),
+        user: email.user.clone().unwrap_or_default(),
         authorities: authorities.map_or_else(String::new, |path| path.display().to_string()),
         token_address: oauth.map_or_else(String::new, |oauth| oauth.token_address.clone()),
         client_id: oauth.map_or_else(String::new, |oauth| oauth.client_id.clone()),

@@ -60,7 +60,7 @@ use tonic_reflection::server as reflection;
 
 pub use self::convert::change as change_message;
 use self::errors::RequestError;
-pub use self::invitations::shared_mail;
+pub use self::invitations::shared_email;
 pub use self::local::local_client;
 
 /// Maximum size in bytes of a gRPC message from a client.

@@ -1,4 +1,4 @@
-//! gRPC service `quorid.v1.Mail`: tests of a server's mail settings.
+//! gRPC service `quorid.v1.Mail`: tests of a server's email settings.
 
 use quorid_api::proto::{SendTestMailRequest, SendTestMailResponse, mail_server::Mail};
 use quorid_directory::AttributeSyntax;
@@ -25,10 +25,10 @@ impl GrpcCall<'_> {
         })?;
         let (frontend, to) = (self.frontend, to.to_string());
         let sent = frontend.send_test_mail(self.caller, &to).await?;
-        let mail = frontend.mail();
+        let email = frontend.email();
         Ok(AtRevision {
             value: SendTestMailResponse {
-                mail_server: mail.map_or_else(String::new, |mail| mail.settings.server()),
+                mail_server: email.map_or_else(String::new, |email| email.settings.server()),
                 error: sent
                     .err()
                     .map_or_else(String::new, |error| error.to_string()),

@@ -30,8 +30,8 @@ pub enum ComparisonKind {
     Member,
     /// Compares a lookup of an account with all its groups with a lookup without them.
     Groups,
-    /// Compares a lookup by mail address with a lookup by username.
-    Mail,
+    /// Compares a lookup by email address with a lookup by username.
+    Email,
     /// Compares a search by title, which uses an index, with a lookup by username.
     Title,
 }
@@ -52,7 +52,7 @@ impl ComparisonKind {
         match self {
             Self::Member => ["change an account", "add a member"],
             Self::Groups => ["lookup", "lookup with groups"],
-            Self::Mail => ["lookup by login name", "lookup by mail"],
+            Self::Email => ["lookup by login name", "lookup by mail"],
             Self::Title => ["lookup by login name", "search by title"],
         }
     }
@@ -63,7 +63,7 @@ impl ComparisonKind {
         match self {
             Self::Member => 5_000,
             Self::Groups => 1_000,
-            Self::Mail | Self::Title => 10_000,
+            Self::Email | Self::Title => 10_000,
         }
     }
 
@@ -72,10 +72,10 @@ impl ComparisonKind {
         match self {
             Self::Member => BenchmarkRelativeCostLimit::Ratio(2.0),
             Self::Groups => BenchmarkRelativeCostLimit::Extra(Duration::from_millis(1)),
-            // A lookup by mail address should cost the same as one by username. The limit is a tenth higher, because
+            // A lookup by email address should cost the same as one by username. The limit is a tenth higher, because
             // of noise on a busy machine.
-            Self::Mail => BenchmarkRelativeCostLimit::Ratio(1.1),
-            // A search by title should cost as much as a lookup by mail address, plus one more row of the index.
+            Self::Email => BenchmarkRelativeCostLimit::Ratio(1.1),
+            // A search by title should cost as much as a lookup by email address, plus one more row of the index.
             Self::Title => BenchmarkRelativeCostLimit::Ratio(1.2),
         }
     }
@@ -94,7 +94,7 @@ pub struct ComparisonBenchmarkOptions {
     /// Number of requests of each kind in a round of the comparison.
     pub requests: usize,
     /// Number of accounts to prepare for the comparison: existing ones as members of the large group, or new ones with
-    /// mail addresses or titles to look up.
+    /// email addresses or titles to look up.
     pub accounts: usize,
     /// Prefix for the names of accounts and groups that the comparison creates.
     pub prefix: String,

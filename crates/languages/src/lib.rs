@@ -1,4 +1,4 @@
-//! The texts of pages and mails in several languages, and the choice of a language.
+//! The texts of pages and emails in several languages, and the choice of a language.
 //!
 //! Messages are [Fluent](https://projectfluent.org) files in `catalogues/`, one for each language and topic. Results are
 //! plain text: a page escapes them after formatting.
@@ -16,7 +16,7 @@ use fluent_bundle::FluentArgs;
 use self::catalogues::{Catalogue, SOURCES};
 pub use self::negotiation::Preferences;
 
-/// Language of a page or a mail. The default is English.
+/// Language of a page or an email. The default is English.
 #[derive(Clone, Copy, PartialEq, Eq, Default)]
 pub struct Language {
     /// Position in [`SOURCES`].

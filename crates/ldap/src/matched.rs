@@ -67,19 +67,19 @@ mod tests {
 
     #[test]
     fn matched_values_control_selects_values() {
-        let mails = ["ana@example.org", "Ana@example.com"];
+        let emails = ["ana@example.org", "Ana@example.com"];
         for (filters, expected) in [
-            (&[][..], &mails[..]),
-            (&["(mail=*.org)"], &mails[..1]),
-            (&["(mail=ana@example.com)"], &mails[1..]),
-            (&["(MAIL=*)"], &mails),
+            (&[][..], &emails[..]),
+            (&["(mail=*.org)"], &emails[..1]),
+            (&["(mail=ana@example.com)"], &emails[1..]),
+            (&["(MAIL=*)"], &emails),
             (&["(cn=*)"], &[]),
-            (&["(mail>=ana@example.d)"], &mails[..1]),
-            (&["(mail<=ana@example.d)", "(cn=*)"], &mails[1..]),
+            (&["(mail>=ana@example.d)"], &emails[..1]),
+            (&["(mail<=ana@example.d)", "(cn=*)"], &emails[1..]),
         ] {
             let filter = |text: &&str| parse_ldap_filter_str(text).expect("a filter");
             let conditions: Vec<_> = filters.iter().map(filter).collect();
-            let shown = mails
+            let shown = emails
                 .iter()
                 .filter(|email| shows(Schema::builtin(), &conditions, "mail", email));
             assert!(shown.eq(expected), "{filters:?}");

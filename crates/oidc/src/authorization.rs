@@ -105,7 +105,7 @@ pub struct AuthorizationRequest {
     pub prompt: Vec<OidcPromptParameter>,
     /// Longest time since the user last logged in, in seconds.
     pub max_age_s: Option<u64>,
-    /// Username or mail address for the login page.
+    /// Username or email address for the login page.
     pub login_hint: Option<String>,
     /// ID token of the user whom the app expects. It is not verified; see [`crate::IdTokenHintClaims`].
     pub id_token_hint: Option<String>,

@@ -56,7 +56,7 @@ pub struct OidcUserClaims {
     pub given_name: Option<String>,
     /// Last name of the user.
     pub family_name: Option<String>,
-    /// Mail address of the user.
+    /// Email address of the user.
     pub email: Option<String>,
     /// Phone number of the user.
     pub phone_number: Option<String>,
@@ -104,7 +104,7 @@ impl OidcUserClaims {
             ]);
         }
         if scopes.contains(OauthScope::Email) && self.email.is_some() {
-            // Users cannot set their own mail address, only managers can, so `email_verified` is
+            // Users cannot set their own email address, only managers can, so `email_verified` is
             // always true.
             claims.extend([
                 ("email", text(&self.email)),

@@ -9,7 +9,7 @@ pub enum OauthScope {
     Openid,
     /// The app receives names, language and time zone.
     Profile,
-    /// The app receives the mail address.
+    /// The app receives the email address.
     Email,
     /// The app receives the phone number.
     Phone,

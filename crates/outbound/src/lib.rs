@@ -1,4 +1,4 @@
-//! Messages that a Quorid server sends on its own initiative: mail to users, requests to apps, backups to a bucket,
+//! Messages that a Quorid server sends on its own initiative: email to users, requests to apps, backups to a bucket,
 //! and ACME orders.
 //!
 //! This crate is internal: its public items may change in any version.
@@ -15,7 +15,7 @@ use std::time::Duration;
 /// Maximum length of a stored error of another program, in characters.
 const REASON_CHARS_MAX: usize = 200;
 
-/// Replaces all that a mail program or a terminal would show as a line break, or would obey.
+/// Replaces all that an email program or a terminal would show as a line break, or would obey.
 fn one_line(text: &str) -> String {
     let is_break = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
     text.replace(is_break, " ")

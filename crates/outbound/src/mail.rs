@@ -1,4 +1,4 @@
-//! Sends mail through the configured mail server. Without one, no mail is sent.
+//! Sends email through the configured SMTP server. Without one, no email is sent.
 
 mod brand;
 mod email;
@@ -35,66 +35,66 @@ use quorid_runtime::{
 use quorid_service::{DirectoryService, SsoAvailability};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
-use self::smtp::{Mail, Transport};
+use self::smtp::{OutgoingEmail, Transport};
 pub use self::{
     brand::Brand,
     email::Email,
     mailer::Mailer,
     settings::{
-        INVITATIONS_PER_MINUTE_MAX, InvalidMailSetting, MailSettings, MailTlsMode, OauthSettings,
+        EmailSettings, INVITATIONS_PER_MINUTE_MAX, InvalidEmailSetting, MailTlsMode, OauthSettings,
     },
     smtp::Step,
 };
 use crate::oauth;
 
-/// Pauses between the attempts to send a mail while the mail server is busy or unreachable.
+/// Pauses between the attempts to send an email while the SMTP server is busy or unreachable.
 pub const PAUSES: [Duration; 3] = [
     Duration::from_secs(1),
     Duration::from_secs(10),
     Duration::from_secs(60),
 ];
 
-/// Maximum number of mails that are sent at the same time.
+/// Maximum number of emails that are sent at the same time.
 const PLACES: usize = 16;
 
-/// Reason why a mail could not be sent.
+/// Reason why an email could not be sent.
 #[derive(Debug, thiserror::Error)]
-pub enum MailError {
-    /// A file that the mail settings name cannot be read.
+pub enum EmailError {
+    /// A file that the email settings name cannot be read.
     #[error("cannot read {}: {error}", path.display())]
     File {
-        /// Path of the unreadable file that the mail settings name.
+        /// Path of the unreadable file that the email settings name.
         path: PathBuf,
-        /// Error of the operating system while reading the file that the mail settings name.
+        /// Error of the operating system while reading the file that the email settings name.
         error: io::Error,
     },
     /// The file with trusted certificate authorities is invalid.
     #[error(transparent)]
     Pem(#[from] PemError),
-    /// The recipient's mail address is invalid.
+    /// The recipient's email address is invalid.
     #[error("the account's email address is not valid: {0}")]
     Address(#[from] AddressError),
-    /// The mail message could not be created.
+    /// The email message could not be created.
     #[error("cannot compose the message: {0}")]
     Message(#[from] lettre::error::Error),
     /// The HTML part could not be rendered.
     #[error("cannot compose the message: {0}")]
     Layout(#[from] askama::Error),
-    /// The trusted authorities or the name of the mail server are unusable.
+    /// The trusted authorities or the name of the SMTP server are unusable.
     #[error("cannot set up TLS: {0}")]
     Tls(lettre::transport::smtp::Error),
     /// There is no token for the login.
     #[error("{0}")]
     Token(oauth::Error),
-    /// The mail server lacks an extension that the settings need.
+    /// The SMTP server lacks an extension that the settings need.
     #[error("the mail server does not offer {0}")]
     Lacks(&'static str),
-    /// The recipient's address needs an extension that the mail server lacks.
+    /// The recipient's address needs an extension that the SMTP server lacks.
     #[error(
         "the email address has non-ASCII characters, and the mail server does not offer SMTPUTF8"
     )]
     InternationalAddress,
-    /// The mail server refused the message or is unreachable.
+    /// The SMTP server refused the message or is unreachable.
     #[error("cannot deliver the message to the mail server ({step}): {text}")]
     Server {
         /// The part of the conversation that has failed.
@@ -104,13 +104,13 @@ pub enum MailError {
         /// The reply, or the error of the connection.
         text: String,
     },
-    /// The mail server has stopped answering.
+    /// The SMTP server has stopped answering.
     #[error("the mail server did not respond within {} s ({})", .1.as_secs(), .0)]
     Timeout(Step, Duration),
 }
 
-impl MailError {
-    /// Returns true if sending the same mail later may succeed, because the mail server is busy or
+impl EmailError {
+    /// Returns true if sending the same email later may succeed, because the SMTP server is busy or
     /// unreachable.
     #[must_use]
     pub fn may_pass(&self) -> bool {
@@ -140,7 +140,7 @@ impl MailError {
         ) && !self.may_pass()
     }
 
-    /// The code of the mail server's refusal.
+    /// The code of the SMTP server's refusal.
     fn status(&self) -> Option<u16> {
         let Self::Server { status, .. } = self else {
             return None;
@@ -149,10 +149,10 @@ impl MailError {
     }
 }
 
-/// Client that sends mails through the configured mail server.
-pub struct MailClient {
+/// Client that sends emails through the configured SMTP server.
+pub struct EmailClient {
     /// The settings in effect.
-    pub settings: MailSettings,
+    pub settings: EmailSettings,
     transport: Transport,
     from: Mailbox,
     places: Semaphore,
@@ -160,16 +160,16 @@ pub struct MailClient {
     entropy: Arc<dyn RandomByteSource>,
 }
 
-impl MailClient {
-    /// Creates a client for the mail server. Reads the file of authorities, but does not
+impl EmailClient {
+    /// Creates a client for the SMTP server. Reads the file of authorities, but does not
     /// connect yet. `http` fetches the tokens for a login by XOAUTH2.
     fn new(
-        settings: MailSettings,
+        settings: EmailSettings,
         secret: &str,
         http: Client,
         clock: Arc<dyn Clock>,
         entropy: Arc<dyn RandomByteSource>,
-    ) -> Result<Self, MailError> {
+    ) -> Result<Self, EmailError> {
         let from = Mailbox::new(
             settings.from.name.clone(),
             with_ascii_domain(&settings.from.email)?,
@@ -184,7 +184,7 @@ impl MailClient {
         })
     }
 
-    /// Returns the language of mails to an account with this `locale`.
+    /// Returns the language of emails to an account with this `locale`.
     #[must_use]
     pub fn language(&self, locale: &str) -> Language {
         Language::find(locale).unwrap_or(self.settings.language)
@@ -207,19 +207,19 @@ impl MailClient {
         expires.0.saturating_sub(self.clock.now().0)
     }
 
-    /// Reserves a slot for sending one mail. Returns none if too many mails are being sent. The
-    /// caller keeps the slot until the mail is sent.
+    /// Reserves a slot for sending one email. Returns none if too many emails are being sent. The
+    /// caller keeps the slot until the email is sent.
     pub fn place(&self) -> Option<SemaphorePermit<'_>> {
         self.places.try_acquire().ok()
     }
 
-    /// Connects, logs in and names the sender, but sends no mail.
-    pub async fn test(&self) -> Result<(), MailError> {
+    /// Connects, logs in and names the sender, but sends no email.
+    pub async fn test(&self) -> Result<(), EmailError> {
         self.transport.test(&self.from.email).await
     }
 
-    /// Sends an email as text and HTML. Returns once the mail server has accepted it.
-    pub async fn send(&self, to: &str, brand: &Brand, email: &Email) -> Result<(), MailError> {
+    /// Sends an email as text and HTML. Returns once the SMTP server has accepted it.
+    pub async fn send(&self, to: &str, brand: &Brand, email: &Email) -> Result<(), EmailError> {
         let mut random = [0; 16];
         self.entropy.fill(&mut random);
         let id = u128::from_be_bytes(random);
@@ -235,12 +235,12 @@ impl MailClient {
             .message_id(Some(format!("<{id:032x}@{}>", self.from.email.domain())))
             .raw_header(HeaderValue::new(automatic, "auto-generated".to_owned()))
             .multipart(layout::body(brand, email)?)?;
-        let mail = Mail {
+        let outgoing = OutgoingEmail {
             from: &self.from.email,
             to: &to,
             text: &message.formatted(),
         };
-        self.transport.send(&mail).await
+        self.transport.send(&outgoing).await
     }
 }
 
@@ -264,7 +264,7 @@ pub fn utc(time: Time) -> jiff::civil::DateTime {
     jiff::tz::Offset::UTC.to_datetime(time)
 }
 
-/// Converts an international domain to its form with `xn--`, for which a mail server needs no SMTPUTF8 (RFC 6531, 3.2).
+/// Converts an international domain to its form with `xn--`, for which an SMTP server needs no SMTPUTF8 (RFC 6531, 3.2).
 fn with_ascii_domain(address: &Address) -> Result<Address, AddressError> {
     if address.domain().is_ascii() {
         return Ok(address.clone());

@@ -210,7 +210,7 @@ pub enum NotInvited {
 }
 
 impl LockedOutUser {
-    /// Removes the user's passkeys and password, and invites them by mail. The inner error says why they got no invitation.
+    /// Removes the user's passkeys and password, and invites them by email. The inner error says why they got no invitation.
     ///
     /// The password goes first, so that it never suffices alone.
     pub async fn invite_again(&self, client: &Client) -> Result<Result<(), NotInvited>> {
@@ -225,7 +225,7 @@ impl LockedOutUser {
             .hint("quorid mfa reset NAME --link, and give the link to the user immediately"));
         }
         let account = [AccountName::meant_by(&self.id)];
-        // Fails without a mail server, before anything is removed.
+        // Fails without an SMTP server, before anything is removed.
         client
             .dry_run()
             .send_invitations(&account, true, None)

@@ -7,7 +7,7 @@ pub struct ScimPreset {
     pub name: &'static str,
     /// Name of the app, for people.
     pub title: &'static str,
-    /// Whether the app needs the mail address as `userName`.
+    /// Whether the app needs the email address as `userName`.
     pub needs_address: bool,
     /// Values of `scim_lacks`: requests that the app refuses, ignores or misreads.
     pub lacks: &'static [&'static str],

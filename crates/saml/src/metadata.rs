@@ -21,8 +21,8 @@ pub struct ServiceProvider {
     pub entity_id: String,
     /// Addresses that accept responses by POST, the default first. There is one at least.
     pub consumers: Vec<String>,
-    /// Whether the only format of names that the app lists is that of mail addresses.
-    pub needs_mail: bool,
+    /// Whether the only format of names that the app lists is that of email addresses.
+    pub needs_email: bool,
     /// The consumers by their indexes.
     pub indexes: Vec<(u16, String)>,
     /// The attributes of its default service.
@@ -124,9 +124,9 @@ impl ServiceProvider {
             attributes: attributes.collect(),
             logout: logout_endpoint(provider),
             signing_keys: signing_keys(provider),
-            needs_mail: children(provider, (METADATA, "NameIDFormat"))
+            needs_email: children(provider, (METADATA, "NameIDFormat"))
                 .map(text)
-                .eq([NameFormat::Mail.uri()]),
+                .eq([NameFormat::Email.uri()]),
         })
     }
 }
@@ -229,7 +229,7 @@ mod tests {
                 "https://wiki.example.org/old"
             ]
         );
-        assert_eq!((&*app.entity_id, app.needs_mail), ("urn:wiki", true));
+        assert_eq!((&*app.entity_id, app.needs_email), ("urn:wiki", true));
         assert_eq!(
             app.indexes,
             [(2, "https://wiki.example.org/acs".to_owned())]

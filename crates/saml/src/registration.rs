@@ -206,7 +206,7 @@ mod tests {
                 Some(false),
             ),
             (NameFormat::Transient.uri(), Some(true)),
-            (NameFormat::Mail.uri(), None),
+            (NameFormat::Email.uri(), None),
             ("urn:oasis:names:tc:SAML:2.0:nameid-format:encrypted", None),
         ] {
             let request = AuthnRequest {

@@ -23,8 +23,8 @@ const CANONICAL: &str = "http://www.w3.org/2001/10/xml-exc-c14n#";
 pub enum NameFormat {
     /// An id that never changes.
     Persistent,
-    /// A mail address.
-    Mail,
+    /// An email address.
+    Email,
     /// A random name that holds for one login.
     Transient,
     /// Any other name.
@@ -33,12 +33,12 @@ pub enum NameFormat {
 
 impl NameFormat {
     /// The formats that an admin can choose.
-    pub(crate) const ALL: [Self; 3] = [Self::Persistent, Self::Mail, Self::Unspecified];
+    pub(crate) const ALL: [Self; 3] = [Self::Persistent, Self::Email, Self::Unspecified];
 
     pub(crate) const fn uri(self) -> &'static str {
         match self {
             Self::Persistent => "urn:oasis:names:tc:SAML:2.0:nameid-format:persistent",
-            Self::Mail => "urn:oasis:names:tc:SAML:1.1:nameid-format:emailAddress",
+            Self::Email => "urn:oasis:names:tc:SAML:1.1:nameid-format:emailAddress",
             Self::Transient => "urn:oasis:names:tc:SAML:2.0:nameid-format:transient",
             Self::Unspecified => "urn:oasis:names:tc:SAML:1.1:nameid-format:unspecified",
         }

@@ -296,7 +296,7 @@ mod tests {
     #[test]
     fn filters_of_identity_providers_are_parsed() {
         let kind = equal(AttributePath::plain("type"), json!("work"));
-        let mail = AttributePath {
+        let email = AttributePath {
             which: Some(Box::new(kind)),
             sub: Some("value".to_owned()),
             ..AttributePath::plain("emails")
@@ -308,7 +308,7 @@ mod tests {
             ),
             (
                 r#"emails[type eq "work"].value eq "ana@example.org""#,
-                equal(mail.clone(), json!("ana@example.org")),
+                equal(email.clone(), json!("ana@example.org")),
             ),
             (
                 r#"id eq "1" AND members Eq "2""#,
@@ -329,7 +329,7 @@ mod tests {
         }
         assert_eq!(
             path(r#"emails[type eq "work"].value"#).expect("a path"),
-            mail
+            email
         );
         let manager = path("urn:ietf:params:scim:schemas:extension:enterprise:2.0:User:manager");
         let manager = manager.expect("a path");

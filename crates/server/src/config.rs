@@ -23,7 +23,7 @@ use quorid_net::{
 };
 pub use quorid_node::Timing;
 use quorid_oidc::OidcIssuerUrl;
-use quorid_outbound::mail::MailSettings;
+use quorid_outbound::mail::EmailSettings;
 use quorid_passwords::PasswordSettings;
 use quorid_runtime::{
     access::AccessMode, audit::AuditLogDestination, http_client::Proxy, source::IpNetwork,
@@ -34,8 +34,8 @@ use serde::Deserialize;
 
 use self::{
     checks::{
-        advertised, backup, check_initial_servers, check_timing, console_address, http,
-        invalid_setting, language, ldap, mail, missing, parse_all, password, raise_level_after,
+        advertised, backup, check_initial_servers, check_timing, console_address, email, http,
+        invalid_setting, language, ldap, missing, parse_all, password, raise_level_after,
         server_threads, tls, traces, within,
     },
     proxy::ProxyVariables,
@@ -150,8 +150,8 @@ pub struct ValidatedServerConfig {
     pub ldap: Option<LdapListenerSettings>,
     pub sso: SsoSettings,
     pub acme: AcmeConfigSection,
-    /// Settings of the mail server for password links; none if the server sends no mail.
-    pub mail: Option<MailSettings>,
+    /// Settings of the SMTP server for password links; none if the server sends no email.
+    pub mail: Option<EmailSettings>,
     /// Proxy for the HTTP requests that the server sends; none if it connects directly.
     pub outgoing_proxy: Option<Proxy>,
     /// Settings for exporting request traces; none if no traces are exported.
@@ -351,7 +351,7 @@ impl ValidatedServerConfig {
             sso: SsoSettings {
                 stale_reads: settings.sso.stale_reads.unwrap_or_default(),
             },
-            mail: mail(settings.mail, language)?,
+            mail: email(settings.mail, language)?,
             outgoing_proxy,
             traces: traces(settings.trace_collector, settings.trace_one_in)?,
             audit_log: settings
@@ -371,9 +371,9 @@ impl ValidatedServerConfig {
 }
 
 impl MailConfigSection {
-    /// Validates the mail settings by themselves. Returns none if there are none.
-    pub fn validated(self) -> Result<Option<MailSettings>, ServerConfigError> {
-        mail(self, Language::default())
+    /// Validates the email settings by themselves. Returns none if there are none.
+    pub fn validated(self) -> Result<Option<EmailSettings>, ServerConfigError> {
+        email(self, Language::default())
     }
 }
 

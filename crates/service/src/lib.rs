@@ -30,7 +30,7 @@ pub use self::{
     accounts::{
         Accounts,
         account_invitations::{
-            AccountInvitations, InvitationCounts, InvitationList, InvitationMail,
+            AccountInvitations, InvitationCounts, InvitationEmail, InvitationList,
             InvitationOccasion, InvitationOutcome, InvitationQuery, ShownInvitation,
         },
         domain_change::DomainChange,
@@ -57,7 +57,7 @@ pub use self::{
             RecoveryCodeTexts, SecondFactorAnswer, SecondFactorError, SecondFactorPrompt,
             SecondFactorReset, TotpEnrolment,
         },
-        forgotten_passwords::PasswordResetLinkMail,
+        forgotten_passwords::PasswordResetLinkEmail,
         guard::FailedLoginCounts,
         password_links::PasswordResetLinkAccount,
         passwords::Passwords,

@@ -143,11 +143,11 @@ fn edits() -> impl Strategy<Value = Vec<AttributeEdit>> {
             .expect("an attribute")
             .number
     };
-    let mail = |n: u8| AttributeValue::Text(format!("{n}@example.org"));
+    let email = |n: u8| AttributeValue::Text(format!("{n}@example.org"));
     let edit = prop_oneof![
         (0_u8..6).prop_map(|name| AttributeEdit::username(&username(name))),
         (0_u8..4, 0_u8..4, 0_u8..4).prop_map(move |(action, one, other)| {
-            let values = vec![mail(one), mail(other)];
+            let values = vec![email(one), email(other)];
             let action = match action {
                 0 => EditAction::Add(values),
                 1 => EditAction::Remove(values),

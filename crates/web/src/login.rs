@@ -38,7 +38,7 @@ const STAY: &str = "stay";
 impl Web {
     /// Whether users can request a password reset email at this server. The console has the form.
     pub(crate) fn sends_reset_email(&self) -> bool {
-        self.console && self.mail().is_some()
+        self.console && self.email().is_some()
     }
 
     pub(crate) fn working_methods(&self, user: &ObjectId) -> Result<WorkingMethods, ServiceError> {
@@ -333,7 +333,7 @@ impl<'a> LoginForms<'a> {
         Ok(self.logged_in(caller, &browser, session).await)
     }
 
-    /// Checks a username or mail address and a password. Begins a session, or returns the page for the second factor.
+    /// Checks a username or email address and a password. Begins a session, or returns the page for the second factor.
     async fn check_password(
         &self,
         caller: &Caller,

@@ -98,7 +98,7 @@ urls! {
         Selection = "accounts/selection",
         ServiceAccounts = "service-accounts",
         ServiceAccountSelection = "service-accounts/selection",
-        /// Invitations of accounts by mail.
+        /// Invitations of accounts by email.
         Invitations = "invitations",
         Deliveries = "deliveries",
         NewTarget = "deliveries/new",
@@ -124,9 +124,9 @@ urls! {
         Dormant = "dormant",
         /// The users who have left and have open tasks.
         Offboardings = "offboardings",
-        Mail = "mail",
-        /// Form for the site's mail server.
-        MailServer = "mail/server",
+        Email = "mail",
+        /// Form for the site's SMTP server.
+        SmtpServer = "mail/server",
         Backups = "backups",
         BackupSettings = "backups/settings",
         Sources = "sources",
@@ -152,7 +152,7 @@ urls! {
         SetPassword(id: ObjectId) = "accounts/{id}/password",
         /// Form that creates a link for a new password.
         PasswordLink(id: ObjectId) = "accounts/{id}/password-link",
-        /// Form that invites an account by mail, or cancels its invitation.
+        /// Form that invites an account by email, or cancels its invitation.
         Invitation(id: ObjectId) = "accounts/{id}/invitation",
         ResetFactors(id: ObjectId) = "accounts/{id}/factors",
         Tokens(id: ObjectId) = "accounts/{id}/tokens",

@@ -328,14 +328,14 @@ fn to_text(backup: &VerifiedBackupSummary) -> String {
     } else {
         ""
     };
-    let mail = if backup.issuer.is_some() && !backup.has_mail {
+    let email = if backup.issuer.is_some() && !backup.has_mail {
         "\nemail     not included: backups contain only email settings that were saved with \
          `quorid email set`"
     } else {
         ""
     };
     format!(
-        "backup    of cluster {} by {}, {}\nstate     revision {}, {} accounts, {} groups, digest {}{mail}{secret}",
+        "backup    of cluster {} by {}, {}\nstate     revision {}, {} accounts, {} groups, digest {}{email}{secret}",
         escape(&head.cluster_id),
         escape(&head.server),
         time_of_ms(head.time_ms),

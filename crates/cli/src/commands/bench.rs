@@ -132,7 +132,7 @@ pub(crate) async fn run(args: BenchArgs, context: &Context) -> CommandResult {
         BenchmarkWorkloadKind::Mixed => run_load(LoadTestRequestKind::Mixed).await,
         BenchmarkWorkloadKind::Member => run_comparison(ComparisonKind::Member).await,
         BenchmarkWorkloadKind::Groups => run_comparison(ComparisonKind::Groups).await,
-        BenchmarkWorkloadKind::Mail => run_comparison(ComparisonKind::Mail).await,
+        BenchmarkWorkloadKind::Mail => run_comparison(ComparisonKind::Email).await,
         BenchmarkWorkloadKind::Title => run_comparison(ComparisonKind::Title).await,
     }
 }

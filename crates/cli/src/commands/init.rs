@@ -32,7 +32,7 @@ use self::{
     proxy::ProxyLines,
     recovery::{RecoveryOptions, Source},
     report::Report,
-    site::{MailOptions, PublicNameOptions},
+    site::{EmailOptions, PublicNameOptions},
 };
 use crate::{
     commands::{acme, sso::OPEN_ACCESS_WARNING},
@@ -101,7 +101,7 @@ pub(crate) struct InitClusterArgs {
     #[command(flatten)]
     public_name: PublicNameOptions,
     #[command(flatten)]
-    mail: MailOptions,
+    mail: EmailOptions,
     #[command(flatten)]
     place: ServerInstallOptions,
     #[command(flatten)]
@@ -139,7 +139,7 @@ impl InitClusterArgs {
         }
     }
 
-    /// The settings of the configuration file, without mail.
+    /// The settings of the configuration file, without email.
     fn settings(
         &self,
         place: &ServerInstallOptions,
@@ -203,8 +203,8 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     place
         .files
         .check_certificate(url.map(OidcIssuerUrl::host))?;
-    let mail = args.mail.settings(&place)?;
-    let has_mail = mail.is_some();
+    let email = args.mail.settings(&place)?;
+    let has_email = email.is_some();
     let keys = args.recovery.backup_keys(source.as_ref())?;
     let admin = args
         .operator
@@ -230,12 +230,12 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     let before_certificate = Time(now_ms() / 1_000 * 1_000 - 1);
     let (certificate, authorities) = certify(&applicant, &ca, &installed, &admin)?;
     let mut shared = args.settings(&place, url, keys.recipients.clone());
-    // As a setting of the site, mail is in the backups. That needs single sign-on, which only a running server sets up.
+    // As a setting of the site, email is in the backups. That needs single sign-on, which only a running server sets up.
     let mut site = None;
     if args.public_name.url()?.is_some() && !place.no_start {
-        site = mail.map(|mail| MailOptions::request(mail, installed.take_mail_password()));
+        site = email.map(|email| EmailOptions::request(email, installed.take_email_password()));
     } else {
-        shared.mail = mail;
+        shared.mail = email;
     }
     let beginning = format!("initial_servers = [\"{server}\"]");
     let config = installed.configuration(&server, &beginning, &shared);
@@ -302,7 +302,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         out.warn(OPEN_ACCESS_WARNING);
     }
     if let Some(source) = &source {
-        source.advise(has_mail, ca.is_kept, out);
+        source.advise(has_email, ca.is_kept, out);
     }
     // The backup key is shown before the wait, which the user may interrupt.
     report.print(out)?;

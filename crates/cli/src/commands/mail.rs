@@ -1,4 +1,4 @@
-//! `quorid email`: shows and sets the mail server for all servers, and lets each of them send a test mail.
+//! `quorid email`: shows and sets the SMTP server for all servers, and lets each of them send a test email.
 
 use std::{collections::BTreeSet, path::PathBuf, process::ExitCode};
 
@@ -46,7 +46,7 @@ Examples:
   quorid email remove";
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum MailCliCommand {
+pub(crate) enum EmailCliCommand {
     /// Shows the cluster-wide mail server
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<NoArgs>),
@@ -58,11 +58,11 @@ pub(crate) enum MailCliCommand {
     Remove(ClientArgs<NoArgs>),
     /// Sends a test email from each server, and reports any errors
     #[command(after_help = TEST_EXAMPLES)]
-    Test(ClientArgs<TestMailArgs>),
+    Test(ClientArgs<TestEmailArgs>),
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct TestMailArgs {
+pub(crate) struct TestEmailArgs {
     /// Email address of the recipient
     address: String,
 }
@@ -103,7 +103,7 @@ pub(crate) struct SetArgs {
     no_test: bool,
 }
 
-impl MailCliCommand {
+impl EmailCliCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::Show(c) => client(outer, c, async |_, context| {
@@ -129,7 +129,7 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
         .map(password::from_file)
         .transpose()?;
     let stored = context.client.site().await?.mail.unwrap_or_default();
-    let mail = MailSettings {
+    let email = MailSettings {
         server: args.host.unwrap_or(stored.server),
         from: args.from.unwrap_or(stored.from),
         tls: args.tls.map_or(stored.tls, |tls| tls.as_str().to_owned()),
@@ -141,14 +141,14 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
             .invitations_per_minute
             .unwrap_or(stored.invitations_per_minute),
     };
-    if mail.server.is_empty() || mail.from.is_empty() {
+    if email.server.is_empty() || email.from.is_empty() {
         return Err(
             CommandFailure::usage("the mail server or the sender address is missing")
                 .hint("--host HOST:PORT --from ADDRESS"),
         );
     }
     let change = ChangeSiteRequest {
-        mail: Some(mail),
+        mail: Some(email),
         mail_secret: secret.map_or_else(String::new, |secret| secret.reveal().to_owned()),
         skip_test: args.no_test,
         ..ChangeSiteRequest::default()
@@ -169,33 +169,33 @@ fn show(site: SiteSettings, context: &Context) -> CommandResult {
         ));
     }
     let json = json!({ "mail": site.mail, "servers_with_own_mail": own });
-    let Some(mail) = site.mail else {
+    let Some(email) = site.mail else {
         return context
             .out
             .result(&json, "no cluster-wide mail server is configured");
     };
     let mut rows = Fields::default();
-    rows.push("mail server", &mail.server);
-    rows.push("sender", &mail.from);
-    rows.push("TLS", &mail.tls);
-    rows.push("login", &mail.user);
-    rows.push("token endpoint", &mail.token_address);
-    rows.push("client id", &mail.client_id);
-    rows.push("scopes", &mail.scope);
+    rows.push("mail server", &email.server);
+    rows.push("sender", &email.from);
+    rows.push("TLS", &email.tls);
+    rows.push("login", &email.user);
+    rows.push("token endpoint", &email.token_address);
+    rows.push("client id", &email.client_id);
+    rows.push("scopes", &email.scope);
     context.out.result(&json, rows.to_text())
 }
 
-/// Result of one server's test mail.
+/// Result of one server's test email.
 #[derive(Serialize)]
 struct Outcome<'a> {
     server: &'a str,
-    /// Empty if the server has no mail settings, or did not answer.
+    /// Empty if the server has no email settings, or did not answer.
     mail_server: String,
     sent: bool,
     error: String,
 }
 
-async fn test(args: TestMailArgs, context: &Context) -> CommandResult {
+async fn test(args: TestEmailArgs, context: &Context) -> CommandResult {
     let (client, servers) = (&context.client, context.client.cluster().await?.servers);
     let sending = servers
         .iter()
@@ -218,7 +218,7 @@ async fn test(args: TestMailArgs, context: &Context) -> CommandResult {
                 )
             }
         }
-        let (mail_server, error) = match answer {
+        let (smtp_server, error) = match answer {
             Ok(answer) => (answer.mail_server, answer.error),
             // All servers refuse a wrong address or a client without the role.
             Err(error @ Error::Rejected(_)) => return Err(error.into()),
@@ -226,7 +226,7 @@ async fn test(args: TestMailArgs, context: &Context) -> CommandResult {
         };
         let outcome = Outcome {
             server: &server.name,
-            mail_server,
+            mail_server: smtp_server,
             sent: error.is_empty(),
             error,
         };

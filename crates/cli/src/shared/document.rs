@@ -66,8 +66,8 @@ pub(crate) fn load(document: &mut Document) -> CommandResult {
             .transpose()
             .map_err(|failure| failure.after(&source.place))?;
     }
-    if let Some(mail) = &mut document.mail {
-        mail.value.secret = read_secret(mail.value.secret_file.as_ref(), &mail.place)?;
+    if let Some(email) = &mut document.mail {
+        email.value.secret = read_secret(email.value.secret_file.as_ref(), &email.place)?;
     }
     if let Some(backups) = &mut document.backups {
         backups.value.secret = read_secret(backups.value.secret_file.as_ref(), &backups.place)?;

@@ -41,7 +41,7 @@ const JOINING: &str = "joining";
 
 /// Headings in the help of `quorid init` and `quorid join`.
 pub(crate) const PUBLIC_NAME_HEADING: &str = "Domain";
-pub(crate) const MAIL_HEADING: &str = "Email";
+pub(crate) const EMAIL_HEADING: &str = "Email";
 
 /// Options for the directories and ports of a new server.
 #[derive(Args, Clone, Debug)]

@@ -1,4 +1,4 @@
-//! Invitations by mail, with real servers and a mail server on loopback.
+//! Invitations by email, with real servers and an SMTP server on loopback.
 
 mod console;
 mod failover;
@@ -8,19 +8,19 @@ use std::{fmt::Write as _, process::Output};
 use quorid_test_support::{
     browser::{Browser, PASSWORD},
     http::Server,
-    smtp::{Mail, MailServer},
+    smtp::{Email, SmtpServer},
 };
 use serde_json::{Value, json};
 
 use crate::directory::{CliTestCluster, testbed};
 
-/// Starts a cluster that sends its mail to a new mail server.
-async fn start(servers: usize) -> (CliTestCluster, MailServer) {
+/// Starts a cluster that sends its email to a new SMTP server.
+async fn start(servers: usize) -> (CliTestCluster, SmtpServer) {
     let builder = testbed()
         .servers(servers)
         .setting("mail.invitations_per_minute", 60_000);
-    let (mail, cluster) = MailServer::with_cluster(builder).await;
-    (CliTestCluster { cluster }, mail)
+    let (email, cluster) = SmtpServer::with_cluster(builder).await;
+    (CliTestCluster { cluster }, email)
 }
 
 /// Splits a command at its spaces, and runs it as an admin. Returns the exit code, the output and the errors.
@@ -60,13 +60,13 @@ fn states(site: &CliTestCluster) -> Vec<String> {
     states
 }
 
-async fn works(at: Server<'_>, mail: &Mail) -> bool {
-    at.send(mail.link(), &[], &[]).await.status().is_success()
+async fn works(at: Server<'_>, email: &Email) -> bool {
+    at.send(email.link(), &[], &[]).await.status().is_success()
 }
 
-/// Chooses a password with the link in a mail.
-async fn answer(at: Server<'_>, mail: &Mail) {
-    let (_, code) = mail.link().rsplit_once('/').expect("a code");
+/// Chooses a password with the link in an email.
+async fn answer(at: Server<'_>, email: &Email) {
+    let (_, code) = email.link().rsplit_once('/').expect("a code");
     let form = [
         ("code", code),
         ("new-password", PASSWORD),
@@ -77,11 +77,11 @@ async fn answer(at: Server<'_>, mail: &Mail) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_user_gets_in_by_the_mail_and_is_not_warned_of_the_first_password() {
-    let (site, mail) = start(1).await;
+async fn a_new_user_gets_in_by_the_email_and_is_not_warned_of_the_first_password() {
+    let (site, email) = start(1).await;
     let at = Server(&site.cluster, 0);
     succeed(&site, "create ana =1+1 --set mail=ana@example.org --invite");
-    let invitation = mail.wait_for(1).await.remove(0);
+    let invitation = email.wait_for(1).await.remove(0);
     for part in ["Subject: Set up your account at ", "1+1,\r\n", " ana\r\n"] {
         assert!(invitation.text.contains(part), "{part} in {invitation:?}");
     }
@@ -89,7 +89,7 @@ async fn a_new_user_gets_in_by_the_mail_and_is_not_warned_of_the_first_password(
     let (code, _, errors) = run(&site, "invitation send ana");
     assert!(code == 7 && errors.contains("--again"), "{errors}");
     succeed(&site, "invitation send --pending");
-    let second = mail.wait_for(2).await.remove(1);
+    let second = email.wait_for(2).await.remove(1);
     assert!(works(at, &second).await);
 
     answer(at, &invitation).await;
@@ -102,7 +102,7 @@ async fn a_new_user_gets_in_by_the_mail_and_is_not_warned_of_the_first_password(
     assert!(metrics.contains("quorid_invitations{state=\"answered\"} 1\n"));
     // Notices go out in the order of the changes, so one for the first password would precede this one.
     succeed(&site, "modify ana --set mail=lima@example.org");
-    let notice = mail.wait_for(3).await.remove(2);
+    let notice = email.wait_for(3).await.remove(2);
     assert!(
         notice.text.contains("Subject: Your email address"),
         "{notice:?}"
@@ -114,31 +114,31 @@ async fn a_new_user_gets_in_by_the_mail_and_is_not_warned_of_the_first_password(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_invited_user_is_warned_of_a_password_that_somebody_else_sets() {
-    let (site, mail) = start(1).await;
+    let (site, email) = start(1).await;
     succeed(&site, "create ana Ana --set mail=ana@example.org --invite");
-    mail.wait_for(1).await;
+    email.wait_for(1).await;
 
     let file = site.write_file("password", PASSWORD);
     site.succeed(&["modify", "ana", "--new-password-file", &file]);
 
-    let notice = mail.wait_for(2).await.remove(1);
+    let notice = email.wait_for(2).await.remove(1);
     assert!(notice.text.contains("Subject: Your password"), "{notice:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_link_holds_if_the_connection_breaks_after_its_mail() {
-    let (site, mail) = start(1).await;
+async fn a_link_holds_if_the_connection_breaks_after_its_email() {
+    let (site, email) = start(1).await;
     import(&site, ["cut"]);
 
     succeed(&site, "invitation send cut");
 
-    let (at, mails) = (Server(&site.cluster, 0), mail.wait_for(2).await);
-    assert!(works(at, &mails[0]).await && works(at, &mails[1]).await);
+    let (at, emails) = (Server(&site.cluster, 0), email.wait_for(2).await);
+    assert!(works(at, &emails[0]).await && works(at, &emails[1]).await);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_invites_each_user_once_and_reports_a_refused_address() {
-    let (site, mail) = start(1).await;
+    let (site, email) = start(1).await;
     let file = format!(
         "login_name,real_name,mail,password,locale\nana,Ana,ana@example.org,,de\nben,Ben,gone@example.org,,\n\
          cleo,Cleo,,,\ndan,Dan,dan@example.org,{PASSWORD},\n"
@@ -150,7 +150,7 @@ async fn an_import_invites_each_user_once_and_reports_a_refused_address() {
     assert!(code == 7 && out.ends_with(summary), "{out}{errors}");
     assert!(errors.contains("ben (gone@example.org): ") && errors.contains("no such mailbox"));
     assert_eq!(states(&site), ["ana sent", "ben failed"]);
-    let german = mail.wait_for(1).await.remove(0);
+    let german = email.wait_for(1).await.remove(0);
     assert!(
         german.text.contains("Subject: Richten Sie Ihr Konto bei "),
         "{german:?}"
@@ -167,7 +167,7 @@ async fn an_import_invites_each_user_once_and_reports_a_refused_address() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn users_are_selected_by_filter_and_group_and_a_cancellation_ends_the_link() {
-    let (site, mail) = start(1).await;
+    let (site, email) = start(1).await;
     import(&site, ["ana", "ben", "cleo"]);
     let planned = succeed(&site, "invitation send --all --dry-run");
     assert_eq!(
@@ -200,17 +200,17 @@ async fn users_are_selected_by_filter_and_group_and_a_cancellation_ends_the_link
     }
     assert_eq!(states(&site), ["ana sent", "ben sent"]);
     assert_eq!(succeed(&site, "invitation cancel ana"), "1 canceled\n");
-    let (at, mails) = (Server(&site.cluster, 0), mail.wait_for(2).await);
-    assert!(!works(at, &mails[0]).await && works(at, &mails[1]).await);
+    let (at, emails) = (Server(&site.cluster, 0), email.wait_for(2).await);
+    assert!(!works(at, &emails[0]).await && works(at, &emails[1]).await);
     succeed(&site, "password-link ben");
     assert_eq!(states(&site), ["ben expired"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_mail_server_that_is_down_holds_the_queue_and_a_restore_empties_it() {
-    let (mut site, mail) = start(1).await;
+async fn an_smtp_server_that_is_down_holds_the_queue_and_a_restore_empties_it() {
+    let (mut site, email) = start(1).await;
     import(&site, (0..40).map(|i| format!("p{i}")));
-    mail.greet("554 5.3.2 closed for today");
+    email.greet("554 5.3.2 closed for today");
     let (code, out, errors) = run(&site, "invitation send --all --timeout 3s");
     assert_eq!(
         (code, out.as_str()),
@@ -219,8 +219,8 @@ async fn a_mail_server_that_is_down_holds_the_queue_and_a_restore_empties_it() {
     assert!(errors.contains("closed for today"), "{errors}");
     let backup = site.file("backup").display().to_string();
     succeed(&site, &format!("backup {backup} --unencrypted"));
-    mail.greet("220 open");
-    assert_eq!(mail.wait_for(40).await.len(), 40);
+    email.greet("220 open");
+    assert_eq!(email.wait_for(40).await.len(), 40);
 
     site.cluster.stop(0).await.expect("stopped");
     std::fs::remove_dir_all(site.file("s1")).expect("removed");
@@ -233,11 +233,11 @@ async fn a_mail_server_that_is_down_holds_the_queue_and_a_restore_empties_it() {
         40,
         "{failed}"
     );
-    assert_eq!(mail.wait_for(40).await.len(), 40);
+    assert_eq!(email.wait_for(40).await.len(), 40);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn without_a_mail_server_nothing_is_created_and_the_setting_is_named() {
+async fn without_an_smtp_server_nothing_is_created_and_the_setting_is_named() {
     let site = CliTestCluster::start().await;
     let file = site.write_file("people.csv", "login_name,real_name\nana,Ana\n");
     for command in [

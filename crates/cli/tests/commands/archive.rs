@@ -302,8 +302,8 @@ async fn a_drill_says_so_and_connects_to_nobody_until_it_is_restored_for_real() 
     let backups = site.json("backup list backups");
     assert_eq!(site.restore("backups --drill").await["drill"], true);
 
-    let mail = site.0.run(&words("email test ana@example.org"));
-    assert!(String::from_utf8_lossy(&mail.stdout).contains("restore drill"));
+    let email = site.0.run(&words("email test ana@example.org"));
+    assert!(String::from_utf8_lossy(&email.stdout).contains("restore drill"));
     for line in [
         format!(
             "backup set --recipient {recipient} --bucket http://{address}/b --access-key id --secret-file password"

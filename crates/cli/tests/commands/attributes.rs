@@ -519,7 +519,7 @@ async fn edits_replace_add_and_remove_and_a_new_account_may_have_attributes() {
         "--set",
         "mail=b@example.org",
     ]);
-    for (options, mails) in [
+    for (options, emails) in [
         (vec!["--add", "mail=c@example.org"], vec!["a", "b", "c"]),
         (vec!["--remove", "mail=B@EXAMPLE.org"], vec!["a", "c"]),
         (
@@ -537,7 +537,7 @@ async fn edits_replace_add_and_remove_and_a_new_account_may_have_attributes() {
         ),
     ] {
         directory.succeed(&[&["modify", "ana"], options.as_slice()].concat());
-        let expected: Vec<_> = mails
+        let expected: Vec<_> = emails
             .iter()
             .map(|name| format!("{name}@example.org"))
             .collect();
@@ -698,9 +698,9 @@ async fn accounts_are_searched_by_conditions() {
         ("ben", "Admin"),
         ("cleo", "Admin"),
     ] {
-        let mail = format!("mail={name}@example.org");
+        let email = format!("mail={name}@example.org");
         let title = format!("title={title}");
-        directory.succeed(&["create", name, "Some One", "--set", &mail, "--set", &title]);
+        directory.succeed(&["create", name, "Some One", "--set", &email, "--set", &title]);
     }
     directory.succeed(&["group", "create", "Admin"]);
     for (condition, expected) in [

@@ -40,7 +40,8 @@ async fn both_compared_kinds_of_requests_are_made() {
     // added.
     assert_eq!(large["members"].as_array().map(Vec::len), Some(15));
     let users = directory.succeed(&["get", "users", "--where", "mail=*"]);
-    // Every account has a mail address: those of `create`, `member`, `groups`, `mail` and `title`.
+    // Every account has an email address: those of `create`, `member`, `groups`, `mail` and
+    // `title`.
     assert_eq!(users.lines().count(), 10 + 5 + 1 + 20 + 20);
     let titled = directory.succeed(&["get", "users", "--where", "title=title-of-*"]);
     assert_eq!(titled.lines().count(), 20);
@@ -72,8 +73,8 @@ async fn a_client_that_may_not_set_attributes_creates_accounts_without_them() {
     assert!(output.status.success(), "{errors}");
     assert!(errors.contains("without attributes"), "{errors}");
     assert_eq!(directory.succeed(&["get", "users"]).lines().count(), 6);
-    let with_mail = directory.succeed(&["get", "users", "--where", "mail=*"]);
-    assert_eq!(with_mail, "");
+    let with_email = directory.succeed(&["get", "users", "--where", "mail=*"]);
+    assert_eq!(with_email, "");
 }
 
 #[tokio::test(flavor = "multi_thread")]

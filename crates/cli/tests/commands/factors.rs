@@ -118,7 +118,7 @@ async fn setting_up_single_sign_on_warns_of_open_access() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_failed_mail_is_logged_with_account_and_reason() {
+async fn a_failed_email_is_logged_with_account_and_reason() {
     // A socket that does not listen keeps its port, and refuses connections.
     let socket = tokio::net::TcpSocket::new_v4().expect("a socket");
     socket.bind(([127, 0, 0, 1], 0).into()).expect("a port");

@@ -131,13 +131,13 @@ pub(crate) fn counts(summary: &Value) -> [u64; 4] {
 async fn an_update_changes_what_the_file_says_and_nothing_else() {
     let directory = CliTestCluster::start().await;
     for name in ["ana", "ben", "cleo"] {
-        let mail = format!("mail={name}@example.org");
+        let email = format!("mail={name}@example.org");
         directory.succeed(&[
             "create",
             name,
             "Some One",
             "--set",
-            &mail,
+            &email,
             "--set",
             "title=Head",
         ]);

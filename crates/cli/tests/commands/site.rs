@@ -1,4 +1,5 @@
-//! Tests of the settings for all servers: mail, backups, the site's own texts, and the public name.
+//! Tests of the settings for all servers: email, backups, the site's own texts, and the public
+//! name.
 
 mod passkeys;
 
@@ -10,7 +11,7 @@ use quorid_test_support::{
     app::text,
     browser::{Browser, PASSWORD, between},
     http::Server,
-    smtp::{MAIL_PASSWORD, MailServer},
+    smtp::{EMAIL_PASSWORD, SmtpServer},
 };
 use serde_json::{Value, json};
 
@@ -30,13 +31,13 @@ impl CliTestCluster {
         )
     }
 
-    /// Starts a mail server, and makes it that of the site.
-    async fn set_mail(&self) -> MailServer {
-        let (mail, address) = MailServer::plain().await;
+    /// Starts an SMTP server, and makes it that of the site.
+    async fn set_email(&self) -> SmtpServer {
+        let (email, address) = SmtpServer::plain().await;
         self.succeed(&words(&format!(
             "email set --host {address} --tls none --from id@example.org"
         )));
-        mail
+        email
     }
 
     fn add_user(&self, name: &str) {
@@ -55,13 +56,13 @@ impl CliTestCluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn mail_is_set_for_all_servers_once_it_works_and_its_password_stays_secret() {
+async fn email_is_set_for_all_servers_once_it_works_and_its_password_stays_secret() {
     let directory = CliTestCluster::on_three().await;
-    let (mail, address) = MailServer::plain().await;
+    let (email, address) = SmtpServer::plain().await;
     let set = format!("email set --host {address} --tls none --from id@example.org --mail-user id");
     let right = format!(
         "{set} --secret-file {}",
-        directory.write_file("right", MAIL_PASSWORD)
+        directory.write_file("right", EMAIL_PASSWORD)
     );
     assert!(
         directory
@@ -80,9 +81,9 @@ async fn mail_is_set_for_all_servers_once_it_works_and_its_password_stays_secret
     directory.succeed(&words(&right));
     directory.succeed(&words("sso rekey --yes"));
     directory.succeed(&words("email test ana@example.org"));
-    assert_eq!(mail.wait_for(3).await.len(), 3);
+    assert_eq!(email.wait_for(3).await.len(), 3);
 
-    let (_thief, elsewhere) = MailServer::plain().await;
+    let (_thief, elsewhere) = SmtpServer::plain().await;
     let (_, refusal) = directory.errors_of(&format!("email set --host {elsewhere}"));
     assert!(
         refusal.contains("the password for the mail server is missing"),
@@ -116,7 +117,7 @@ async fn mail_is_set_for_all_servers_once_it_works_and_its_password_stays_secret
         fs::read_to_string(directory.file(&format!("s{number}.log"))).expect("a log")
     });
     for text in logs.chain([String::from_utf8_lossy(&backup).into_owned(), changes]) {
-        assert!(!text.contains(MAIL_PASSWORD));
+        assert!(!text.contains(EMAIL_PASSWORD));
     }
 
     directory.succeed(&words("email remove"));
@@ -125,10 +126,10 @@ async fn mail_is_set_for_all_servers_once_it_works_and_its_password_stays_secret
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_configuration_file_wins_over_the_site() {
-    let (own, cluster) = MailServer::with_cluster(testbed().servers(1)).await;
+    let (own, cluster) = SmtpServer::with_cluster(testbed().servers(1)).await;
     let directory = CliTestCluster { cluster };
     directory.set_up_sso();
-    let shared = directory.set_mail().await;
+    let shared = directory.set_email().await;
     directory.succeed(&words("email test ana@example.org"));
     assert_eq!(
         [own.wait_for(1).await.len(), shared.wait_for(0).await.len()],
@@ -141,7 +142,7 @@ async fn the_configuration_file_wins_over_the_site() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
+async fn the_console_sets_email_and_a_key_for_backups_and_says_what_they_lack() {
     let cluster = testbed()
         .servers(1)
         .restored(false)
@@ -155,7 +156,7 @@ async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
     let at = Server(&directory.cluster, 0);
     let mut browser = directory.admin_in_browser().await;
 
-    let (mail, address) = MailServer::plain().await;
+    let (email, address) = SmtpServer::plain().await;
     let form = browser.open(at, "/console/mail/server").await;
     let fields = |password| {
         [
@@ -180,7 +181,7 @@ async fn the_console_sets_mail_and_a_key_for_backups_and_says_what_they_lack() {
             &[("to", "olga@example.org")],
         )
         .await;
-    assert_eq!(mail.wait_for(1).await[0].to, "olga@example.org");
+    assert_eq!(email.wait_for(1).await[0].to, "olga@example.org");
 
     assert!(text(&directory.json_of("backup now"), "gap").contains("not encrypted"));
     assert!(
@@ -253,11 +254,11 @@ async fn a_backup_that_a_wrong_clock_has_dated_displaces_no_other() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_sets_mail_backups_texts_and_the_name_and_sees_changes_by_hand() {
+async fn a_file_sets_email_backups_texts_and_the_name_and_sees_changes_by_hand() {
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();
-    let (mail, address) = MailServer::plain().await;
-    directory.write_file("secret", MAIL_PASSWORD);
+    let (email, address) = SmtpServer::plain().await;
+    directory.write_file("secret", EMAIL_PASSWORD);
     let (recipient, _) = BackupPublicKey::generate();
     let file = directory.write_file(
         "site.toml",
@@ -310,7 +311,7 @@ async fn a_file_sets_mail_backups_texts_and_the_name_and_sees_changes_by_hand() 
     }
     directory.succeed(&words("create ana Ana --set mail=ana@example.org"));
     directory.succeed(&words("invitation send ana"));
-    let invitation = &mail.wait_for(1).await[0].text;
+    let invitation = &email.wait_for(1).await[0].text;
     assert!(
         invitation.contains("Ana,\r\n\r\nWelcome to { $link } the team.\r\n\r\n"),
         "{invitation}"

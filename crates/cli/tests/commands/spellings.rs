@@ -1,4 +1,4 @@
-//! Tests of usernames and mail addresses as people write them.
+//! Tests of usernames and email addresses as people write them.
 
 use serde_json::json;
 

@@ -59,7 +59,7 @@ async fn an_interrupted_app_create_continues() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_mail_address_finds_its_account_unless_it_is_a_username() {
+async fn an_email_address_finds_its_account_unless_it_is_a_username() {
     let directory = CliTestCluster::start().await;
     directory.succeed(&words(
         "user create ana Ana --set mail=ana@example.org --set mail=lima@example.org --set mail=a*b@example.org",

@@ -1,10 +1,10 @@
-//! Invitations of users who cannot log in yet. An invitation is a password link that the leader mails, and that holds
+//! Invitations of users who cannot log in yet. An invitation is a password link that the leader emails, and that holds
 //! for a week. `invitation.rs` is about the links for new admins instead.
 //!
-//! A client requests an invitation. The leader then issues a link, mails it, and reports the result. A new leader that
-//! finds no report issues another link. The earlier one stays valid, so it does not matter which mail a user opens.
+//! A client requests an invitation. The leader then issues a link, emails it, and reports the result. A new leader that
+//! finds no report issues another link. The earlier one stays valid, so it does not matter which email a user opens.
 //!
-//! **Invariant:** a link's secret exists only in the leader's memory and in the mail. A link counts as made by the
+//! **Invariant:** a link's secret exists only in the leader's memory and in the email. A link counts as made by the
 //! inviter, whose right the rules check again when they store it.
 
 mod rules;
@@ -26,13 +26,13 @@ use crate::{
 pub struct AccountInvitation {
     /// Id of the invited account.
     pub account: ObjectId,
-    /// Mail address at the time of the request. The mail goes to no other one.
+    /// Email address at the time of the request. The email goes to no other one.
     pub address: String,
     /// Time, author and client address of the request. The links count as made by this author.
     pub requested: ChangeMetadata,
     /// Revision of the request.
     pub revision: Revision,
-    /// Links that may have been mailed, the oldest first. Their tokens may have ended.
+    /// Links that may have been emailed, the oldest first. Their tokens may have ended.
     pub links: Vec<TokenId>,
     /// Progress of the invitation.
     pub state: InvitationState,
@@ -45,27 +45,27 @@ impl AccountInvitation {
     pub const BATCH_MAX: usize = 500;
     /// Maximum number of valid links. A further one replaces the oldest.
     pub const LINKS_MAX: usize = 4;
-    /// Number of mails with an unknown outcome after which no further one is sent (RFC 1047).
+    /// Number of emails with an unknown outcome after which no further one is sent (RFC 1047).
     pub const UNKNOWN_MAX: usize = 3;
 }
 
 /// Progress of an invitation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum InvitationState {
-    /// The mail is in the queue.
+    /// The email is in the queue.
     Waiting,
-    /// The mail server has not taken the mail, which is tried again.
+    /// The SMTP server has not taken the email, which is tried again.
     Deferred {
         /// Time of the last attempt.
         time: Time,
         /// Error of the last attempt.
         reason: String,
     },
-    /// The mail server has accepted the mail.
+    /// The SMTP server has accepted the email.
     Sent {
-        /// Time of the delivery to the mail server.
+        /// Time of the delivery to the SMTP server.
         time: Time,
-        /// Time at which the link in the mail expires.
+        /// Time at which the link in the email expires.
         expires: Time,
     },
     /// The invitation has ended without an answer.
@@ -110,7 +110,7 @@ pub enum InvitationStage {
 }
 
 impl InvitationStage {
-    /// Stages of invitations whose mail is still to be sent.
+    /// Stages of invitations whose email is still to be sent.
     pub const QUEUED: [Self; 2] = [Self::Waiting, Self::Deferred];
     /// Stages of invitations without an answer.
     pub const UNANSWERED: [Self; 4] = [Self::Waiting, Self::Deferred, Self::Sent, Self::Failed];
@@ -131,7 +131,7 @@ impl InvitationStage {
 /// Cause of an invitation's end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum InvitationFailure {
-    /// The mail server has refused the address, or has confirmed none of several mails. The text says which.
+    /// The SMTP server has refused the address, or has confirmed none of several emails. The text says which.
     Refused(String),
     /// The account was disabled or has expired.
     Inactive,
@@ -139,7 +139,7 @@ pub enum InvitationFailure {
     AddressLost,
     /// The author of the request may no longer set the account's password.
     NotPermitted,
-    /// The mail was still in the queue of a backup that was restored.
+    /// The email was still in the queue of a backup that was restored.
     Restored,
 }
 
@@ -169,11 +169,11 @@ pub enum InvitationObstacle {
     CanLogIn,
     /// The account is disabled, expired or not valid yet.
     Inactive,
-    /// The account has no mail address.
+    /// The account has no email address.
     NoAddress,
     /// The client may not set the account's password.
     NotPermitted,
-    /// The mail is in the queue, or was sent and is not asked for again.
+    /// The email is in the queue, or was sent and is not asked for again.
     AlreadyInvited,
     /// The account has no invitation to cancel.
     NotInvited,
@@ -222,18 +222,18 @@ pub enum InvitationStep {
     Request {
         /// The accounts to invite.
         accounts: Vec<ObjectSelector>,
-        /// Whether accounts that were sent a mail get another one.
+        /// Whether accounts that were sent an email get another one.
         again: bool,
     },
     /// Removes invitations without an answer, and ends their links.
     Cancel(Vec<ObjectSelector>),
     /// Stores a link for each of these queued invitations. Only servers propose this step; clients cannot.
     Issue(Vec<InvitationLink>),
-    /// Stores the results of mails. Only servers propose this step; clients cannot.
+    /// Stores the results of emails. Only servers propose this step; clients cannot.
     Report(Vec<InvitationDelivery>),
 }
 
-/// A link that the leader is about to mail.
+/// A link that the leader is about to email.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InvitationLink {
     /// Id of the invited account.
@@ -244,7 +244,7 @@ pub struct InvitationLink {
     pub digest: TokenSecretDigest,
 }
 
-/// An attempt to mail a link.
+/// An attempt to email a link.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InvitationDelivery {
     /// Id of the invited account.
@@ -255,16 +255,16 @@ pub struct InvitationDelivery {
     pub outcome: DeliveryOutcome,
 }
 
-/// Result of an attempt to mail a link, with the error as text for people.
+/// Result of an attempt to email a link, with the error as text for people.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DeliveryOutcome {
-    /// The mail server has accepted the mail.
+    /// The SMTP server has accepted the email.
     Accepted,
-    /// The mail server has refused the address.
+    /// The SMTP server has refused the address.
     Refused(String),
-    /// The mail was not delivered, and a later attempt may succeed.
+    /// The email was not delivered, and a later attempt may succeed.
     Deferred(String),
-    /// The mail server has got the text, and has not answered. The mail may have arrived, and is tried again up to
+    /// The SMTP server has got the text, and has not answered. The email may have arrived, and is tried again up to
     /// [`AccountInvitation::UNKNOWN_MAX`].
     Unknown(String),
 }

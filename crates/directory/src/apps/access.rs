@@ -118,7 +118,7 @@ pub enum Refusal {
     /// The target is open to its groups, and the account is in none of them.
     #[error("the account is not in any group that has access to the app or API")]
     NotInGroup,
-    /// The target knows users by their mail address, and the account has none.
+    /// The target knows users by their email address, and the account has none.
     #[error("the account has no email address, which the app uses to identify users")]
     NoSubject,
     /// The target trusts usernames, and the user has chosen theirs.
@@ -267,9 +267,9 @@ impl Case<'_> {
         if let OpenTo::Groups(groups) = &self.open_to {
             admission.require_membership(self.applicant, groups)?;
         }
-        let lacks_mail = Subject::chosen_by(self.service) == Subject::Mail
-            && Subject::Mail.value_for(account).is_none();
-        require(!lacks_mail, Refusal::NoSubject)?;
+        let lacks_email = Subject::chosen_by(self.service) == Subject::Email
+            && Subject::Email.value_for(account).is_none();
+        require(!lacks_email, Refusal::NoSubject)?;
         require(!self.lacks_confirmation, Refusal::UnconfirmedName)?;
         Ok(admission)
     }

@@ -28,8 +28,8 @@ pub enum Subject {
     /// The id of the account, which never changes.
     #[default]
     Id,
-    /// The first mail address.
-    Mail,
+    /// The first email address.
+    Email,
     /// The username.
     Username,
     /// The `sub` at an earlier identity server, or else the id.
@@ -40,7 +40,7 @@ impl Subject {
     pub(crate) fn parse(name: &str) -> Option<Self> {
         match name {
             "id" => Some(Self::Id),
-            "mail" => Some(Self::Mail),
+            "mail" => Some(Self::Email),
             "login_name" => Some(Self::Username),
             "former_subject" => Some(Self::Former),
             _ => None,
@@ -56,7 +56,7 @@ impl Subject {
     /// a user (RFC 9700, section 4.15).
     pub fn value_for(self, account: &DirectoryObject) -> Option<String> {
         match self {
-            Self::Mail if account.kind == ObjectKind::User => {
+            Self::Email if account.kind == ObjectKind::User => {
                 account.texts(MAIL).next().map(str::to_owned)
             }
             Self::Username if account.kind == ObjectKind::User => {
@@ -68,7 +68,7 @@ impl Subject {
             Self::Former if !account.values(MACHINE_SUBJECT).is_empty() => {
                 Some(account.text(MACHINE_SUBJECT).to_owned())
             }
-            Self::Id | Self::Mail | Self::Username | Self::Former => Some(account.id.to_string()),
+            Self::Id | Self::Email | Self::Username | Self::Former => Some(account.id.to_string()),
         }
     }
 }

@@ -39,7 +39,7 @@ pub struct SsoConfiguration {
     pub saml_keys: Vec<SsoSigningKey>,
     /// Appearance of the login page.
     pub appearance: LoginPageAppearance,
-    /// Mail, backups and former names.
+    /// Email, backups and former names.
     pub site: Site,
     /// Revision of the last change of this configuration.
     pub version: Revision,

@@ -272,9 +272,9 @@ pub enum StateChangeEvent {
     MembershipRequestStored(Request),
     /// Removes a request for membership.
     MembershipRequestRemoved(RequestKey),
-    /// Queues a mail about a delegated group, unless it is queued.
+    /// Queues an email about a delegated group, unless it is queued.
     GroupNoticeStored(Notice),
-    /// Removes such a mail, if it is queued.
+    /// Removes such an email, if it is queued.
     GroupNoticeRemoved(Notice),
     /// Stores a new or changed provisioning target.
     TargetStored(Box<ProvisioningTarget>),

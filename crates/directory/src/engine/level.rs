@@ -64,13 +64,13 @@ impl FeatureLevel {
     pub(crate) const LAST_LOGINS: Self = Self(12);
     /// The account of an unused link for a new admin is deleted.
     pub(crate) const UNUSED_INVITATIONS: Self = Self(12);
-    /// All spellings of a username or a mail address have one owner, and lead to it.
+    /// All spellings of a username or an email address have one owner, and lead to it.
     pub(crate) const SPELLINGS: Self = Self(13);
     /// Objects with a POSIX number can have `.` in their names.
     pub(crate) const POSIX_DOTS: Self = Self(13);
     /// Accounts that a stranger has created or taken are marked.
     pub(crate) const VOUCHING: Self = Self(13);
-    /// Links for a new password end when their account loses a mail address.
+    /// Links for a new password end when their account loses an email address.
     pub(crate) const LINKS_END_WITH_ADDRESS: Self = Self(13);
     /// Grants have states, apps are told of every end of a session, and new keys end all logins.
     pub(crate) const GRANT_STATES: Self = Self(13);
@@ -103,8 +103,8 @@ impl FeatureLevel {
     /// The state counts its groups and has tokens by app, sessions end by deadlines, and the groups
     /// that new members already have do not limit their number.
     pub const BOUNDED_WORK: Self = Self(14);
-    /// An invitation fails after several mails with an unknown outcome.
-    pub(crate) const LIMITED_UNKNOWN_MAILS: Self = Self(14);
+    /// An invitation fails after several emails with an unknown outcome.
+    pub(crate) const LIMITED_UNKNOWN_EMAILS: Self = Self(14);
     /// Receipts need evidence, leavers have checklists, and targets have more options.
     pub(crate) const EVIDENCE: Self = Self(14);
     /// Owners of groups, requests for membership, and reviews.

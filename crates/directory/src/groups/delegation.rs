@@ -6,7 +6,7 @@
 //! That function changes no privileged group. `tests/rules/promotion.rs` checks that only admins give roles.
 //!
 //! Owners are attributes of a group, and requests are rows that a deadline removes. A review is memberships that end,
-//! and a recurring deadline. Mails wait in a replicated queue, from which the leader sends them.
+//! and a recurring deadline. Emails wait in a replicated queue, from which the leader sends them.
 
 mod owners;
 mod requests;
@@ -56,10 +56,10 @@ pub enum Step {
         approves: bool,
     },
     /// Removes a notice from the queue. Only servers propose this step.
-    Mailed(Notice),
+    Emailed(Notice),
 }
 
-/// An entry of the queue of mails. Recipients and text follow from the state when it is sent.
+/// An entry of the queue of emails. Recipients and text follow from the state when it is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Notice {
     /// Tells the owners about a request.
@@ -126,7 +126,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 account,
                 approves,
             } => self.answer_request(group, account, *approves),
-            Step::Mailed(notice) => Ok(
+            Step::Emailed(notice) => Ok(
                 self.directory_result(None, vec![StateChangeEvent::GroupNoticeRemoved(*notice)])
             ),
         }

@@ -61,7 +61,7 @@ pub enum DirectoryLimit {
     ReservedNames,
     /// Number of tokens of one account.
     Tokens,
-    /// Number of password reset links that unauthenticated clients can have mailed to one account within 15 minutes.
+    /// Number of password reset links that unauthenticated clients can have emailed to one account within 15 minutes.
     MailedLinks,
     /// Number of passkeys of one account.
     Passkeys,

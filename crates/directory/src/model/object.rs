@@ -325,7 +325,7 @@ impl AccountBar {
 }
 
 impl DirectoryObject {
-    /// Whether this is one of the object's mail addresses, in any case and spelling.
+    /// Whether this is one of the object's email addresses, in any case and spelling.
     pub fn has_address(&self, address: &AttributeValue) -> bool {
         let key = |value| AttributeSyntax::Mail.folded_key(value);
         self.values(MAIL)

@@ -1,4 +1,4 @@
-//! Values with several spellings: a username with `i` or with the lower case of `İ`, and a mail address whose domain
+//! Values with several spellings: a username with `i` or with the lower case of `İ`, and an email address whose domain
 //! is in Unicode or in Punycode.
 //!
 //! Values are stored and indexed as they were given, because a directory may have two spellings with different owners
@@ -30,11 +30,11 @@ const ACE_PREFIX: &str = "xn--";
 const BRANCHES_MAX: usize = 64;
 
 impl AttributeSyntax {
-    /// The text that all spellings of a value share: a username with plain `i`, a mail address with a Unicode domain.
+    /// The text that all spellings of a value share: a username with plain `i`, an email address with a Unicode domain.
     pub fn fold(self, text: &str) -> String {
         let parts = parts(self, text);
-        let is_mail = self == Self::Mail;
-        parts.iter().map(|part| part.spelled(!is_mail)).collect()
+        let is_email = self == Self::Mail;
+        parts.iter().map(|part| part.spelled(!is_email)).collect()
     }
 
     /// Like [`key`](Self::key), but equal for all spellings of a value.

@@ -13,7 +13,7 @@ pub use app_tokens::{DEFAULT_ID_TOKEN_LIFETIME_MS, duration_ms, token_lifetime_m
 use app_tokens::{signing_algorithm, token_lifetime};
 pub use oauth::{IDENTITY_SCOPES, OauthSyntax};
 pub(crate) use of_site::referenced;
-use of_site::{flag, gecos, language, mail, path, phone, reference, ssh_key, time, zone};
+use of_site::{email, flag, gecos, language, path, phone, reference, ssh_key, time, zone};
 use strum::{IntoStaticStr, VariantArray as _};
 use unicode_normalization::UnicodeNormalization as _;
 use uri::{redirect_uri, web_address};
@@ -50,7 +50,7 @@ pub enum AttributeSyntax {
         /// Maximum length of an attribute value in bytes.
         bytes_max: usize,
     },
-    /// A mail address. The domain is stored in lower case, the part before `@` unchanged. Comparisons ignore the case
+    /// An email address. The domain is stored in lower case, the part before `@` unchanged. Comparisons ignore the case
     /// of ASCII letters.
     Mail,
     /// A telephone number: digits, an optional `+` at the beginning, spaces and `-.()/`, and an optional extension such
@@ -224,7 +224,7 @@ impl AttributeSyntax {
             Self::Text { bytes_max } => plain(text, bytes_max, TEXT, |c| {
                 !c.is_control() || matches!(c, '\n' | '\t')
             })?,
-            Self::Mail => mail(&line()?)?,
+            Self::Mail => email(&line()?)?,
             Self::Phone => phone(line()?)?,
             Self::Language => language(invisible::trim(text))?,
             Self::Zone => zone(line()?)?,
@@ -632,8 +632,8 @@ mod tests {
     }
 
     #[test]
-    fn a_mail_address_that_is_longer_in_lower_case_is_within_its_bound_or_refused() {
-        // This mail address is too long only in lower case: U+023A has two bytes, its lower case
+    fn an_email_address_that_is_longer_in_lower_case_is_within_its_bound_or_refused() {
+        // This email address is too long only in lower case: U+023A has two bytes, its lower case
         // three.
         let long = format!(
             "{}@{}",
@@ -649,10 +649,10 @@ mod tests {
     }
 
     #[test]
-    fn values_that_differ_in_case_only_are_the_same_mail_but_not_the_same_key() {
-        let mail =
+    fn values_that_differ_in_case_only_are_the_same_email_but_not_the_same_key() {
+        let email =
             |text| AttributeSyntax::Mail.key(&AttributeSyntax::Mail.parse(text).expect("mail"));
-        assert_eq!(mail("Ana@example.org"), mail("ana@EXAMPLE.org"));
-        assert_ne!(mail("ana@example.org"), mail("ben@example.org"));
+        assert_eq!(email("Ana@example.org"), email("ana@EXAMPLE.org"));
+        assert_ne!(email("ana@example.org"), email("ben@example.org"));
     }
 }

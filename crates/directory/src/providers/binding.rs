@@ -93,7 +93,7 @@ fn depends_on_provider<O: ObjectView>(
 }
 
 /// Refuses a first password, a link for one, and a token for programs, unless an admin gives them to the bound account.
-/// A link that is requested by mail is refused even if the account has a password.
+/// A link that is requested by email is refused even if the account has a password.
 pub(crate) fn check_new_credential<O: ObjectView>(
     objects: &O,
     principal: &Principal,
@@ -104,9 +104,9 @@ pub(crate) fn check_new_credential<O: ObjectView>(
     else {
         return Ok(());
     };
-    let is_mailed =
+    let is_emailed =
         *principal == Principal::Unauthenticated && matches!(action, Action::CreateToken(..));
-    if is_mailed && depends_on_provider(objects, account)? {
+    if is_emailed && depends_on_provider(objects, account)? {
         return reject(Rejection::Provider(Refusal::Bound));
     }
     if bound_to(objects, account)?.is_none() {

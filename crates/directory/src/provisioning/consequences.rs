@@ -98,14 +98,14 @@ impl<V: StateView> Scope<'_, V> {
         let mut found = Consequences::default();
         match record.kind {
             ObjectKind::User => {
-                let mail = record.attributes.get(&MAIL);
+                let email = record.attributes.get(&MAIL);
                 let is_exempt = record.done != ObjectChangeKind::Changed
                     || may_bar(record)
                     || record
                         .groups
                         .iter()
                         .any(|change| groups.contains(&change.group))
-                    || mail.is_some_and(|mail| mail.after.is_empty());
+                    || email.is_some_and(|email| email.after.is_empty());
                 if is_exempt {
                     found.exempt.push(record.id);
                 } else {

@@ -166,10 +166,10 @@ impl RemoteCopy {
 mod tests {
     use super::{Deprovisioning::*, Observation::*, *};
 
-    fn names(user_name: &str, mail: &str) -> SentNames {
+    fn names(user_name: &str, email: &str) -> SentNames {
         SentNames {
             user_name: user_name.to_owned(),
-            mail: mail.to_owned(),
+            mail: email.to_owned(),
         }
     }
 

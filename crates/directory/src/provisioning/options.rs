@@ -48,7 +48,7 @@ pub enum UserName {
     /// The username.
     #[default]
     LoginName,
-    /// The first mail address.
+    /// The first email address.
     Mail,
 }
 
@@ -68,7 +68,7 @@ pub enum Feature {
     ExternalIdFilter = 4,
     /// A search by `userName` or `displayName`.
     NameFilter = 5,
-    /// A search by mail address.
+    /// A search by email address.
     MailFilter = 6,
     /// A `PATCH` with the path `active`.
     ActivePath = 7,
@@ -103,9 +103,9 @@ impl Options {
 
     /// Reads the options of an app.
     pub fn for_app(app: &DirectoryObject) -> Self {
-        // An app that knows users by their mail address gets it as user name too.
+        // An app that knows users by their email address gets it as user name too.
         let usual_name = match Subject::chosen_by(app) {
-            Subject::Mail => UserName::Mail,
+            Subject::Email => UserName::Mail,
             Subject::Id | Subject::Username | Subject::Former => UserName::LoginName,
         };
         let oauth = app

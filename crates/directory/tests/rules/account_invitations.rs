@@ -1,4 +1,4 @@
-//! Invitations by mail: who may invite whom, which links work, and what ends an invitation.
+//! Invitations by email: who may invite whom, which links work, and what ends an invitation.
 
 use quorid_directory::{
     AccountInvitation, Action, DeliveryOutcome, FeatureLevel, HashChange, HolderName,

@@ -204,10 +204,11 @@ fn no_two_accounts_have_the_same_unique_value() {
 #[test]
 fn a_value_that_moves_within_an_account_stays_its_own() {
     let mut log = ana_and_ben();
-    let mails = ["a@example.org", "b@example.org"];
+    let emails = ["a@example.org", "b@example.org"];
     let turned = ["b@example.org", "A@example.org"];
-    let replace = |mails: &[&str]| by_admin("ana", vec![edit("mail", EditAction::Replace, mails)]);
-    log.run(replace(&mails)).expect("done");
+    let replace =
+        |emails: &[&str]| by_admin("ana", vec![edit("mail", EditAction::Replace, emails)]);
+    log.run(replace(&emails)).expect("done");
     let object = log.run(replace(&turned)).expect("done").object;
     assert_eq!(texts(&object, "mail"), turned);
     log.directory.assert_invariants();

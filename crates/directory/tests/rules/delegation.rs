@@ -105,7 +105,7 @@ impl Site {
             .into_iter()
             .collect();
         for notice in &notices {
-            self.operate(Operation::Delegation(Step::Mailed(*notice)));
+            self.operate(Operation::Delegation(Step::Emailed(*notice)));
         }
         notices
     }

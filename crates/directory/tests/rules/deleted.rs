@@ -162,8 +162,8 @@ fn unique_values_of_a_deleted_object_stay_taken_until_its_tombstone_ends() {
     let gone = run_at(&mut log, 100 + KEPT + 1, restore(by_login("ana")));
     let object = by_login("ana");
     assert_eq!(gone, Err(Rejection::NotDeleted { object }));
-    let mail = vec![set("mail", "ana@example.org"), set("posix_number", "500")];
-    run_at(&mut log, 100 + KEPT + 2, change(by_login("ben"), mail)).expect("free");
+    let email = vec![set("mail", "ana@example.org"), set("posix_number", "500")];
+    run_at(&mut log, 100 + KEPT + 2, change(by_login("ben"), email)).expect("free");
     let again = |log: &mut CommandExecutingTestDirectory, ms| run_at(log, ms, create(9, "ana"));
     let refused = again(&mut log, 100 + RESERVED - 1).expect_err("reserved");
     let held = OwnershipReason::Reserved(Time(START + 100 + RESERVED));

@@ -14,15 +14,15 @@ use crate::{
 
 const MINUTE_MS: u64 = 60_000;
 
-/// Creates a directory with three accounts that have passwords: `ana` with a mail address, `ben` with the help desk
+/// Creates a directory with three accounts that have passwords: `ana` with an email address, `ben` with the help desk
 /// role, and `olga` with the admin role.
 fn log() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     for (id, name) in [(1, "ana"), (2, "ben"), (3, "olga")] {
         log.run(create_with_password(id, name, "x")).expect("made");
     }
-    let mail = set("mail", "ana@example.org");
-    log.run(change(by_login("ana"), vec![mail]))
+    let email = set("mail", "ana@example.org");
+    log.run(change(by_login("ana"), vec![email]))
         .expect("changed");
     give(&mut log, 5, Role::HelpDesk, "ben");
     give(&mut log, 6, Role::Operator, "olga");
@@ -129,13 +129,13 @@ fn a_link_ends_with_the_address_from_level_13() {
             (12, "lima@example.org", 1),
         ] {
             let mut log = log_at(FeatureLevel(level));
-            let mail = |address| change(by_login("ana"), vec![set("mail", address)]);
+            let email = |address| change(by_login("ana"), vec![set("mail", address)]);
             log.run(create_with_password(1, "ana", "x")).expect("made");
-            log.run(mail("ana@example.org")).expect("changed");
+            log.run(email("ana@example.org")).expect("changed");
             ask_at(&mut log, MINUTE_MS, maker.clone(), link(9))
                 .result
                 .expect("created");
-            log.run(mail(address)).expect("changed");
+            log.run(email(address)).expect("changed");
             assert_eq!(ids(&log).len(), left, "{level} {address}");
         }
     }

@@ -1,4 +1,4 @@
-//! Tests of usernames and mail addresses that have several spellings.
+//! Tests of usernames and email addresses that have several spellings.
 
 use quorid_directory::{
     AttributeEdit, EditAction, FeatureLevel, MAIL, Operation, Rejection, SearchFilter,
@@ -16,7 +16,7 @@ use crate::{
 const UNICODE: &str = "ana@münchen.example";
 const PUNYCODE: &str = "ana@xn--mnchen-3ya.example";
 
-fn set_mail(name: &str, address: &str) -> Operation {
+fn set_email(name: &str, address: &str) -> Operation {
     change(by_login(name), vec![set("mail", address)])
 }
 
@@ -81,9 +81,9 @@ fn a_mailbox_has_one_owner_who_is_found_by_every_spelling() {
         let log = &mut Log::new();
         log.run(create(1, "ana")).expect("created");
         log.run(create(2, "ben")).expect("created");
-        log.run(set_mail("ana", stored)).expect("set");
-        assert!(is_taken(log, set_mail("ben", typed)), "{typed}");
-        log.run(set_mail("ben", "ana@munchen.example"))
+        log.run(set_email("ana", stored)).expect("set");
+        assert!(is_taken(log, set_email("ben", typed)), "{typed}");
+        log.run(set_email("ben", "ana@munchen.example"))
             .expect("another domain");
         assert_eq!(search(log, "mail", typed), [1]);
         for text in ["münchen", "xn--mnchen-3ya"] {
@@ -100,7 +100,7 @@ fn a_mailbox_has_one_owner_who_is_found_by_every_spelling() {
         };
         log.run(change(by_login("ana"), vec![removal]))
             .expect("removed");
-        log.run(set_mail("ben", typed)).expect("free");
+        log.run(set_email("ben", typed)).expect("free");
     }
 }
 
@@ -111,7 +111,7 @@ fn owners_of_two_spellings_from_a_lower_level_keep_their_own() {
     for (id, name, address) in accounts {
         assert_eq!(target(log, delete(by_login(name))), None);
         log.run(create(id, name)).expect("created");
-        log.run(set_mail(name, address)).expect("set");
+        log.run(set_email(name, address)).expect("set");
     }
     let to = FeatureLevel(13);
     log.directory.apply(&StateChangeEvent::LevelRaised { to });
@@ -119,7 +119,7 @@ fn owners_of_two_spellings_from_a_lower_level_keep_their_own() {
         assert_eq!(search(log, "login_name", name), [id]);
         assert_eq!(search(log, "mail", address), [id]);
         assert_eq!(
-            target(log, set_mail(name, &address.to_uppercase())),
+            target(log, set_email(name, &address.to_uppercase())),
             Some(id)
         );
 

@@ -371,9 +371,9 @@ fn admins_configure_single_sign_on_and_nobody_overwrites_a_newer_configuration()
         replaced: None,
     });
     assert!(run(&mut log, &nobody, configure(&with_saml)).is_err());
-    let mut with_mail = stored.clone();
-    with_mail.site.mail = Some(quorid_directory::SiteMail::default());
-    assert!(run(&mut log, &nobody, configure(&with_mail)).is_err());
+    let mut with_email = stored.clone();
+    with_email.site.mail = Some(quorid_directory::SiteEmail::default());
+    assert!(run(&mut log, &nobody, configure(&with_email)).is_err());
     let secret = SsoConfiguration {
         secret: [2; 16],
         ..stored

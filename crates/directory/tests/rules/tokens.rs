@@ -336,14 +336,14 @@ fn a_link_sets_the_password_of_its_account_once_and_does_nothing_else() {
 }
 
 #[test]
-fn links_requested_without_login_need_a_mail_address_and_no_role() {
+fn links_requested_without_login_need_an_email_address_and_no_role() {
     let mut log = log();
     let link = |number| create_token(by_login("ana"), password_link(number));
     let refused = log.run_as(&Principal::Unauthenticated, link(7));
     let account = account_id(2);
     assert_eq!(refused, Err(Rejection::PasswordNeeded { account }));
-    let mail = set("mail", "ana@example.org");
-    log.run(change(by_login("ana"), vec![mail]))
+    let email = set("mail", "ana@example.org");
+    log.run(change(by_login("ana"), vec![email]))
         .expect("changed");
     let made = ask_at(&mut log, 0, Principal::Unauthenticated, link(8));
     made.result.expect("created");

@@ -79,11 +79,11 @@ fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(S
         .into_iter()
         .flatten()
         .find(|identifier| identifier["type"] == "email");
-    let mail = take("email").or(listed.map(|identifier| identifier["value"].clone()));
+    let email = take("email").or(listed.map(|identifier| identifier["value"].clone()));
     let is_verified = take("email_verified")
         .or(listed.map(|identifier| identifier["verified"].clone()))
         .is_some_and(|verified| verified == true);
-    if mail.is_some() && !is_verified {
+    if email.is_some() && !is_verified {
         left_out.push(
             "the email address was left out: Auth0 has not verified it; check this user's username"
                 .to_owned(),
@@ -115,8 +115,8 @@ fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(S
         take("user_id").or(id.and_then(|id| Some(format!("auth0|{}", id.as_str()?).into())));
     let password_hash = take("passwordHash");
     vec![
-        member("login_name", take("username").or(mail.clone())),
-        member("mail", if is_verified { mail } else { None }),
+        member("login_name", take("username").or(email.clone())),
+        member("mail", if is_verified { email } else { None }),
         member("real_name", take("name")),
         member("phone", take("phone_number")),
         member(

@@ -306,10 +306,10 @@ impl Client {
 
 fn put_service_account(context: &Context<'_>, user: &User, record: &mut Record) {
     // Older versions have made up an address. Another one may be a user's.
-    let mail = user.email.as_deref().unwrap_or_default();
-    if mail.ends_with("@placeholder.org") {
-        record.put(MAIL, mail);
-    } else if !mail.is_empty() {
+    let email = user.email.as_deref().unwrap_or_default();
+    if email.ends_with("@placeholder.org") {
+        record.put(MAIL, email);
+    } else if !email.is_empty() {
         record.note("loses the email address of its service account");
     }
     if !user.attributes.is_empty() {

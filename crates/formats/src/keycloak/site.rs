@@ -31,7 +31,7 @@ pub struct Site {
     pub claimed_attributes: BTreeMap<String, String>,
     /// Longest time of a session without a request, and longest time in all, in seconds.
     pub session_limits_s: [Option<u64>; 2],
-    pub(super) verifies_mail: bool,
+    pub(super) verifies_email: bool,
     groups: Groups,
 }
 
@@ -144,7 +144,7 @@ impl Site {
             claimed_attributes: context.claimed_attributes,
             session_limits_s: ["ssoSessionIdleTimeout", "ssoSessionMaxLifespan"]
                 .map(|key| realm.seconds(key)),
-            verifies_mail: realm.rest.get("verifyEmail") == Some(&true.into()),
+            verifies_email: realm.rest.get("verifyEmail") == Some(&true.into()),
         }
     }
 

@@ -128,7 +128,7 @@ impl UserRules {
                 .email
                 .as_ref()
                 .is_some_and(|address| !address.is_empty())
-            && (self.site.verifies_mail || must("VERIFY_EMAIL"));
+            && (self.site.verifies_email || must("VERIFY_EMAIL"));
         account.left_out.extend(is_held.then(|| {
             "the user is disabled: email verification was pending in Keycloak".to_owned()
         }));
@@ -361,8 +361,8 @@ impl TranslatedUser {
         self.account.left_out.push(message);
     }
 
-    /// The mail address, if the account gets one.
-    pub fn mail(&self) -> Option<&str> {
+    /// The email address, if the account gets one.
+    pub fn email(&self) -> Option<&str> {
         self.account
             .attributes
             .iter()
@@ -372,8 +372,8 @@ impl TranslatedUser {
             .map(String::as_str)
     }
 
-    /// Leaves out the mail address, because another account has it.
-    pub fn lose_mail(&mut self, why: &str) {
+    /// Leaves out the email address, because another account has it.
+    pub fn lose_email(&mut self, why: &str) {
         self.account
             .attributes
             .retain(|attribute| attribute.name != "mail");

@@ -14,7 +14,7 @@ use crate::{Frontend, servers::ClusterStatusReport};
 /// that are due. A warning is recorded after it was sent, so a failover may repeat it.
 pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
     let certificates = frontend.service.certificates();
-    let Some(mail) = frontend.mail() else {
+    let Some(email_client) = frontend.email() else {
         return Ok(());
     };
     let stored = certificates.update(IfNotLeader::Forward, |all| {
@@ -34,7 +34,7 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
     if due.is_empty() {
         return Ok(());
     }
-    let brand = mail.brand(&frontend.service);
+    let brand = email_client.brand(&frontend.service);
     let site = &brand.name;
     let subject = format!("{site}: certificates or secrets expire soon");
     let mut email = Email::new(Language::ENGLISH, &subject)
@@ -60,7 +60,7 @@ pub async fn send_warnings(frontend: &Frontend) -> Result<(), SsoUpdateError> {
     emails.remove("");
     let mut was_sent = false;
     for (address, email) in &emails {
-        match mail.send(address, &brand, email).await {
+        match email_client.send(address, &brand, email).await {
             Ok(()) => was_sent = true,
             Err(why) => warn!(event = "mail_failed", %why, "failed to send an expiry warning: \
                 {why}"),

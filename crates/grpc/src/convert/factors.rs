@@ -4,7 +4,7 @@ use quorid_api::proto::{
     ListFactorsResponse, RememberedDevice, ResetFactorsResponse, SecondFactor,
 };
 use quorid_directory::{AccountToken, SecondFactorKind};
-use quorid_frontend::factor_reset::FactorResetMailOutcome;
+use quorid_frontend::factor_reset::FactorResetEmailOutcome;
 use quorid_service::{AccountSecondFactors, Issuer, SecondFactorReset};
 
 use super::timestamp;
@@ -46,19 +46,19 @@ pub(crate) fn factor_list(
     }
 }
 
-/// Converts the result of a reset of second factors, and of the mail about it, to a gRPC response.
+/// Converts the result of a reset of second factors, and of the email about it, to a gRPC response.
 pub(crate) fn factor_reset(
     reset: SecondFactorReset,
-    mail: FactorResetMailOutcome,
+    email: FactorResetEmailOutcome,
 ) -> ResetFactorsResponse {
     ResetFactorsResponse {
         login_name: reset.owner.login_name,
         had_factors: reset.had_factors,
         mail_address: reset.owner.address,
-        mail_sent: mail == FactorResetMailOutcome::Sent,
-        mail_error: match mail {
-            FactorResetMailOutcome::NotSent(why) => why,
-            FactorResetMailOutcome::Sent | FactorResetMailOutcome::NotNeeded => String::new(),
+        mail_sent: email == FactorResetEmailOutcome::Sent,
+        mail_error: match email {
+            FactorResetEmailOutcome::NotSent(why) => why,
+            FactorResetEmailOutcome::Sent | FactorResetEmailOutcome::NotNeeded => String::new(),
         },
     }
 }

@@ -54,8 +54,8 @@ fn of_rejections<const N: usize>(
 fn each_rejection_of_a_change_has_its_code_and_reason() {
     let name = Username::parse("ana").expect("valid");
     let account = id();
-    let mail = Schema::builtin().by_name("mail");
-    let mail = mail.expect("an attribute").number;
+    let email = Schema::builtin().by_name("mail");
+    let email = email.expect("an attribute").number;
     let rejections = [
         (
             Rejection::ValueTaken {
@@ -70,7 +70,7 @@ fn each_rejection_of_a_change_has_its_code_and_reason() {
         ),
         (
             Rejection::ValueTaken {
-                attribute: mail.into(),
+                attribute: email.into(),
                 value: AttributeValue::Text("ana@example.org".to_owned()),
                 kind: ObjectKind::User,
                 holder: id(),
@@ -81,7 +81,7 @@ fn each_rejection_of_a_change_has_its_code_and_reason() {
         ),
         (
             Rejection::SchemaViolation {
-                attribute: mail.into(),
+                attribute: email.into(),
                 violation: SchemaViolation::TooMany { values_max: 16 },
             },
             Code::InvalidArgument,
@@ -89,7 +89,7 @@ fn each_rejection_of_a_change_has_its_code_and_reason() {
         ),
         (
             Rejection::NotPermitted {
-                attribute: Some(mail.into()),
+                attribute: Some(email.into()),
                 role: Role::UserManager,
             },
             Code::PermissionDenied,

@@ -101,14 +101,14 @@ impl LoadTestClient for EtcdClient {
         let username = &account.login_name;
         let name_key = format!("{NAMES}{username}");
         let id_key = format!("id/{id}");
-        let mail_key = format!("mail/{}", account.mail);
+        let email_key = format!("mail/{}", account.mail);
         let department_key = format!("department/{}/{id}", account.department);
         let request = EtcdTransactionRequest {
-            compare: vec![absent(&name_key), absent(&id_key), absent(&mail_key)],
+            compare: vec![absent(&name_key), absent(&id_key), absent(&email_key)],
             success: vec![
                 put(name_key, record(&id, account)),
                 put(id_key, username.clone()),
-                put(mail_key, username.clone()),
+                put(email_key, username.clone()),
                 put(department_key, username.clone()),
             ],
         };

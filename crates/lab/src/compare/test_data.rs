@@ -71,8 +71,8 @@ impl ComparisonBenchmarkData {
                 set_up.join_groups(sessions).await?;
                 set_up.setting = format!("an account in {GROUPS} groups, nested {DEPTH} deep");
             }
-            ComparisonKind::Mail | ComparisonKind::Title => {
-                let values = if options.pair == ComparisonKind::Mail {
+            ComparisonKind::Email | ComparisonKind::Title => {
+                let values = if options.pair == ComparisonKind::Email {
                     "mail addresses"
                 } else {
                     "titles"
@@ -126,7 +126,7 @@ impl ComparisonBenchmarkData {
                     groups: GROUPS,
                     read,
                 },
-                (ComparisonKind::Mail, _) => BenchmarkedRequest::Find {
+                (ComparisonKind::Email, _) => BenchmarkedRequest::Find {
                     attribute: "mail",
                     value: self.accounts.account(index as u64).mail,
                     read,

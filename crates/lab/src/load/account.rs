@@ -1,4 +1,4 @@
-//! Accounts that benchmarks create: about 250 bytes each, with usernames and mail addresses in random order.
+//! Accounts that benchmarks create: about 250 bytes each, with usernames and email addresses in random order.
 //!
 //! Ascending names would be the best case of a B-tree, because all new rows share its last page.
 //! tools/benchmarks/accounts.py and postgres.sh make the same accounts.
@@ -115,12 +115,12 @@ mod tests {
     }
 
     #[test]
-    fn names_and_mail_addresses_are_unique_and_in_random_order() {
+    fn names_and_email_addresses_are_unique_and_in_random_order() {
         let series = series();
         let accounts: Vec<_> = (0..10_000).map(|number| series.account(number)).collect();
         let names: Vec<_> = accounts.iter().map(|account| &account.login_name).collect();
-        let mails: Vec<_> = accounts.iter().map(|account| &account.mail).collect();
-        for values in [names, mails] {
+        let emails: Vec<_> = accounts.iter().map(|account| &account.mail).collect();
+        for values in [names, emails] {
             assert_eq!(values.iter().collect::<BTreeSet<_>>().len(), 10_000);
             let ascents = values.windows(2).filter(|pair| pair[0] < pair[1]).count();
             assert!((4_800..5_200).contains(&ascents), "{ascents}");

@@ -123,7 +123,7 @@ impl LoadTestClient for QuoridLoadTestClient {
     async fn create(&self, account: &BenchAccount) -> Result<(), FailedLoadTestRequest> {
         if !self.names_only.load(Ordering::Relaxed) {
             match self.client.create_account(account.to_request()).await {
-                // In an open directory anyone creates accounts, but only user managers set mail addresses.
+                // In an open directory anyone creates accounts, but only user managers set email addresses.
                 Err(Error::Rejected(rejected)) if rejected.code == Code::PermissionDenied => {}
                 created => return self.counted(created),
             }

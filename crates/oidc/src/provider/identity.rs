@@ -16,10 +16,10 @@ const PATH_BYTES_MAX: usize = 128;
 pub struct Identity {
     /// The provider's lasting id of the user.
     pub subject: String,
-    /// The mail address, if the provider has verified it.
+    /// The email address, if the provider has verified it.
     pub mail: Option<String>,
     /// Whether the provider says that it has not verified the address.
-    pub has_unverified_mail: bool,
+    pub has_unverified_email: bool,
     /// Members of an object have names such as `realm_access.roles`.
     claims: BTreeMap<String, Vec<String>>,
 }
@@ -70,7 +70,7 @@ impl Identity {
         Ok(Self {
             subject: subject.to_owned(),
             mail: mail.map(str::to_owned),
-            has_unverified_mail: address.is_some() && is_verified == Some(false),
+            has_unverified_email: address.is_some() && is_verified == Some(false),
             claims: flat,
         })
     }

@@ -193,7 +193,7 @@ pub struct Settings {
     pub issuer: String,
     /// Client id at the provider; empty if it is for workloads only.
     pub client_id: String,
-    /// Scopes beside those for name and mail address.
+    /// Scopes beside those for name and email address.
     pub scopes: Vec<String>,
     /// `CLAIM=VALUE`. A user needs one of the values of each claim.
     pub admits: Vec<String>,

@@ -44,7 +44,7 @@ impl Brand {
     pub(super) fn sender(&self, from: &Mailbox) -> Mailbox {
         let name = from.name.as_ref().unwrap_or(&self.name);
         let named = Mailbox::new(Some(name.clone()), from.email.clone());
-        // The mail library parses the header again, and would send nothing if it failed at the name.
+        // The email library parses the header again, and would send nothing if it failed at the name.
         if named.to_string().parse::<Mailbox>().is_ok() {
             named
         } else {

@@ -1,6 +1,6 @@
-//! Mails about delegated groups: requests and reviews to the owners, and answers to those who have asked.
+//! Emails about delegated groups: requests and reviews to the owners, and answers to those who have asked.
 //!
-//! The queue is part of the replicated state. A notice leaves it after its mails, so a new leader may repeat them.
+//! The queue is part of the replicated state. A notice leaves it after its emails, so a new leader may repeat them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,7 +12,7 @@ use quorid_directory::delegation::Notice;
 use quorid_languages::Language;
 use quorid_service::{
     DirectoryService, ServiceError,
-    delegation::{GroupMail, ShownRequest, Topic},
+    delegation::{GroupEmail, ShownRequest, Topic},
 };
 use tokio::time::{Instant, sleep};
 use tracing::{debug, info, warn};
@@ -21,16 +21,16 @@ use super::{Email, Mailer, invitations::LinkFormat, time};
 
 /// Interval at which the leader looks at the queue.
 const LOOK: Duration = Duration::from_millis(500);
-/// Minimum time between two mails.
+/// Minimum time between two emails.
 const PACE: Duration = Duration::from_millis(100);
 /// After a failure, the pause of that notice doubles up to this.
 const LONGEST_PAUSE: Duration = Duration::from_secs(5 * 60);
 
-/// Task that mails the notices about delegated groups. Each server runs one.
-pub struct GroupMailSender {
+/// Task that emails the notices about delegated groups. Each server runs one.
+pub struct GroupEmailSender {
     /// Service layer. The task ends when it is dropped.
     pub service: Weak<DirectoryService>,
-    /// Source of the mail client.
+    /// Source of the email client.
     pub mailer: Arc<Mailer>,
     /// Makes the URL of a page from its path below the console.
     pub url: LinkFormat,
@@ -60,21 +60,24 @@ impl Progress {
     }
 }
 
-impl GroupMailSender {
-    /// Mails the queue whenever this server is the leader, until the server stops.
+impl GroupEmailSender {
+    /// Emails the queue whenever this server is the leader, until the server stops.
     pub async fn run(self) {
         let mut progress = Progress::default();
         while self.service.strong_count() > 0 {
-            let pause = self.mail_next(&mut progress).await.unwrap_or_else(|error| {
-                debug!("notices about groups are mailed later: {error}");
-                LOOK
-            });
+            let pause = self
+                .email_next(&mut progress)
+                .await
+                .unwrap_or_else(|error| {
+                    debug!("notices about groups are mailed later: {error}");
+                    LOOK
+                });
             sleep(pause).await;
         }
     }
 
     /// Returns the time until the next notice.
-    async fn mail_next(&self, progress: &mut Progress) -> Result<Duration, ServiceError> {
+    async fn email_next(&self, progress: &mut Progress) -> Result<Duration, ServiceError> {
         let Some(service) = self.service.upgrade() else {
             return Ok(LOOK);
         };
@@ -92,23 +95,23 @@ impl GroupMailSender {
         if !progress.is_due(&notice) {
             return Ok(Duration::ZERO);
         }
-        let mail = service.delegation().group_mail(notice)?;
+        let queued = service.delegation().group_email(notice)?;
         let brand = client.brand(&service);
         drop(service);
         let mut is_deferred = false;
-        if let Some(mail) = mail {
-            let Some(link) = (self.url)(&path(&mail)) else {
+        if let Some(queued) = queued {
+            let Some(link) = (self.url)(&path(&queued)) else {
                 return Ok(LOOK);
             };
-            for recipient in &mail.recipients {
+            for recipient in &queued.recipients {
                 let delivery = (notice, recipient.address.clone());
                 if progress.served.contains(&delivery) {
                     continue;
                 }
                 let account = &recipient.login_name;
-                let group = &mail.group_name;
+                let group = &queued.group_name;
                 let language = client.language(&recipient.locale);
-                let email = compose(language, &mail, &brand.name, &link).greet(&recipient.name);
+                let email = compose(language, &queued, &brand.name, &link).greet(&recipient.name);
                 sleep(PACE).await;
                 if let Err(why) = client.send(&recipient.address, &brand, &email).await {
                     warn!(event = "mail_failed", account, %why, "failed to send an email about \
@@ -143,19 +146,19 @@ impl GroupMailSender {
     }
 }
 
-fn path(mail: &GroupMail) -> String {
-    match mail.topic {
+fn path(queued: &GroupEmail) -> String {
+    match queued.topic {
         Topic::Asked { .. } | Topic::Approved { .. } | Topic::Refused => "requests".to_owned(),
-        Topic::Review { .. } => format!("requests/{}", mail.group),
+        Topic::Review { .. } => format!("requests/{}", queued.group),
     }
 }
 
-/// The reason of a request stays on the page: anybody could mail a link that way, in the site's name.
-fn compose(language: Language, mail: &GroupMail, site: &str, link: &str) -> Email {
+/// The reason of a request stays on the page: anybody could email a link that way, in the site's name.
+fn compose(language: Language, queued: &GroupEmail, site: &str, link: &str) -> Email {
     let values = [
         ("site", site),
-        ("group", &mail.group_name),
-        ("access", &mail.access),
+        ("group", &queued.group_name),
+        ("access", &queued.access),
     ];
     let begin = |subject, lead, more: &[(&str, &str)]| {
         let values = [&values, more].concat();
@@ -163,7 +166,7 @@ fn compose(language: Language, mail: &GroupMail, site: &str, link: &str) -> Emai
             .paragraph(&language.format(lead, &values))
     };
     let no_expiry = || language.text("owners-asked-no-expiry").to_owned();
-    match &mail.topic {
+    match &queued.topic {
         Topic::Asked { shown, duration_ms } => {
             let duration = duration_ms.map_or_else(no_expiry, |ms| language.duration(ms));
             begin(
@@ -262,14 +265,14 @@ mod tests {
 
     /// Returns subject and text.
     fn render(language: Language, group: &str, topic: Topic) -> (String, String) {
-        let mail = GroupMail {
+        let queued = GroupEmail {
             group: ObjectId::from_bytes([1; 16]),
             group_name: group.to_owned(),
             access: group.to_owned(),
             topic,
             recipients: Vec::new(),
         };
-        let email = compose(language, &mail, "Example", "https://id.example.org");
+        let email = compose(language, &queued, "Example", "https://id.example.org");
         let text = layout::text(
             &Brand::new("Example", &LoginPageAppearance::default()),
             &email,

@@ -1,10 +1,10 @@
-//! Mails the invitations of accounts.
+//! Emails the invitations of accounts.
 //!
-//! The queue is part of the replicated state. The leader stores links for a few invitations, mails them, and stores the
-//! results. After a failover, the next leader mails those without a result again, so nobody is left out.
+//! The queue is part of the replicated state. The leader stores links for a few invitations, emails them, and stores the
+//! results. After a failover, the next leader emails those without a result again, so nobody is left out.
 //!
-//! A mail that the mail server does not take is deferred, and tried again after a pause. While the mail server takes
-//! none at all, the rest of the queue waits too, and one mail after each pause finds out whether it works again.
+//! An email that the SMTP server does not take is deferred, and tried again after a pause. While the SMTP server takes
+//! none at all, the rest of the queue waits too, and one email after each pause finds out whether it works again.
 //!
 //! `smtp.rs` sends each SMTP command itself, because only the failed one tells who is at fault.
 
@@ -18,25 +18,25 @@ use std::{
 
 use futures_util::{StreamExt as _, stream};
 use quorid_directory::{DeliveryOutcome, InvitationDelivery, InvitationStage, ObjectId};
-use quorid_service::{DirectoryService, InvitationMail, ServiceError};
+use quorid_service::{DirectoryService, InvitationEmail, ServiceError};
 use tokio::time::{Instant, sleep, sleep_until};
 use tracing::{debug, info, warn};
 
 use self::outcome::Outcomes;
-use super::{MailClient, MailError, Mailer};
+use super::{EmailClient, EmailError, Mailer};
 use crate::reason;
 
-/// Reason why a server without mail settings sends no invitations.
-pub const NO_MAIL_SERVER: &str = "invitations need a mail server: an admin can configure one on the Email page, with \
+/// Reason why a server without email settings sends no invitations.
+pub const NO_SMTP_SERVER: &str = "invitations need a mail server: an admin can configure one on the Email page, with \
     `quorid email set`, or with the `mail.server` setting";
 
 /// Interval at which the leader looks at an empty queue.
 const LOOK: Duration = Duration::from_millis(500);
-/// Maximum number of mails in a round, and so of duplicates after a failover. A round takes about a second.
+/// Maximum number of emails in a round, and so of duplicates after a failover. A round takes about a second.
 const ROUND_MAX: u32 = 16;
-/// Maximum number of connections to the mail server.
+/// Maximum number of connections to the SMTP server.
 const AT_ONCE: usize = 3;
-/// Pause before deferred mails are tried again. It doubles with each further failure.
+/// Pause before deferred emails are tried again. It doubles with each further failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 /// After a refused login the pause grows fourfold up to this, because failed logins can lock the mailbox.
@@ -45,17 +45,17 @@ const LONGEST_LOGIN_PAUSE: Duration = Duration::from_secs(5 * 60);
 /// Makes the URL of a link from its code; `None` once the server stops.
 pub type LinkFormat = Box<dyn Fn(&str) -> Option<String> + Send + Sync>;
 
-/// Task that mails invitations. Each server runs one.
+/// Task that emails invitations. Each server runs one.
 pub struct InvitationSender {
     /// Service layer. The task ends when it is dropped.
     pub service: Weak<DirectoryService>,
-    /// A leader without a mail server defers the mails, so that admins can read why they wait.
+    /// A leader without an SMTP server defers the emails, so that admins can read why they wait.
     pub mailer: Arc<Mailer>,
-    /// Format of the links in the mails.
+    /// Format of the links in the emails.
     pub url: LinkFormat,
 }
 
-/// Schedule for the deferred mails.
+/// Schedule for the deferred emails.
 struct Retries {
     due: Instant,
     pause: Duration,
@@ -64,16 +64,16 @@ struct Retries {
     mode: Mode,
 }
 
-/// How mails are sent, depending on the last round.
+/// How emails are sent, depending on the last round.
 #[derive(Clone, Copy)]
 enum Mode {
     /// Each round is full.
     Sending,
-    /// The mail server accepted nothing, so each round has a single mail.
+    /// The SMTP server accepted nothing, so each round has a single email.
     Probing {
-        /// Queue of the next probe. The two alternate, because a deferred mail may be at fault.
+        /// Queue of the next probe. The two alternate, because a deferred email may be at fault.
         next: Queue,
-        /// Whether waiting mails wait for the pause too. A new one in an empty queue does not.
+        /// Whether waiting emails wait for the pause too. A new one in an empty queue does not.
         holds_waiting: bool,
     },
 }
@@ -92,9 +92,9 @@ struct Tally {
     is_login_refused: bool,
 }
 
-/// The attempt to send one mail.
+/// The attempt to send one email.
 enum Attempt {
-    Made(Result<(), MailError>),
+    Made(Result<(), EmailError>),
     /// It was left out for this reason.
     Skipped(String),
 }
@@ -192,7 +192,7 @@ impl Retries {
 }
 
 impl InvitationSender {
-    /// Mails invitations whenever this server is the leader. Returns when the server stops.
+    /// Emails invitations whenever this server is the leader. Returns when the server stops.
     pub async fn run(self) {
         let (mut retries, mut next) = (Retries::new(), Instant::now());
         let mut outcomes = Outcomes::default();
@@ -214,9 +214,9 @@ impl InvitationSender {
                 if accounts.is_empty() {
                     return Ok(false);
                 }
-                let mails = invitations.issue(&accounts).await?;
+                let emails = invitations.issue(&accounts).await?;
                 let (deliveries, tally) = self
-                    .send_all(client, &mails, pace, &mut next, &mut outcomes)
+                    .send_all(client, &emails, pace, &mut next, &mut outcomes)
                     .await;
                 retries.end_round(tally);
                 invitations.report(deliveries).await?;
@@ -235,37 +235,37 @@ impl InvitationSender {
         }
     }
 
-    /// Sends mails with `pace` between their beginnings. `next` is the earliest time for the next one.
+    /// Sends emails with `pace` between their beginnings. `next` is the earliest time for the next one.
     async fn send_all(
         &self,
-        client: Option<&MailClient>,
-        mails: &[InvitationMail],
+        client: Option<&EmailClient>,
+        emails: &[InvitationEmail],
         pace: Duration,
         next: &mut Instant,
         outcomes: &mut Outcomes,
     ) -> (Vec<InvitationDelivery>, Tally) {
         let login_refusal = OnceLock::new();
         let mut sending = Vec::new();
-        for mail in mails {
+        for queued in emails {
             let at = Instant::now().max(*next);
             *next = at + pace;
-            sending.push(self.send(client, mail, at, &login_refusal));
+            sending.push(self.send(client, queued, at, &login_refusal));
         }
         let mut attempts = stream::iter(sending).buffered(AT_ONCE);
         let mut deliveries = Vec::new();
         let mut tally = Tally::default();
         while let Some(attempt) = attempts.next().await {
-            let mail = &mails[deliveries.len()];
+            let queued = &emails[deliveries.len()];
             let outcome = match attempt {
-                Attempt::Made(sent) => outcomes.judge(&sent, &mail.code),
+                Attempt::Made(sent) => outcomes.judge(&sent, &queued.code),
                 Attempt::Skipped(why) => DeliveryOutcome::Deferred(why),
             };
-            log(&mail.recipient.login_name, &outcome);
+            log(&queued.recipient.login_name, &outcome);
             tally.has_accepted |= outcome == DeliveryOutcome::Accepted;
             tally.has_deferred |= is_deferred(&outcome);
             deliveries.push(InvitationDelivery {
-                account: mail.account,
-                link: mail.link,
+                account: queued.account,
+                link: queued.link,
                 outcome,
             });
         }
@@ -273,11 +273,11 @@ impl InvitationSender {
         (deliveries, tally)
     }
 
-    /// Sends a mail at a time, unless an earlier one of its round has set `login_refusal`.
+    /// Sends an email at a time, unless an earlier one of its round has set `login_refusal`.
     async fn send(
         &self,
-        client: Option<&MailClient>,
-        mail: &InvitationMail,
+        client: Option<&EmailClient>,
+        queued: &InvitationEmail,
         at: Instant,
         login_refusal: &OnceLock<String>,
     ) -> Attempt {
@@ -286,25 +286,25 @@ impl InvitationSender {
             return Attempt::Skipped(why.clone());
         }
         let Some(client) = client else {
-            return Attempt::Skipped(NO_MAIL_SERVER.to_owned());
+            return Attempt::Skipped(NO_SMTP_SERVER.to_owned());
         };
         let brand = self.service.upgrade().map(|service| client.brand(&service));
-        let Some((brand, url)) = brand.zip((self.url)(&mail.code)) else {
+        let Some((brand, url)) = brand.zip((self.url)(&queued.code)) else {
             return Attempt::Skipped("the leader is stopping".to_owned());
         };
-        let language = client.language(&mail.recipient.locale);
+        let language = client.language(&queued.recipient.locale);
         let email = text::compose(
             language,
             &brand,
-            mail,
+            queued,
             &url,
-            client.time_left_ms(mail.expires),
+            client.time_left_ms(queued.expires),
         );
-        let sent = client.send(&mail.recipient.address, &brand, &email).await;
+        let sent = client.send(&queued.recipient.address, &brand, &email).await;
         if let Err(error) = &sent
             && error.is_login_refused()
         {
-            login_refusal.get_or_init(|| reason(&error.to_string(), &mail.code));
+            login_refusal.get_or_init(|| reason(&error.to_string(), &queued.code));
         }
         Attempt::Made(sent)
     }
@@ -379,7 +379,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_mail_server_that_takes_nothing_gets_one_mail_after_growing_pauses() {
+    async fn an_smtp_server_that_takes_nothing_gets_one_email_after_growing_pauses() {
         let mut retries = Retries::new();
         assert_eq!(round(&mut retries, 0..0, 1..20), [1, 2, 3, 4]);
         for (pause_s, probe) in [(1, 5), (2, 1), (4, 5), (8, 2)] {
@@ -403,7 +403,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_deferred_mail_delays_no_new_invitation() {
+    async fn one_deferred_email_delays_no_new_invitation() {
         let mut retries = Retries::new();
         retries.end_round(DEFERRED);
         assert_eq!(round(&mut retries, 1..2, 0..0), [0; 0]);

@@ -1,9 +1,10 @@
-//! Chooses the mail settings in effect: those of the configuration file, or else those of the site.
+//! Chooses the email settings in effect: those of the configuration file, or else those of the
+//! site.
 
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use quorid_directory::SiteMail;
+use quorid_directory::SiteEmail;
 use quorid_languages::Language;
 use quorid_runtime::{
     http_client::Client,
@@ -11,14 +12,14 @@ use quorid_runtime::{
 };
 use quorid_service::DirectoryService;
 
-use super::{MailClient, MailError, MailSettings};
+use super::{EmailClient, EmailError, EmailSettings};
 
-/// Source of this server's mail client.
+/// Source of this server's email client.
 pub struct Mailer {
     /// The client for the settings in the configuration file.
-    own: Option<Arc<MailClient>>,
+    own: Option<Arc<EmailClient>>,
     /// The client for the last seen settings of the site. It keeps its connections and tokens while they stay.
-    shared: Mutex<Option<(SiteMail, Arc<MailClient>)>>,
+    shared: Mutex<Option<(SiteEmail, Arc<EmailClient>)>>,
     language: Language,
     http: Client,
     clock: Arc<dyn Clock>,
@@ -28,12 +29,12 @@ pub struct Mailer {
 impl Mailer {
     /// Reads the files that the server's own settings name. `language` is for accounts without one.
     pub fn new(
-        own: Option<&MailSettings>,
+        own: Option<&EmailSettings>,
         language: Language,
         http: Client,
         clock: Arc<dyn Clock>,
         entropy: Arc<dyn RandomByteSource>,
-    ) -> Result<Self, MailError> {
+    ) -> Result<Self, EmailError> {
         let mut mailer = Self {
             own: None,
             shared: Mutex::default(),
@@ -51,20 +52,20 @@ impl Mailer {
     }
 
     /// Returns the client for the settings in effect; `None` if there are none, or their secret cannot be decrypted.
-    pub fn client(&self, service: &DirectoryService) -> Option<Arc<MailClient>> {
+    pub fn client(&self, service: &DirectoryService) -> Option<Arc<EmailClient>> {
         if let Some(own) = &self.own {
             return Some(Arc::clone(own));
         }
-        let mail = service.sso().site().ok()??.mail?;
+        let email = service.sso().site().ok()??.mail?;
         let mut shared = self.shared.lock();
-        if shared.as_ref().is_none_or(|(known, _)| *known != mail) {
-            let secret = if mail.user.is_empty() {
+        if shared.as_ref().is_none_or(|(known, _)| *known != email) {
+            let secret = if email.user.is_empty() {
                 String::new().into()
             } else {
-                service.sso().site_secret(&mail.secret)?
+                service.sso().site_secret(&email.secret)?
             };
-            let settings = MailSettings::parse(&mail, self.language).ok()?;
-            *shared = Some((mail, Arc::new(self.client_for(settings, &secret).ok()?)));
+            let settings = EmailSettings::parse(&email, self.language).ok()?;
+            *shared = Some((email, Arc::new(self.client_for(settings, &secret).ok()?)));
         }
         shared.as_ref().map(|(_, client)| Arc::clone(client))
     }
@@ -72,10 +73,10 @@ impl Mailer {
     /// Creates a client for any settings.
     pub fn client_for(
         &self,
-        settings: MailSettings,
+        settings: EmailSettings,
         secret: &str,
-    ) -> Result<MailClient, MailError> {
-        MailClient::new(
+    ) -> Result<EmailClient, EmailError> {
+        EmailClient::new(
             settings,
             secret,
             self.http.clone(),

@@ -1,6 +1,6 @@
-//! Mails that tell users that their password, a second factor or a mail address has changed, or that their account is dormant.
+//! Emails that tell users that their password, a second factor or an email address has changed, or that their account is dormant.
 //!
-//! The leader finds these changes in the history. So no interface can forget one, a client cannot prevent a mail by
+//! The leader finds these changes in the history. So no interface can forget one, a client cannot prevent an email by
 //! closing its connection, and the changes of a large import wait on disk.
 
 use std::{
@@ -18,19 +18,19 @@ use tokio::{
 };
 use tracing::{info, warn};
 
-use super::{Brand, Email, MailClient, Mailer, PAUSES, invitations::LinkFormat, time};
+use super::{Brand, Email, EmailClient, Mailer, PAUSES, invitations::LinkFormat, time};
 
 /// Time between two looks at the history.
 const INTERVAL: Duration = Duration::from_millis(250);
-/// Minimum time between the beginnings of two mails.
+/// Minimum time between the beginnings of two emails.
 const PACE: Duration = Duration::from_millis(100);
-/// Maximum number of mails that are being sent or wait for their next attempt.
+/// Maximum number of emails that are being sent or wait for their next attempt.
 const SENDING_MAX: usize = 8;
 /// Maximum number of equal notices to one address in a [`WINDOW`]. More would flood the mailbox and delay other users's.
 const REPEATS_MAX: u32 = 3;
 const WINDOW: Duration = Duration::from_secs(600);
 
-/// Mails the notices for all changes after the revision `seen`, until the server stops. `url` makes the URL of a page
+/// Emails the notices for all changes after the revision `seen`, until the server stops. `url` makes the URL of a page
 /// from its path below the console.
 pub async fn run(
     service: Weak<DirectoryService>,
@@ -41,7 +41,7 @@ pub async fn run(
     let mut sending = JoinSet::new();
     let (mut counts, mut since) = (HashMap::new(), Instant::now());
     while let Some(present) = service.upgrade() {
-        let Some(mail) = mailer.client(&present) else {
+        let Some(email_client) = mailer.client(&present) else {
             seen = seen.max(present.revision());
             drop(present);
             sleep(INTERVAL).await;
@@ -69,28 +69,33 @@ pub async fn run(
             if sending.len() == SENDING_MAX {
                 sending.join_next().await;
             }
-            let brand = service.upgrade().map(|service| mail.brand(&service));
+            let brand = service
+                .upgrade()
+                .map(|service| email_client.brand(&service));
             let Some((brand, login_url)) = brand.zip(url("login")) else {
                 return;
             };
             let email = compose(
-                mail.language(&notice.recipient.locale),
+                email_client.language(&notice.recipient.locale),
                 &brand,
                 &notice,
                 &login_url,
             );
-            sending.spawn(send(Arc::clone(&mail), notice, brand, email));
+            sending.spawn(send(Arc::clone(&email_client), notice, brand, email));
             sleep(PACE).await;
         }
         sleep(INTERVAL).await;
     }
 }
 
-async fn send(mail: Arc<MailClient>, notice: OwnerNotice, brand: Brand, email: Email) {
+async fn send(email_client: Arc<EmailClient>, notice: OwnerNotice, brand: Brand, email: Email) {
     let account = &notice.recipient.login_name;
     let subject = Language::ENGLISH.text(subject_id(notice.change));
     let mut pauses = PAUSES.into_iter();
-    while let Err(why) = mail.send(&notice.recipient.address, &brand, &email).await {
+    while let Err(why) = email_client
+        .send(&notice.recipient.address, &brand, &email)
+        .await
+    {
         warn!(event = "mail_failed", account, %why, "failed to send the notification {subject:?} \
             to {account:?}: {why}");
         match pauses.next() {

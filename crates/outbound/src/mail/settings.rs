@@ -1,4 +1,4 @@
-//! The address of the mail server, and the login there.
+//! The address of the SMTP server, and the login there.
 
 use std::{fs, net::IpAddr, path::PathBuf};
 
@@ -8,7 +8,7 @@ use lettre::{
     transport::smtp::client::{Certificate, CertificateStore, TlsParameters},
 };
 use quorid_api::pem;
-use quorid_directory::{AttributeSyntax, SiteMail};
+use quorid_directory::{AttributeSyntax, SiteEmail};
 use quorid_languages::Language;
 use quorid_net::named_server::check_reachable;
 use quorid_runtime::http_client::is_local;
@@ -16,7 +16,7 @@ use serde::Deserialize;
 use strum::IntoStaticStr;
 use zeroize::Zeroizing;
 
-use super::MailError;
+use super::EmailError;
 
 /// Highest rate of invitations.
 pub const INVITATIONS_PER_MINUTE_MAX: u32 = 60_000;
@@ -46,33 +46,33 @@ impl MailTlsMode {
     }
 }
 
-/// Address and login of the mail server, and the sender address of mails.
+/// Address and login of the SMTP server, and the sender address of emails.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct MailSettings {
-    /// Host name of the mail server. The server's certificate must be valid for this name.
+pub struct EmailSettings {
+    /// Host name of the SMTP server. The server's certificate must be valid for this name.
     pub host: String,
-    /// Port of the mail server.
+    /// Port of the SMTP server.
     pub port: u16,
-    /// Start of TLS on a connection to the mail server. Mail leaves this machine only with TLS.
+    /// Start of TLS on a connection to the SMTP server. Email leaves this machine only with TLS.
     pub tls: MailTlsMode,
-    /// Sender address of the mails that the server sends.
+    /// Sender address of the emails that the server sends.
     pub from: Mailbox,
-    /// User name for the login at the mail server; none if no login is needed.
+    /// User name for the login at the SMTP server; none if no login is needed.
     pub user: Option<String>,
     /// Path of the file with the password or the client secret; none without a login, and for the site's settings.
     pub secret_file: Option<PathBuf>,
     /// Source of the tokens for a login by XOAUTH2.
     pub oauth: Option<OauthSettings>,
-    /// Path of a PEM file with certificate authorities that are trusted for the mail server; none
+    /// Path of a PEM file with certificate authorities that are trusted for the SMTP server; none
     /// to trust those of the system.
     pub authorities: Option<PathBuf>,
-    /// Maximum number of invitations that are mailed in a minute.
+    /// Maximum number of invitations that are emailed in a minute.
     pub invitations_per_minute: u32,
-    /// Language of mails to accounts that have none with a catalogue.
+    /// Language of emails to accounts that have none with a catalogue.
     pub language: Language,
 }
 
-/// The client that gets tokens for the mail server, by client credentials.
+/// The client that gets tokens for the SMTP server, by client credentials.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OauthSettings {
     /// URL of the token endpoint.
@@ -83,27 +83,27 @@ pub struct OauthSettings {
     pub scope: String,
 }
 
-/// A mail setting that is invalid.
+/// An email setting that is invalid.
 #[derive(Debug, thiserror::Error)]
 #[error("{key}: {why}")]
-pub struct InvalidMailSetting {
+pub struct InvalidEmailSetting {
     /// Name of the setting, such as `mail.server`.
     pub key: &'static str,
     /// Reason why it is not valid.
     pub why: String,
 }
 
-fn invalid(key: &'static str, why: impl ToString) -> InvalidMailSetting {
-    InvalidMailSetting {
+fn invalid(key: &'static str, why: impl ToString) -> InvalidEmailSetting {
+    InvalidEmailSetting {
         key,
         why: why.to_string(),
     }
 }
 
-impl MailSettings {
+impl EmailSettings {
     /// Validates the settings of the site, or those of a configuration file without its paths.
-    pub fn parse(mail: &SiteMail, language: Language) -> Result<Self, InvalidMailSetting> {
-        let SiteMail { server, from, .. } = mail;
+    pub fn parse(email: &SiteEmail, language: Language) -> Result<Self, InvalidEmailSetting> {
+        let SiteEmail { server, from, .. } = email;
         check_reachable(server).map_err(|why| invalid("mail.server", why))?;
         let address = server.rsplit_once(':');
         let address = address.and_then(|(host, port)| Some((host, port.parse().ok()?)));
@@ -117,12 +117,13 @@ impl MailSettings {
                     format!("`{from}` is not an email address: {why}; try: id@example.org"),
                 )
             })?,
-            tls: MailTlsMode::from_str(&mail.tls, false).map_err(|why| invalid("mail.tls", why))?,
-            user: Some(mail.user.clone()).filter(|user| !user.is_empty()),
+            tls: MailTlsMode::from_str(&email.tls, false)
+                .map_err(|why| invalid("mail.tls", why))?,
+            user: Some(email.user.clone()).filter(|user| !user.is_empty()),
             secret_file: None,
-            oauth: OauthSettings::parse(mail)?,
+            oauth: OauthSettings::parse(email)?,
             authorities: None,
-            invitations_per_minute: match mail.invitations_per_minute {
+            invitations_per_minute: match email.invitations_per_minute {
                 // Exchange Online accepts no more from one mailbox.
                 0 if host.eq_ignore_ascii_case("smtp.office365.com") => 30,
                 0 => 600,
@@ -147,11 +148,11 @@ impl MailSettings {
     }
 
     /// Reads the password or the client secret from its file. It is empty without one.
-    pub fn read_secret(&self) -> Result<Zeroizing<String>, MailError> {
+    pub fn read_secret(&self) -> Result<Zeroizing<String>, EmailError> {
         let Some(path) = &self.secret_file else {
             return Ok(Zeroizing::default());
         };
-        let bytes = fs::read(path).map_err(|error| MailError::File {
+        let bytes = fs::read(path).map_err(|error| EmailError::File {
             path: path.clone(),
             error,
         })?;
@@ -161,13 +162,13 @@ impl MailSettings {
         ))
     }
 
-    /// Address of the mail server, `host:port`.
+    /// Address of the SMTP server, `host:port`.
     #[must_use]
     pub fn server(&self) -> String {
         format!("{}:{}", self.host, self.port)
     }
 
-    /// Whether the mail server is on this machine.
+    /// Whether the SMTP server is on this machine.
     #[must_use]
     pub fn is_local(&self) -> bool {
         let host = self.bare_host();
@@ -180,26 +181,26 @@ impl MailSettings {
         self.host.trim_matches(['[', ']'])
     }
 
-    pub(super) fn tls_parameters(&self) -> Result<TlsParameters, MailError> {
+    pub(super) fn tls_parameters(&self) -> Result<TlsParameters, EmailError> {
         let mut tls = TlsParameters::builder(self.bare_host().to_owned());
         if let Some(file) = &self.authorities {
             tls = tls.certificate_store(CertificateStore::None);
             for authority in pem::authorities(file)? {
                 let authority = Certificate::from_der(authority.to_vec());
-                tls = tls.add_root_certificate(authority.map_err(MailError::Tls)?);
+                tls = tls.add_root_certificate(authority.map_err(EmailError::Tls)?);
             }
         }
-        tls.build().map_err(MailError::Tls)
+        tls.build().map_err(EmailError::Tls)
     }
 }
 
 impl OauthSettings {
-    fn parse(mail: &SiteMail) -> Result<Option<Self>, InvalidMailSetting> {
+    fn parse(email: &SiteEmail) -> Result<Option<Self>, InvalidEmailSetting> {
         const ADDRESS: &str = "mail.token_address";
-        if mail.token_address.is_empty() {
+        if email.token_address.is_empty() {
             return Ok(None);
         }
-        let address = AttributeSyntax::WebAddress.parse(&mail.token_address);
+        let address = AttributeSyntax::WebAddress.parse(&email.token_address);
         let address = address.map_err(|why| invalid(ADDRESS, why))?.to_string();
         if !address.to_ascii_lowercase().starts_with("https://") && !is_local(&address) {
             return Err(invalid(
@@ -207,7 +208,7 @@ impl OauthSettings {
                 "the client secret is sent to this URL, so it must begin with https://",
             ));
         }
-        if mail.user.is_empty() || mail.client_id.is_empty() {
+        if email.user.is_empty() || email.client_id.is_empty() {
             return Err(invalid(
                 ADDRESS,
                 "OAuth authentication needs a user and a client id",
@@ -215,8 +216,8 @@ impl OauthSettings {
         }
         Ok(Some(Self {
             token_address: address,
-            client_id: mail.client_id.clone(),
-            scope: mail.scope.clone(),
+            client_id: email.client_id.clone(),
+            scope: email.scope.clone(),
         }))
     }
 }

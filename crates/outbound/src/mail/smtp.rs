@@ -1,4 +1,4 @@
-//! The conversation with the mail server. The transport of the mail library does not tell which command has failed.
+//! The conversation with the SMTP server. The transport of the email library does not tell which command has failed.
 
 use std::{
     collections::VecDeque,
@@ -26,23 +26,23 @@ use tokio::{
 };
 use zeroize::Zeroizing;
 
-use super::{MailError, MailSettings, MailTlsMode};
+use super::{EmailError, EmailSettings, MailTlsMode};
 use crate::oauth::{self, TokenSource};
 
-/// Usual timeout for a whole email. The mail library would wait forever for a reply.
-const MAIL_TIMEOUT: Duration = Duration::from_secs(60);
+/// Usual timeout for a whole email. The email library would wait forever for a reply.
+const EMAIL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time-out for connecting, and for finding out whether a kept connection still works.
 const PATIENCE: Duration = Duration::from_secs(20);
-/// Head start of one of the server's addresses. It is long, because the mail library connects,
+/// Head start of one of the server's addresses. It is long, because the email library connects,
 /// negotiates TLS and waits for the greeting in one step.
 const ATTEMPT_DELAY: Duration = Duration::from_secs(2);
-/// Time for which a connection is kept for the next mail.
+/// Time for which a connection is kept for the next email.
 const IDLE: Duration = Duration::from_secs(10);
 const KEPT_MAX: usize = 3;
 /// Maximum length of a command (RFC 5321, section 4.5.3.1.4).
 const COMMAND_BYTES_MAX: usize = 512;
 
-/// The part of the conversation in which a mail has failed.
+/// The part of the conversation in which an email has failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
 pub enum Step {
     /// The connection, TLS and `EHLO`.
@@ -60,19 +60,19 @@ pub enum Step {
     /// `DATA`.
     #[strum(to_string = "start of the text")]
     Data,
-    /// The text and its final dot. Only from here on can the mail have arrived.
+    /// The text and its final dot. Only from here on can the email have arrived.
     #[strum(to_string = "end of the text")]
     Text,
 }
 
-/// A mail with its envelope.
-pub(super) struct Mail<'a> {
+/// An email with its envelope.
+pub(super) struct OutgoingEmail<'a> {
     pub(super) from: &'a Address,
     pub(super) to: &'a Address,
     pub(super) text: &'a [u8],
 }
 
-/// Sends mails, and keeps a few connections between them.
+/// Sends emails, and keeps a few connections between them.
 pub(super) struct Transport {
     host: String,
     port: u16,
@@ -97,18 +97,18 @@ enum Login {
 struct Kept {
     connection: Connection,
     since: Instant,
-    /// Whether the last mail was refused, so that its transaction may still be open.
+    /// Whether the last email was refused, so that its transaction may still be open.
     needs_reset: bool,
 }
 
 impl Transport {
     /// Reads the file of authorities. `http` fetches tokens, and `domain` is this side's name in `EHLO`.
     pub(super) fn new(
-        settings: &MailSettings,
+        settings: &EmailSettings,
         secret: &str,
         domain: &str,
         http: Client,
-    ) -> Result<Self, MailError> {
+    ) -> Result<Self, EmailError> {
         let tls = |mode| {
             (settings.tls == mode)
                 .then(|| settings.tls_parameters())
@@ -127,25 +127,25 @@ impl Transport {
         })
     }
 
-    /// Returns once the mail server has accepted the mail.
-    pub(super) async fn send(&self, mail: &Mail<'_>) -> Result<(), MailError> {
+    /// Returns once the SMTP server has accepted the email.
+    pub(super) async fn send(&self, email: &OutgoingEmail<'_>) -> Result<(), EmailError> {
         let mut step = Step::Connection;
         let mut open = None;
         let conversation = async {
-            let connection = match self.begin_on_kept(mail).await {
+            let connection = match self.begin_on_kept(email).await {
                 Some(connection) => open.insert(connection),
                 None => {
                     let connection = open.insert(self.connect().await?);
                     step = Step::Login;
                     self.log_in(connection).await?;
                     step = Step::Sender;
-                    begin(connection, mail).await?;
+                    begin(connection, email).await?;
                     connection
                 }
             };
             step = Step::Recipient;
             let reply = connection
-                .command(Rcpt::new(mail.to.clone(), Vec::new()))
+                .command(Rcpt::new(email.to.clone(), Vec::new()))
                 .await;
             check(step, reply, Severity::PositiveCompletion)?;
             step = Step::Data;
@@ -157,16 +157,16 @@ impl Transport {
             step = Step::Text;
             check(
                 step,
-                connection.message(mail.text).await,
+                connection.message(email.text).await,
                 Severity::PositiveCompletion,
             )
         };
-        let limit = self.timeout.lock().limit(MAIL_TIMEOUT);
+        let limit = self.timeout.lock().limit(EMAIL_TIMEOUT);
         let started = Instant::now();
-        // The future is large, and the requests that send mail would have to hold it.
+        // The future is large, and the requests that send email would have to hold it.
         let sent = timeout(limit, Box::pin(conversation)).await;
-        self.timeout.lock().record(MAIL_TIMEOUT, started.elapsed());
-        let sent = sent.unwrap_or(Err(MailError::Timeout(step, limit)));
+        self.timeout.lock().record(EMAIL_TIMEOUT, started.elapsed());
+        let sent = sent.unwrap_or(Err(EmailError::Timeout(step, limit)));
         let is_answered = sent
             .as_ref()
             .err()
@@ -183,13 +183,13 @@ impl Transport {
         sent
     }
 
-    /// Goes as far as the sender of a mail, and closes the connection.
-    pub(super) async fn test(&self, from: &Address) -> Result<(), MailError> {
+    /// Goes as far as the sender of an email, and closes the connection.
+    pub(super) async fn test(&self, from: &Address) -> Result<(), EmailError> {
         let mut connection = self.connect().await?;
         self.log_in(&mut connection).await?;
         let begun = begin(
             &mut connection,
-            &Mail {
+            &OutgoingEmail {
                 from,
                 to: from,
                 text: &[],
@@ -200,22 +200,22 @@ impl Transport {
         begun
     }
 
-    /// Begins a mail on a kept connection. Any failure there is left for a new connection to confirm, because mail
-    /// servers end sessions that are idle, have sent too many mails, or whose token has expired.
-    async fn begin_on_kept(&self, mail: &Mail<'_>) -> Option<Connection> {
+    /// Begins an email on a kept connection. Any failure there is left for a new connection to confirm, because email
+    /// servers end sessions that are idle, have sent too many emails, or whose token has expired.
+    async fn begin_on_kept(&self, email: &OutgoingEmail<'_>) -> Option<Connection> {
         let mut kept = self.kept.lock().await.pop_back()?;
         let begun = async {
             if kept.needs_reset {
                 kept.connection.command(Rset).await.ok()?;
             }
-            begin(&mut kept.connection, mail).await.ok()
+            begin(&mut kept.connection, email).await.ok()
         };
         timeout(PATIENCE, begun).await.ok()??;
         Some(kept.connection)
     }
 
-    async fn connect(&self) -> Result<Connection, MailError> {
-        let unreachable = |error: std::io::Error| MailError::Server {
+    async fn connect(&self) -> Result<Connection, EmailError> {
+        let unreachable = |error: std::io::Error| EmailError::Server {
             step: Step::Connection,
             status: None,
             text: error.to_string(),
@@ -237,7 +237,7 @@ impl Transport {
         Ok(connection)
     }
 
-    async fn log_in(&self, connection: &mut Connection) -> Result<(), MailError> {
+    async fn log_in(&self, connection: &mut Connection) -> Result<(), EmailError> {
         match &self.login {
             None => Ok(()),
             Some(Login::Password(credentials)) => {
@@ -249,16 +249,16 @@ impl Transport {
                     .server_info()
                     .supports_auth_mechanism(Mechanism::Xoauth2)
                 {
-                    return Err(MailError::Lacks("XOAUTH2"));
+                    return Err(EmailError::Lacks("XOAUTH2"));
                 }
                 let token = tokens
                     .lock()
                     .await
                     .token()
                     .await
-                    .map_err(MailError::Token)?;
+                    .map_err(EmailError::Token)?;
                 let result = xoauth2(connection, user, &token).await;
-                if result.as_ref().is_err_and(MailError::is_login_refused) {
+                if result.as_ref().is_err_and(EmailError::is_login_refused) {
                     tokens.lock().await.forget();
                 }
                 result
@@ -281,7 +281,7 @@ impl Transport {
 }
 
 impl Login {
-    fn new(settings: &MailSettings, secret: &str, http: Client) -> Option<Self> {
+    fn new(settings: &EmailSettings, secret: &str, http: Client) -> Option<Self> {
         let user = settings.user.clone()?;
         let Some(oauth) = &settings.oauth else {
             return Some(Self::Password(Credentials::new(user, secret.to_owned())));
@@ -297,36 +297,36 @@ impl Login {
     }
 }
 
-/// Sends `MAIL FROM`, with the extensions that the mail needs (RFC 6531, RFC 6152).
-async fn begin(connection: &mut Connection, mail: &Mail<'_>) -> Result<(), MailError> {
+/// Sends `MAIL FROM`, with the extensions that the email needs (RFC 6531, RFC 6152).
+async fn begin(connection: &mut Connection, email: &OutgoingEmail<'_>) -> Result<(), EmailError> {
     let supports = |extension| connection.server_info().supports_feature(extension);
     let is_international = |address: &Address| !address.user().is_ascii();
     let mut parameters = Vec::new();
-    if is_international(mail.from) || is_international(mail.to) {
+    if is_international(email.from) || is_international(email.to) {
         if !supports(Extension::SmtpUtfEight) {
-            return Err(if is_international(mail.from) {
-                MailError::Lacks("SMTPUTF8")
+            return Err(if is_international(email.from) {
+                EmailError::Lacks("SMTPUTF8")
             } else {
-                MailError::InternationalAddress
+                EmailError::InternationalAddress
             });
         }
         parameters.push(MailParameter::SmtpUtfEight);
     }
-    if !mail.text.is_ascii() {
+    if !email.text.is_ascii() {
         if !supports(Extension::EightBitMime) {
-            return Err(MailError::Lacks("8BITMIME"));
+            return Err(EmailError::Lacks("8BITMIME"));
         }
         parameters.push(MailParameter::Body(MailBodyParameter::EightBitMime));
     }
     let reply = connection
-        .command(MailFrom::new(Some(mail.from.clone()), parameters))
+        .command(MailFrom::new(Some(email.from.clone()), parameters))
         .await;
     check(Step::Sender, reply, Severity::PositiveCompletion)
 }
 
-/// Logs in by a token. The mail library would take the challenge that explains a refusal for an error of its own, and
+/// Logs in by a token. The email library would take the challenge that explains a refusal for an error of its own, and
 /// would put a token of any length into the command (RFC 4954, section 4).
-async fn xoauth2(connection: &mut Connection, user: &str, token: &str) -> Result<(), MailError> {
+async fn xoauth2(connection: &mut Connection, user: &str, token: &str) -> Result<(), EmailError> {
     let plain = Zeroizing::new(format!("user={user}\x01auth=Bearer {token}\x01\x01"));
     let response = Zeroizing::new(STANDARD.encode(&*plain));
     let exchange = async {
@@ -342,7 +342,7 @@ async fn xoauth2(connection: &mut Connection, user: &str, token: &str) -> Result
         Ok(reply)
     };
     let mut result = check(Step::Login, exchange.await, Severity::PositiveCompletion);
-    if let Err(MailError::Server { text, .. }) = &mut result {
+    if let Err(EmailError::Server { text, .. }) = &mut result {
         *text = text.replace(response.as_str(), "...").replace(token, "...");
     }
     result
@@ -352,20 +352,20 @@ fn check(
     step: Step,
     reply: Result<Response, smtp::Error>,
     expected: Severity,
-) -> Result<(), MailError> {
+) -> Result<(), EmailError> {
     let code = reply.map_err(|error| failure(step, &error))?.code();
     if code.severity == expected {
         return Ok(());
     }
-    Err(MailError::Server {
+    Err(EmailError::Server {
         step,
         status: None,
         text: format!("unexpected reply {code}"),
     })
 }
 
-fn failure(step: Step, error: &smtp::Error) -> MailError {
-    MailError::Server {
+fn failure(step: Step, error: &smtp::Error) -> EmailError {
+    EmailError::Server {
         step,
         status: error.status().map(u16::from),
         text: error.to_string(),
@@ -383,7 +383,7 @@ async fn close_when_idle(kept: Weak<Mutex<VecDeque<Kept>>>) {
     }
 }
 
-/// Says `QUIT`. No mail waits for the reply.
+/// Says `QUIT`. No email waits for the reply.
 fn close(mut connection: Connection) {
     tokio::spawn(async move { timeout(PATIENCE, connection.abort()).await });
 }
@@ -413,7 +413,7 @@ mod tests {
     /// Returns a transport, and the listener that it connects to.
     async fn listen() -> (Transport, TcpListener) {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let settings = MailSettings {
+        let settings = EmailSettings {
             host: "127.0.0.1".to_owned(),
             port: listener.local_addr().unwrap().port(),
             tls: MailTlsMode::None,
@@ -430,7 +430,7 @@ mod tests {
         (transport, listener)
     }
 
-    /// Starts a mail server that follows a script for each connection. Its task ends after the last one.
+    /// Starts an SMTP server that follows a script for each connection. Its task ends after the last one.
     async fn start(scripts: Vec<Script>) -> (Transport, JoinHandle<()>) {
         let (transport, listener) = listen().await;
         let server = tokio::spawn(async move {
@@ -463,13 +463,13 @@ mod tests {
     }
 
     async fn send(transport: &Transport, to: &str) -> Result<(), String> {
-        let mail = Mail {
+        let email = OutgoingEmail {
             from: &"id@example.org".parse().unwrap(),
             to: &to.parse().unwrap(),
             text: b"Subject: a\r\n\r\nb",
         };
         transport
-            .send(&mail)
+            .send(&email)
             .await
             .map_err(|error| error.to_string())
     }
@@ -485,7 +485,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_kept_connection_that_has_ended_fails_no_mail() {
+    async fn a_kept_connection_that_has_ended_fails_no_email() {
         let tired = [&MAIL[..], &[("MAIL", "421 too many mails")]].concat();
         let (transport, server) = start(vec![MAIL.into(), tired, MAIL.into()]).await;
         for _ in 0..3 {

@@ -271,8 +271,8 @@ impl Document {
     /// Makes a foreign export leave alone what it omits, down to the keys of its tables.
     pub fn keep_omitted(&mut self) {
         self.was_whole = self.whole.take().is_some();
-        if let Some(mail) = &mut self.mail {
-            mail.value.keeps_omitted = true;
+        if let Some(email) = &mut self.mail {
+            email.value.keeps_omitted = true;
         }
         if let Some(backups) = &mut self.backups {
             backups.value.keeps_omitted = true;
@@ -316,10 +316,10 @@ impl Document {
             } = &mut sso.value;
             logo.iter_mut().chain(dark_logo)
         });
-        let of_mail = self
+        let of_email = self
             .mail
             .iter_mut()
-            .flat_map(|mail| &mut mail.value.secret_file);
+            .flat_map(|email| &mut email.value.secret_file);
         let of_backups = self
             .backups
             .iter_mut()
@@ -332,7 +332,7 @@ impl Document {
             .chain(of_providers)
             .chain(of_targets)
             .chain(logos)
-            .chain(of_mail)
+            .chain(of_email)
             .chain(of_backups)
             .chain(of_sources)
     }
@@ -438,8 +438,8 @@ impl Document {
         if let (Some(_), Some(sso)) = (&self.sso, &other.sso) {
             return twice(&sso.place);
         }
-        if let (Some(_), Some(mail)) = (&self.mail, &other.mail) {
-            return twice(&mail.place);
+        if let (Some(_), Some(email)) = (&self.mail, &other.mail) {
+            return twice(&email.place);
         }
         if let (Some(_), Some(backups)) = (&self.backups, &other.backups) {
             return twice(&backups.place);

@@ -111,7 +111,7 @@ impl<'a> Plan<'a> {
         let first: Vec<_> = site::sso(document, client)
             .await?
             .into_iter()
-            .chain(site::mail_and_backups(document, client).await?)
+            .chain(site::email_and_backups(document, client).await?)
             .chain(attributes)
             .collect();
         let mut wanted = entries::read(document, &options, &schema, &directory, client).await?;

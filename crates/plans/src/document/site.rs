@@ -12,7 +12,7 @@ use quorid_api::{
 use quorid_directory::{AttributeNumber, Schema, SiteText};
 
 pub(super) use self::{
-    operation::{export, mail_and_backups},
+    operation::{email_and_backups, export},
     sources::Sources,
 };
 use super::{

@@ -290,7 +290,7 @@ pub struct VerifiedBackupSummary {
     pub lacks_secret: bool,
     /// The public name; `None` without single sign-on.
     pub issuer: Option<String>,
-    /// Whether mail is a setting of the site. No backup has the settings of a configuration file.
+    /// Whether email is a setting of the site. No backup has the settings of a configuration file.
     pub has_mail: bool,
     /// The keys for scheduled backups, if they are a setting of the site.
     pub recipients: Vec<String>,

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use quorid_directory::{BackupSchedule, SiteMail};
+use quorid_directory::{BackupSchedule, SiteEmail};
 use quorid_languages::Language;
 use quorid_ldap::{LdapListenerSettings, LdapTreeLayout};
 use quorid_net::{
@@ -13,7 +13,7 @@ use quorid_net::{
     ports::ReverseProxyPortSettings,
     tls::{PublicCertPaths, ServerTlsFilePaths},
 };
-use quorid_outbound::mail::{INVITATIONS_PER_MINUTE_MAX, MailSettings};
+use quorid_outbound::mail::{EmailSettings, INVITATIONS_PER_MINUTE_MAX};
 use quorid_passwords::{ITERATIONS_MAX, MEMORY_KIB_MAX, PARALLELISM_MAX, PasswordSettings};
 use quorid_runtime::traces::TraceExportSettings;
 
@@ -315,14 +315,14 @@ pub(super) fn ldap(
     }))
 }
 
-pub(super) fn mail(
+pub(super) fn email(
     flags: MailConfigSection,
     language: Language,
-) -> Result<Option<MailSettings>, ServerConfigError> {
+) -> Result<Option<EmailSettings>, ServerConfigError> {
     if flags == MailConfigSection::default() {
         return Ok(None);
     }
-    let secret_file = mail_secret_file(&flags)?;
+    let secret_file = email_secret_file(&flags)?;
     let rate = flags.invitations_per_minute.map(|rate| {
         within(
             "mail.invitations_per_minute",
@@ -337,7 +337,7 @@ pub(super) fn mail(
             None => "mail.user",
         }));
     }
-    let mail = SiteMail {
+    let email = SiteEmail {
         server,
         from: flags.from.ok_or_else(|| missing("mail.from"))?,
         tls: flags.tls.unwrap_or_default().as_str().to_owned(),
@@ -349,8 +349,8 @@ pub(super) fn mail(
         secret: Vec::new(),
     };
     let settings =
-        MailSettings::parse(&mail, language).map_err(|error| invalid(error.key, error.why))?;
-    Ok(Some(MailSettings {
+        EmailSettings::parse(&email, language).map_err(|error| invalid(error.key, error.why))?;
+    Ok(Some(EmailSettings {
         secret_file,
         authorities: flags.authorities,
         ..settings
@@ -358,7 +358,7 @@ pub(super) fn mail(
 }
 
 /// Returns the file with the password, or that with the client secret for a login by XOAUTH2.
-fn mail_secret_file(flags: &MailConfigSection) -> Result<Option<PathBuf>, ServerConfigError> {
+fn email_secret_file(flags: &MailConfigSection) -> Result<Option<PathBuf>, ServerConfigError> {
     if flags.token_address.is_none() {
         if flags.client_id.is_some() || flags.client_secret_file.is_some() || flags.scope.is_some()
         {

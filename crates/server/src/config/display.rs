@@ -94,25 +94,25 @@ impl fmt::Display for ValidatedServerConfig {
         }
         writeln!(f, "\n[sso]")?;
         lines!(f, self.sso => stale_reads);
-        if let Some(mail) = &self.mail {
+        if let Some(email) = &self.mail {
             writeln!(f, "\n[mail]")?;
-            writeln!(f, "server = {}", quoted(mail.server()))?;
-            lines!(f, mail => from as quoted);
-            writeln!(f, "tls = \"{}\"", mail.tls.as_str())?;
-            lines!(f, mail => invitations_per_minute);
-            optional_lines!(f, mail => user as quoted);
-            if let Some(oauth) = &mail.oauth {
+            writeln!(f, "server = {}", quoted(email.server()))?;
+            lines!(f, email => from as quoted);
+            writeln!(f, "tls = \"{}\"", email.tls.as_str())?;
+            lines!(f, email => invitations_per_minute);
+            optional_lines!(f, email => user as quoted);
+            if let Some(oauth) = &email.oauth {
                 lines!(f, oauth => token_address as quoted, client_id as quoted, scope as quoted);
             }
-            let secret_key = if mail.oauth.is_some() {
+            let secret_key = if email.oauth.is_some() {
                 "client_secret_file"
             } else {
                 "password_file"
             };
-            if let Some(file) = &mail.secret_file {
+            if let Some(file) = &email.secret_file {
                 writeln!(f, "{secret_key} = {}", path(file))?;
             }
-            optional_lines!(f, mail => authorities as path);
+            optional_lines!(f, email => authorities as path);
         }
         if self.acme != AcmeConfigSection::default() {
             writeln!(f, "\n[acme]")?;

@@ -294,7 +294,7 @@ fn a_small_machine_hashes_one_password_at_a_time_unless_the_setting_says_otherwi
 }
 
 #[test]
-fn mail_without_tls_stays_on_this_machine() {
+fn email_without_tls_stays_on_this_machine() {
     for (server, is_allowed) in [
         ("localhost:25", true),
         ("127.0.0.1:25", true),
@@ -311,7 +311,7 @@ fn mail_without_tls_stays_on_this_machine() {
 
 #[test]
 fn a_login_by_token_needs_a_user_a_client_and_tls() {
-    let mail = ["--mail-server=a:587", "--mail-from=id@example.org"];
+    let email = ["--mail-server=a:587", "--mail-from=id@example.org"];
     let user = "--mail-user=id";
     let address = "--mail-token-address=https://a/token";
     let id = "--mail-client-id=quorid";
@@ -347,7 +347,7 @@ fn a_login_by_token_needs_a_user_a_client_and_tls() {
         ),
     ];
     for (flags, expected) in table {
-        let error = trio_and(&[&mail, flags].concat())
+        let error = trio_and(&[&email, flags].concat())
             .err()
             .map(|error| error.to_string());
         match (&error, expected) {

@@ -288,7 +288,7 @@ impl RunningServer {
         let notices = mail::notices::run(
             Arc::downgrade(&frontend.service),
             Arc::clone(&frontend.mailer),
-            Box::new(move |path| Some(links.upgrade()?.mailed_page(path))),
+            Box::new(move |path| Some(links.upgrade()?.emailed_page(path))),
             node.written(),
         );
         threads.spawn(notices);
@@ -296,16 +296,16 @@ impl RunningServer {
         let invitations = InvitationSender {
             service: Arc::downgrade(&frontend.service),
             mailer: Arc::clone(&frontend.mailer),
-            url: Box::new(move |code| Some(links.upgrade()?.mailed_link(code))),
+            url: Box::new(move |code| Some(links.upgrade()?.emailed_link(code))),
         };
         threads.spawn(invitations.run());
         let links = Arc::downgrade(&frontend);
-        let group_mails = mail::groups::GroupMailSender {
+        let group_emails = mail::groups::GroupEmailSender {
             service: Arc::downgrade(&frontend.service),
             mailer: Arc::clone(&frontend.mailer),
-            url: Box::new(move |path| Some(links.upgrade()?.mailed_page(path))),
+            url: Box::new(move |path| Some(links.upgrade()?.emailed_page(path))),
         };
-        threads.spawn(group_mails.run());
+        threads.spawn(group_emails.run());
         let service = &frontend.service;
         service
             .sources()

@@ -338,7 +338,7 @@ async fn every_call_is_allowed_as_in_the_table() {
                 !may.contains(column),
                 "{what} by {column}: {result:?}"
             );
-            // This server has no mail server.
+            // This server has no SMTP server.
             if *what == "SendInvitations" && code == Some(Code::FailedPrecondition) {
                 continue;
             }

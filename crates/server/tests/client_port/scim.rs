@@ -245,7 +245,7 @@ async fn okta_provisions_users_and_groups_at_any_server() {
     tell(include_str!("scim/okta.txt")).await;
 }
 
-/// Creates the SCIM users ana, with two mail addresses, and ben, with ana as manager. Also creates the group staff with
+/// Creates the SCIM users ana, with two email addresses, and ben, with ana as manager. Also creates the group staff with
 /// both users, and the group all with staff. Returns their ids.
 async fn filled(client: &mut ScimTestClient<'_>) -> [String; 4] {
     let ana = json!({

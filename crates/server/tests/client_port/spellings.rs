@@ -44,13 +44,13 @@ async fn after_an_upgrade_no_login_or_link_reaches_another_account() {
         ("ipek@example.org", "ben"),
     ] {
         assert_eq!(resolve(typed).await, owner.to_lowercase());
-        let mail = service
+        let email = service
             .passwords()
-            .create_reset_mail(&caller, typed)
+            .create_reset_email(&caller, typed)
             .await
             .expect("read");
         assert_eq!(
-            mail.expect("a link").recipient.login_name,
+            email.expect("a link").recipient.login_name,
             owner.to_lowercase()
         );
     }

@@ -1,4 +1,4 @@
-//! Invitations of accounts by mail: requests, cancellations and lists. `invitations.rs` is about servers that join.
+//! Invitations of accounts by email: requests, cancellations and lists. `invitations.rs` is about servers that join.
 
 mod queue;
 
@@ -11,7 +11,7 @@ use quorid_directory::{
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-pub use self::queue::{InvitationMail, InvitationOccasion};
+pub use self::queue::{InvitationEmail, InvitationOccasion};
 use crate::{AtRevision, Caller, DirectoryService, ListPage, ReadConsistency, ServiceError};
 
 /// The service's operations for the invitations of accounts.
@@ -74,7 +74,7 @@ pub struct ShownInvitation {
     pub invitation: AccountInvitation,
     /// Username of the invited account.
     pub login_name: String,
-    /// Whether the mail was sent, and all its links have expired or were revoked.
+    /// Whether the email was sent, and all its links have expired or were revoked.
     pub is_expired: bool,
 }
 
@@ -139,7 +139,7 @@ impl AccountInvitations<'_> {
         Ok(proposed.await?.answer(outcomes))
     }
 
-    /// Whether the client could invite the account now, also if it was sent a mail before.
+    /// Whether the client could invite the account now, also if it was sent an email before.
     pub async fn may_invite(
         self,
         caller: &Caller,
@@ -292,7 +292,7 @@ impl ShownInvitation {
         }
     }
 
-    /// Time at which the link of a sent mail expires.
+    /// Time at which the link of a sent email expires.
     #[must_use]
     pub fn expires(&self) -> Option<Time> {
         let InvitationState::Sent { expires, .. } = self.invitation.state else {

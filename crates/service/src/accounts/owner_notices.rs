@@ -28,13 +28,13 @@ pub enum CredentialChange {
     Linked,
     /// A link to a provider was removed.
     Unlinked,
-    /// The mail address has changed.
+    /// The email address has changed.
     Address,
     /// The account is disabled at this time, unless its owner logs in.
     Dormant(Time),
 }
 
-/// Notice of one change, for one mail address.
+/// Notice of one change, for one email address.
 #[derive(Debug)]
 pub struct OwnerNotice {
     /// The owner, at one of their present or former addresses.
@@ -86,7 +86,7 @@ fn notices_of(
         change => change,
     };
     // The first address of an account replaces none, so there is nobody to warn.
-    let mail = record
+    let email = record
         .attributes
         .get(&MAIL)
         .filter(|diff| !diff.before.is_empty());
@@ -95,7 +95,7 @@ fn notices_of(
         .get(&DORMANCY_DEADLINE)
         .is_some_and(|deadline| !deadline.after.is_empty());
     let is_told = (record.kind, record.done) == (ObjectKind::User, ObjectChangeKind::Changed)
-        && (change.is_some() || mail.is_some() || is_warning);
+        && (change.is_some() || email.is_some() || is_warning);
     if !is_told {
         return Ok(Vec::new());
     }
@@ -110,7 +110,7 @@ fn notices_of(
     {
         change = None;
     }
-    let former = mail.map_or(&[][..], |diff| &diff.before);
+    let former = email.map_or(&[][..], |diff| &diff.before);
     let lost = former
         .iter()
         .filter(|address| !account.has_address(address));
@@ -129,7 +129,7 @@ fn notices_of(
     let changes = change
         .into_iter()
         .chain(deadline.map(CredentialChange::Dormant))
-        .chain(mail.map(|_| CredentialChange::Address));
+        .chain(email.map(|_| CredentialChange::Address));
     let owner = &Recipient::new(&account);
     let notices = changes.flat_map(|change| {
         addresses.iter().map(move |address| OwnerNotice {
@@ -175,7 +175,7 @@ fn login_change(record: &ChangeRecord) -> Option<CredentialChange> {
             CredentialChange::Unlinked
         });
     }
-    // A reset by somebody else has its own mail, whose outcome is a part of the response.
+    // A reset by somebody else has its own email, whose outcome is a part of the response.
     if record.stamp.actor != ChangeAuthor::Account(record.id) {
         return None;
     }

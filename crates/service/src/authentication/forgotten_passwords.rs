@@ -1,8 +1,8 @@
-//! Forgotten passwords: anybody can request a link by mail with which the owner of an account sets
+//! Forgotten passwords: anybody can request a link by email with which the owner of an account sets
 //! a new password.
 //!
 //! The client that requests a password link is not authenticated, so the response reveals nothing.
-//! The link is sent only to the mail address that the account has in the directory.
+//! The link is sent only to the email address that the account has in the directory.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -16,7 +16,7 @@ use zeroize::Zeroizing;
 use super::usernames::find_by_any_name;
 use crate::{Caller, Passwords, Recipient, ServiceError, TokenCreationRequest};
 
-/// Validity of a password link that was sent by mail, in ms.
+/// Validity of a password link that was sent by email, in ms.
 const LIFETIME_MS: u64 = 60 * 60 * 1_000;
 /// Maximum number of password links that one client address may request within a day.
 const FROM_SOURCE_MAX: usize = 20;
@@ -25,9 +25,9 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 /// further address sends a request, the address with the oldest last request is removed.
 const SOURCES_MAX: usize = 16_384;
 
-/// Password link that the server has to send by mail.
+/// Password link that the server has to send by email.
 #[derive(Debug)]
-pub struct PasswordResetLinkMail {
+pub struct PasswordResetLinkEmail {
     /// Owner of the account whose password the link can set.
     pub recipient: Recipient,
     /// Secret token in the password link.
@@ -65,18 +65,19 @@ impl PasswordResetRateLimiter {
 
 impl Passwords<'_> {
     /// Creates a password link for the account with this username, email address or alias. Returns none
-    /// if the account does not exist, has no mail address, is disabled, expired or not valid yet,
+    /// if the account does not exist, has no email address, is disabled, expired or not valid yet,
     /// if too many links were requested, or if the command fails.
-    pub async fn create_reset_mail(
+    pub async fn create_reset_email(
         self,
         caller: &Caller,
         named: &str,
-    ) -> Result<Option<PasswordResetLinkMail>, ServiceError> {
+    ) -> Result<Option<PasswordResetLinkEmail>, ServiceError> {
         let source = caller.source();
         // For client addresses that many users share, only the limit of password links for each
         // account applies.
         let source = source.filter(|source| !self.state.passwords.shares(*source));
-        if source.is_some_and(|source| !self.state.asked_for_mail.try_admit(source, Instant::now()))
+        if source
+            .is_some_and(|source| !self.state.asked_for_email.try_admit(source, Instant::now()))
         {
             info!(event = "link_not_mailed", address = %caller.address, "password reset link not \
                 sent: too many requests from {}", caller.address);
@@ -84,9 +85,9 @@ impl Passwords<'_> {
         }
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
-        let gets_mail =
+        let gets_email =
             |account: &DirectoryObject| self.may_log_in(account) && !account.text(MAIL).is_empty();
-        let found = find_by_any_name(&view, named)?.filter(gets_mail);
+        let found = find_by_any_name(&view, named)?.filter(gets_email);
         drop(view);
         let (id, secret) = self.service.tokens().generate();
         let Some(account) = found else {
@@ -120,7 +121,7 @@ impl Passwords<'_> {
         if current.is_none_or(|current| current.text(MAIL) != address) {
             return Ok(None);
         }
-        Ok(Some(PasswordResetLinkMail {
+        Ok(Some(PasswordResetLinkEmail {
             recipient: Recipient::new(&account),
             code: secret.text(id),
             expires: now.after(LIFETIME_MS),

@@ -65,7 +65,7 @@ impl Passwords<'_> {
     /// valid.
     ///
     /// This call does not use up the password link, and an invalid link does not count as a wrong
-    /// password: mail programs open links before users do, and browsers open old links again.
+    /// password: email programs open links before users do, and browsers open old links again.
     pub async fn link_holder(
         self,
         caller: &Caller,

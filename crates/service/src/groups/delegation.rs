@@ -1,6 +1,6 @@
 //! Delegated groups: requests for membership, and what owners see of their groups.
 
-mod mails;
+mod emails;
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use quorid_runtime::turns::{SEARCHES, turn};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-pub use self::mails::{GroupMail, Topic};
+pub use self::emails::{GroupEmail, Topic};
 use crate::{
     AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError, SsoApp,
     apps::sso::to_sso_app, model::objects::find_existing,

@@ -250,20 +250,20 @@ fn membership_changes(
 
 /// The attributes of a new account. Invalid values are left out, so that they keep nobody out.
 fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdit>, Error> {
-    if identity.has_unverified_mail {
+    if identity.has_unverified_email {
         return Err(Error::Unverified);
     }
-    let mail = identity.mail.as_deref().unwrap_or_default();
+    let email = identity.mail.as_deref().unwrap_or_default();
     // An organisation gives out the addresses of its domain, but users often choose their user names.
     let has_domain = settings
         .admits
         .iter()
         .any(|rule| rule.starts_with("hd=") || rule.starts_with("email_domain="));
     let names = [
-        if has_domain { mail } else { "" },
+        if has_domain { email } else { "" },
         identity.text("preferred_username"),
         identity.text("nickname"),
-        mail,
+        email,
     ];
     let names = names.map(|name| name.split('@').next().unwrap_or_default());
     let first = |attribute, texts: &[&str]| {
@@ -294,7 +294,7 @@ fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdi
         ),
         first(GIVEN_NAME, &[given]),
         first(FAMILY_NAME, &[family]),
-        first(MAIL, &[mail]),
+        first(MAIL, &[email]),
     ];
     Ok([username]
         .into_iter()

@@ -340,7 +340,7 @@ impl TargetView {
         Ok(users)
     }
 
-    /// The users with this username or mail address.
+    /// The users with this username or email address.
     pub fn users_called(&self, name: &str) -> Result<Vec<DirectoryObject>, Fault> {
         let mut users = Vec::new();
         for attribute in [LOGIN_NAME, MAIL] {

@@ -3,7 +3,7 @@
 use prost::Message as _;
 use quorid_directory::{
     BackupSchedule, Bucket, BucketRole, FormerHost, LoginPageAppearance, LogoutNotice,
-    NoticeSubject, ObjectId, Revision, Site, SiteMail, SiteText, SsoConfiguration, SsoSigningKey,
+    NoticeSubject, ObjectId, Revision, Site, SiteEmail, SiteText, SsoConfiguration, SsoSigningKey,
     Time, TokenId,
 };
 use quorid_storage::{
@@ -199,7 +199,7 @@ stored_struct! {
 
 stored_struct! { Site as Site { mail, backups, backup_due, former_hosts } }
 stored_struct! {
-    SiteMail as SiteMail { server, from, tls, user, token_address, client_id, scope, invitations_per_minute, secret }
+    SiteEmail as SiteMail { server, from, tls, user, token_address, client_id, scope, invitations_per_minute, secret }
 }
 stored_struct! { BackupSchedule as BackupSchedule, required as "schedule of backups" { recipients, every_minutes, keep, bucket } }
 stored_struct! { Bucket as Bucket { url, region, access_key, secret, role, is_virtual_hosted } }

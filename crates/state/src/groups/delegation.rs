@@ -1,4 +1,4 @@
-//! Tables of the requests for membership, and of the mails about delegated groups.
+//! Tables of the requests for membership, and of the emails about delegated groups.
 
 use prost::Message as _;
 use quorid_directory::{
@@ -29,7 +29,7 @@ pub(crate) const REQUESTS: StateTable = table(42, "membership_requests", |_, key
     invalid_row("a membership request is stored under another request's key")
 });
 
-/// Queue of mails. Key: kind of the notice (1 byte) and its subject. Value: empty.
+/// Queue of emails. Key: kind of the notice (1 byte) and its subject. Value: empty.
 pub(crate) const NOTICES: StateTable = table(43, "group_notices", |_, key, _| {
     decode_notice(key).map(drop)
 });
@@ -120,6 +120,6 @@ stored_oneof! {
         Ask { group, reason } => Ask(proto::delegation_step::Ask { group, reason }),
         Withdraw(group) => Withdraw(group),
         Answer { group, account, approves } => Answer(proto::delegation_step::Answer { group, account, approves }),
-        Mailed(notice) => Mailed(notice),
+        Emailed(notice) => Mailed(notice),
     }
 }

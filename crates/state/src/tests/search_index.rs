@@ -455,10 +455,10 @@ fn no_step_of_a_search_depends_on_a_hidden_attribute() {
             let changes: Vec<_> = (0..IDS)
                 .map(|number| {
                     // Addresses are unique, and no change may be refused in one directory alone.
-                    let mail =
+                    let email =
                         format!("{}.{number}@example.org", other.pick(&["ana", "lima", "o"]));
                     let edit = if hidden == MAIL {
-                        edit(MAIL, &mail)
+                        edit(MAIL, &email)
                     } else {
                         edit(
                             hidden,
@@ -540,7 +540,7 @@ fn copy(from: &DirectoryStore, to: &DirectoryStore) {
 /// Writes 300 users, of whom the one with the number 7 has rare names.
 fn write_users(writer: &mut Writer, store: &DirectoryStore) {
     let users = (0..300).map(|number| {
-        let (name, mail) = if number == 7 {
+        let (name, email) = if number == 7 {
             ("Ünal Yıldız", "secret")
         } else {
             ("Ana Lima", "ana")
@@ -548,7 +548,7 @@ fn write_users(writer: &mut Writer, store: &DirectoryStore) {
         let edits = [
             edit(LOGIN_NAME, &format!("user{number}")),
             edit(REAL_NAME, name),
-            edit(MAIL, &format!("{mail}{number}@example.org")),
+            edit(MAIL, &format!("{email}{number}@example.org")),
         ];
         create(id(number), ObjectKind::User, edits.into_iter().flatten())
     });

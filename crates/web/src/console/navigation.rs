@@ -162,7 +162,7 @@ fn shared_areas(visit: &Visit) -> Vec<Area> {
     ];
     let settings = [
         ("Appearance", Url::Appearance, operates),
-        ("Email", Url::Mail, operates),
+        ("Email", Url::Email, operates),
         ("Authentication policies", Url::Requirements, operates),
         ("Roles", Url::Roles, operates),
         ("Identity providers", Url::Providers, operates),

@@ -47,9 +47,9 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
 
     let users = by_text(&reading, ObjectKind::USERS, text, RESULTS_MAX + 1).await?;
     let rows = users.iter().map(|user| {
-        let [name, mail] =
+        let [name, email] =
             [REAL_NAME, MAIL].map(|attribute| HtmlTableCell::text(user.text(attribute)));
-        vec![link(user), name, mail]
+        vec![link(user), name, email]
     });
     let head = ["profile-login-name", "desk-name", "desk-mail"];
     add(

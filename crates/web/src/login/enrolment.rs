@@ -24,19 +24,19 @@ pub(crate) fn with_next(url: Url<'_>, next: &str) -> String {
     }
 }
 
-/// Tells a user how to get a confirmed second factor. After a mailed link, the browser continues at `next`.
+/// Tells a user how to get a confirmed second factor. After an emailed link, the browser continues at `next`.
 pub(crate) fn how_to_confirm(
     web: &Web,
     language: Language,
     user: &SessionUser,
     next: &str,
 ) -> PageSection {
-    let gets_mail = web
+    let gets_email = web
         .working_methods(&user.account.id)
         .is_ok_and(|methods| methods.reset_email);
     let source = web.service.sources().password_source(&user.account);
     let has_source = source.is_ok_and(|source| source.is_some());
-    let get_link = match (has_source, gets_mail) {
+    let get_link = match (has_source, gets_email) {
         (false, true) => "factors-confirm-by-mail",
         (false, false) => "factors-confirm-by-administrator",
         (true, true) => "factors-confirm-source-by-mail",
@@ -56,7 +56,7 @@ pub(crate) fn how_to_confirm(
         } else {
             language.text("factors-confirm-add")
         });
-    if !gets_mail {
+    if !gets_email {
         return section;
     }
     section.action(PageAction::quiet(

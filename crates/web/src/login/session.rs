@@ -14,13 +14,13 @@ const COOKIE: &str = "__Host-quorid";
 const DEVICE_COOKIE: &str = "__Host-quorid-device-";
 /// Name of the cookie that proves that this browser has used a password link.
 const RECEIPT_COOKIE: &str = "__Host-quorid-receipt";
-/// Name of the cookie with the URL path at which the browser continues after a mailed password link.
+/// Name of the cookie with the URL path at which the browser continues after an emailed password link.
 const RETURN_COOKIE: &str = "__Host-quorid-return";
 /// Name of the cookie with the remaining steps of a SAML logout. A `RelayState` has room for only
 /// 80 bytes.
 const LOGOUT_COOKIE: &str = "__Host-quorid-logout";
 const LOGOUT_COOKIE_MS: u64 = 5 * 60 * 1_000;
-/// Lifetime of a mailed password link and of a receipt, in ms.
+/// Lifetime of an emailed password link and of a receipt, in ms.
 const LINK_COOKIE_MS: u64 = 60 * 60 * 1_000;
 /// Longest URL path in a cookie. nginx takes 4 KiB for all headers of a response.
 const RETURN_BYTES_MAX: usize = 3_000;

@@ -1,5 +1,5 @@
 //! Forward authentication, for applications without OpenID Connect. Their reverse proxy asks here before each request
-//! whether the browser may pass, and gives the application the name, mail address and groups of the user.
+//! whether the browser may pass, and gives the application the name, email address and groups of the user.
 //!
 //! Traefik and Caddy pass a redirect on to the browser. nginx cannot, so it gets the same address with status 401. The
 //! browser logs in like at any other app, and returns to a path of the application that the proxy sends here too.

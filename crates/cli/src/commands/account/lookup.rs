@@ -1,4 +1,4 @@
-//! `quorid lookup`: shows the account with a username, a mail address or a UUID.
+//! `quorid lookup`: shows the account with a username, an email address or a UUID.
 
 use clap::Args;
 use quorid_api::AccountName;

@@ -139,7 +139,7 @@ mod tests {
 
     #[test]
     fn json_has_the_same_values_as_text() {
-        let json = to_json(ComparisonKind::Mail, &compared());
+        let json = to_json(ComparisonKind::Email, &compared());
         assert_eq!(json["sides"][1]["what"], "lookup by mail");
         assert_eq!(json["sides"][0]["succeeded"], 1_000);
         assert_eq!(json["ratio"], 1.5);

@@ -259,12 +259,12 @@ impl Source<'_> {
     }
 
     /// Says what is not back, and what to do about the other servers and the old certificates.
-    pub(super) fn advise(&self, has_mail: bool, keeps_authority: bool, out: CliOutputWriter) {
+    pub(super) fn advise(&self, has_email: bool, keeps_authority: bool, out: CliOutputWriter) {
         if self.summary.lacks_secret {
             out.warn(&format!("the backup does not contain the cluster secret, so users cannot log in to apps or use \
                 MFA; {ADVICE}"));
         }
-        if !self.summary.has_mail && !has_mail {
+        if !self.summary.has_mail && !has_email {
             out.warn("the backup has no email settings; try: quorid email set");
         }
         if self.is_drill {

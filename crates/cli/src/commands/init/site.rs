@@ -1,4 +1,4 @@
-//! Options of `quorid init` for a server that users use: its public name, and mail.
+//! Options of `quorid init` for a server that users use: its public name, and email.
 
 use clap::{ArgGroup, Args};
 use quorid_api::{
@@ -12,7 +12,7 @@ use quorid_server::config::MailConfigSection;
 
 use crate::shared::{
     errors::{CommandFailure, CommandResult},
-    installation::{MAIL_HEADING, PUBLIC_NAME_HEADING, ServerInstallOptions},
+    installation::{EMAIL_HEADING, PUBLIC_NAME_HEADING, ServerInstallOptions},
 };
 
 #[derive(Args, Debug)]
@@ -70,32 +70,32 @@ pub(crate) fn site_name(text: &str) -> Result<String, String> {
 }
 
 #[derive(Args, Debug)]
-pub(super) struct MailOptions {
+pub(super) struct EmailOptions {
     /// Mail server for invitations and password resets, such as mail.example.org:587
-    #[arg(long, value_name = "HOST:PORT", requires = "mail_from", help_heading = MAIL_HEADING)]
+    #[arg(long, value_name = "HOST:PORT", requires = "mail_from", help_heading = EMAIL_HEADING)]
     mail_server: Option<String>,
     /// Sender email address, such as id@example.org
-    #[arg(long, value_name = "ADDRESS", requires = "mail_server", help_heading = MAIL_HEADING)]
+    #[arg(long, value_name = "ADDRESS", requires = "mail_server", help_heading = EMAIL_HEADING)]
     mail_from: Option<String>,
     /// `starttls` for port 587, `implicit` for port 465, `none` for a relay on this host [default:
     /// starttls]
-    #[arg(long, value_enum, requires = "mail_server", help_heading = MAIL_HEADING)]
+    #[arg(long, value_enum, requires = "mail_server", help_heading = EMAIL_HEADING)]
     mail_tls: Option<MailTlsMode>,
     /// Username for the mail server
-    #[arg(long, value_name = "NAME", requires_all = ["mail_server", "mail_password_file"], help_heading = MAIL_HEADING)]
+    #[arg(long, value_name = "NAME", requires_all = ["mail_server", "mail_password_file"], help_heading = EMAIL_HEADING)]
     mail_user: Option<String>,
 }
 
-impl MailOptions {
-    /// Request that stores validated settings for all servers. The mail server may not be up yet.
-    pub(super) fn request(mail: SharedMailSettings, password: String) -> ChangeSiteRequest {
+impl EmailOptions {
+    /// Request that stores validated settings for all servers. The SMTP server may not be up yet.
+    pub(super) fn request(email: SharedMailSettings, password: String) -> ChangeSiteRequest {
         let SharedMailSettings {
             server,
             from,
             tls,
             user,
             ..
-        } = mail;
+        } = email;
         ChangeSiteRequest {
             mail: Some(MailSettings {
                 server,
@@ -110,7 +110,7 @@ impl MailOptions {
         }
     }
 
-    /// Validates the options as the server will. Returns none without a mail server.
+    /// Validates the options as the server will. Returns none without an SMTP server.
     pub(super) fn settings(
         &self,
         place: &ServerInstallOptions,
@@ -123,6 +123,6 @@ impl MailOptions {
             password_file: place.files.mail_password_file.clone(),
             ..MailConfigSection::default()
         };
-        Ok(section.validated()?.as_ref().map(quorid_grpc::shared_mail))
+        Ok(section.validated()?.as_ref().map(quorid_grpc::shared_email))
     }
 }

@@ -17,9 +17,9 @@ use crate::shared::{
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SendOptions {
-    /// Whether accounts that were sent a mail get another one.
+    /// Whether accounts that were sent an email get another one.
     pub(crate) again: bool,
-    /// Whether the command waits for the mails.
+    /// Whether the command waits for the emails.
     pub(crate) waits: bool,
     pub(crate) dry_run: bool,
     /// Whether the user has named each account. Then a skipped one is a failure.
@@ -38,14 +38,14 @@ pub(crate) struct Report {
     options: SendOptions,
 }
 
-/// Fails unless the client may invite users and the servers can mail them.
+/// Fails unless the client may invite users and the servers can email them.
 pub(crate) async fn check_possible(context: &Context) -> CommandResult {
     let client = context.client(true);
     client.send_invitations(&[], false, None).await?;
     Ok(())
 }
 
-/// Queues invitations, and prints each failure while it waits for the mails.
+/// Queues invitations, and prints each failure while it waits for the emails.
 pub(crate) async fn invite(
     accounts: &[AccountName],
     options: SendOptions,
@@ -70,7 +70,7 @@ pub(crate) async fn invite(
 }
 
 impl Report {
-    /// Fails if a mail has failed, if the wait has ended before the last mail, or if a named account was skipped.
+    /// Fails if an email has failed, if the wait has ended before the last email, or if a named account was skipped.
     pub(crate) fn into_result(self) -> CommandResult {
         let Progress {
             failed, waiting, ..

@@ -1,4 +1,4 @@
-//! Files that the user gives to a new server: a public certificate, and the password for a mail server.
+//! Files that the user gives to a new server: a public certificate, and the password for an SMTP server.
 //!
 //! They are copied, because the server's user and its systemd unit can rarely read the originals.
 
@@ -7,13 +7,13 @@ use std::{fs, path::PathBuf};
 use clap::Args;
 use quorid_net::{certs::write_file, tls::PublicCertPaths};
 
-use super::{LocalServerInstallation, MAIL_HEADING, PUBLIC_NAME_HEADING};
+use super::{EMAIL_HEADING, LocalServerInstallation, PUBLIC_NAME_HEADING};
 use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 /// Paths of the copies, relative to the configuration file.
 pub(super) const PUBLIC_CERT: &str = "tls/fullchain.pem";
 pub(super) const PUBLIC_KEY: &str = "tls/privkey.pem";
-pub(super) const MAIL_PASSWORD: &str = "mail.password";
+pub(super) const EMAIL_PASSWORD: &str = "mail.password";
 
 #[derive(Args, Clone, Debug, Default)]
 pub(crate) struct GivenFiles {
@@ -26,7 +26,7 @@ pub(crate) struct GivenFiles {
     public_key: Option<PathBuf>,
     /// File containing the SMTP password, or the client secret if the cluster uses XOAUTH2; the
     /// file is copied
-    #[arg(long, value_name = "FILE", help_heading = MAIL_HEADING)]
+    #[arg(long, value_name = "FILE", help_heading = EMAIL_HEADING)]
     pub(crate) mail_password_file: Option<PathBuf>,
 }
 
@@ -52,7 +52,7 @@ impl GivenFiles {
         for (path, given) in [
             (PUBLIC_CERT, &self.public_cert),
             (PUBLIC_KEY, &self.public_key),
-            (MAIL_PASSWORD, &self.mail_password_file),
+            (EMAIL_PASSWORD, &self.mail_password_file),
         ] {
             let Some(given) = given else { continue };
             let doing = format!("cannot read {}", given.display());
@@ -64,11 +64,11 @@ impl GivenFiles {
 }
 
 impl LocalServerInstallation {
-    /// Returns the password for the mail server instead of copying its file. It is empty if none was given.
-    pub(crate) fn take_mail_password(&mut self) -> String {
+    /// Returns the password for the SMTP server instead of copying its file. It is empty if none was given.
+    pub(crate) fn take_email_password(&mut self) -> String {
         let copy = self
             .copies
-            .extract_if(.., |copy| copy.path == MAIL_PASSWORD)
+            .extract_if(.., |copy| copy.path == EMAIL_PASSWORD)
             .next();
         copy.map_or_else(String::new, |copy| {
             copy.content

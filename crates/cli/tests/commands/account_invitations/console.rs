@@ -3,7 +3,7 @@
 use quorid_test_support::{
     browser::{Browser, PASSWORD},
     http::{Response, Server},
-    smtp::MailServer,
+    smtp::SmtpServer,
 };
 
 use super::{import, start, states, succeed};
@@ -12,8 +12,8 @@ use crate::directory::CliTestCluster;
 const PAGE: &str = "/console/invitations";
 
 /// Starts a cluster with the user manager `mona`, and with `xena`, who has no role.
-async fn with_manager() -> (CliTestCluster, MailServer, Browser) {
-    let (site, mail) = start(1).await;
+async fn with_manager() -> (CliTestCluster, SmtpServer, Browser) {
+    let (site, email) = start(1).await;
     for name in ["mona", "xena"] {
         site.succeed(&["create", name, &format!("--password={PASSWORD}")]);
     }
@@ -21,7 +21,7 @@ async fn with_manager() -> (CliTestCluster, MailServer, Browser) {
     succeed(&site, "group add managers mona");
     let mut browser = Browser::default();
     browser.log_in(Server(&site.cluster, 0), "mona").await;
-    (site, mail, browser)
+    (site, email, browser)
 }
 
 #[track_caller]
@@ -31,7 +31,7 @@ fn assert_has(page: &Response, text: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_manager_invites_everybody_but_no_account_with_a_role_and_cancels() {
-    let (site, mail, mut browser) = with_manager().await;
+    let (site, email, mut browser) = with_manager().await;
     let at = Server(&site.cluster, 0);
     import(&site, (0..30).map(|i| format!("p{i}")));
     succeed(&site, "group add managers p0");
@@ -45,7 +45,7 @@ async fn a_manager_invites_everybody_but_no_account_with_a_role_and_cancels() {
     let page = browser.press(at, &page, "Send invitations", &[]).await;
     assert_has(&page, "29 invited. 1 skipped: has a role");
     assert_has(&page, "Next page");
-    mail.wait_for(29).await;
+    email.wait_for(29).await;
 
     // The button of a row also has the username, for screen readers.
     let page = page.map(|page| page.replacen(">Cancel<span", ">Cancel</button><span", 1));
@@ -59,7 +59,7 @@ async fn a_manager_invites_everybody_but_no_account_with_a_role_and_cancels() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn new_and_selected_accounts_are_invited() {
-    let (site, mail, mut browser) = with_manager().await;
+    let (site, email, mut browser) = with_manager().await;
     let at = Server(&site.cluster, 0);
     let page = browser.open(at, "/console/accounts/new").await;
     let fields = [
@@ -70,7 +70,7 @@ async fn new_and_selected_accounts_are_invited() {
     ];
     let created = browser.press(at, &page, "Create", &fields).await;
     assert_has(&created, " to ana@example.org");
-    assert_eq!(mail.wait_for(1).await[0].to, "ana@example.org");
+    assert_eq!(email.wait_for(1).await[0].to, "ana@example.org");
 
     import(&site, ["ben", "cleo", "dan"]);
     let id = |name| site.lookup(name)["id"].as_str().expect("an id").to_owned();
@@ -92,12 +92,12 @@ async fn new_and_selected_accounts_are_invited() {
         &page,
         "1 invited. 2 skipped: can already log in. 3 skipped: already invited.",
     );
-    assert_eq!(mail.wait_for(4).await.len(), 4);
+    assert_eq!(email.wait_for(4).await.len(), 4);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_user_without_a_role_neither_reads_nor_changes_invitations() {
-    let (site, _mail, _) = with_manager().await;
+    let (site, _email, _) = with_manager().await;
     let at = Server(&site.cluster, 0);
     import(&site, ["ana"]);
     succeed(&site, "invitation send ana");

@@ -13,11 +13,11 @@ use tokio::process::Command;
 use super::{ended, import, start, works};
 
 const PATIENCE: Duration = Duration::from_secs(60);
-/// Maximum number of mails that a leader sends before it stores their results.
+/// Maximum number of emails that a leader sends before it stores their results.
 const ROUND: usize = 16;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_new_leader_continues_and_every_mail_has_a_working_link() {
+async fn a_new_leader_continues_and_every_email_has_a_working_link() {
     invite_under_kills(40, &[20]).await;
 }
 
@@ -27,7 +27,7 @@ async fn ten_thousand_users_are_invited_while_the_leader_is_killed_twice() {
     invite_under_kills(10_000, &[3_333, 6_666]).await;
 }
 
-/// Kills the leader each time that the mail server has got one of these numbers of mails, and has not confirmed the last.
+/// Kills the leader each time that the SMTP server has got one of these numbers of emails, and has not confirmed the last.
 #[allow(clippy::print_stdout, reason = "the figures are the result")]
 async fn invite_under_kills(users: usize, kills: &[usize]) {
     let (mut site, mail) = start(3).await;
@@ -50,14 +50,14 @@ async fn invite_under_kills(users: usize, kills: &[usize]) {
     let summary = format!("{users} invited: {users} sent, 0 failed, 0 waiting\n");
     assert_eq!((code, out), (0, summary), "{errors}");
 
-    let mails = mail.wait_for(users).await;
-    let recipients: BTreeSet<_> = mails.iter().map(|email| &email.to).collect();
+    let emails = mail.wait_for(users).await;
+    let recipients: BTreeSet<_> = emails.iter().map(|email| &email.to).collect();
     assert_eq!(recipients.len(), users);
     let leader = site.cluster.wait_ready(PATIENCE).await.expect("a leader");
-    let checks = stream::iter(&mails).map(|email| works(Server(&site.cluster, leader), email));
+    let checks = stream::iter(&emails).map(|email| works(Server(&site.cluster, leader), email));
     let working: Vec<_> = checks.buffered(8).collect().await;
     let working = working.into_iter().filter(|works| *works).count();
-    let (all, duplicates) = (mails.len(), mails.len() - users);
+    let (all, duplicates) = (emails.len(), emails.len() - users);
     println!(
         "{users} persons, {} kills: {all} mails in {seconds:.0} s, {duplicates} duplicates, {working} links work",
         kills.len()

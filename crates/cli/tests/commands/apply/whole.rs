@@ -217,12 +217,12 @@ async fn site(commands: &[&str]) -> CliTestCluster {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_export_removes_what_it_omits_only_on_its_own_cluster() {
-    let mail = "email set --host localhost:1 --tls none --from id@example.org --no-test";
+    let email = "email set --host localhost:1 --tls none --from id@example.org --no-test";
     let history = "cluster settings --set history=3650d";
     let staging = site(&[]).await;
     let production = site(&[
         history,
-        &format!("{mail} --invitations-per-minute 5"),
+        &format!("{email} --invitations-per-minute 5"),
         "backup set --new-key --keep 90 --every-minutes 600",
         "sso modify --help-contact help@example.org",
         "app modify wiki --pkce",
@@ -230,7 +230,7 @@ async fn an_export_removes_what_it_omits_only_on_its_own_cluster() {
     .await;
     let before = production.portable_export();
     let without_tables = staging.succeed(&words("export --format toml"));
-    staging.succeed(&words(mail));
+    staging.succeed(&words(email));
     staging.succeed(&words("backup set --keep 90"));
     let with_fewer_keys = staging.succeed(&words("export --format toml"));
 

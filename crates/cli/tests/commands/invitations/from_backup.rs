@@ -5,7 +5,7 @@ use std::fs;
 use quorid_formats::backup_key::BackupPublicKey;
 use quorid_lab::testbed::free_ports;
 use quorid_server::config::{ServeArgs, ValidatedServerConfig};
-use quorid_test_support::smtp::{MAIL_PASSWORD, MailServer};
+use quorid_test_support::smtp::{EMAIL_PASSWORD, SmtpServer};
 
 use super::{
     JoiningTestServerFixture,
@@ -31,12 +31,12 @@ fn public_keys(proxy_port: u16) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backup_and_its_key_bring_back_users_keys_mail_and_the_name() {
+async fn a_backup_and_its_key_bring_back_users_keys_email_and_the_name() {
     let folder = tempfile::tempdir().expect("a directory");
     let file = |name: &str| folder.path().join(name);
     let ports = free_ports(2).expect("ports");
-    let (mail, relay) = MailServer::plain().await;
-    fs::write(file("password"), MAIL_PASSWORD).expect("written");
+    let (email, relay) = SmtpServer::plain().await;
+    fs::write(file("password"), EMAIL_PASSWORD).expect("written");
     let lost = JoiningTestServerFixture::new(file("lost"));
     let first = Started::by(
         &lost,
@@ -103,7 +103,7 @@ async fn a_backup_and_its_key_bring_back_users_keys_mail_and_the_name() {
     assert!(second.0["backup_key"].is_null(), "the key stays the same");
     assert_eq!(public_keys(ports[1]), keys);
     operate(&new, "email test ana@example.org");
-    assert_eq!(mail.wait_for(1).await[0].to, "ana@example.org");
+    assert_eq!(email.wait_for(1).await[0].to, "ana@example.org");
 
     operate(&new, "sso init https://login.example.org --replace");
     assert!(operate(&new, "password-link ana").contains("https://login.example.org/console/"));

@@ -70,7 +70,7 @@ fn public_certificate(folder: &Path, host: &str) -> CertPaths {
 }
 
 #[test]
-fn joining_servers_get_the_public_name_and_the_mail_settings() {
+fn joining_servers_get_the_public_name_and_the_email_settings() {
     let folder = tempfile::tempdir().expect("a directory");
     fs::write(folder.path().join("password"), "sesame\n").expect("written");
     let machine = |name| JoiningTestServerFixture::new(folder.path().join(name));
@@ -110,7 +110,7 @@ fn joining_servers_get_the_public_name_and_the_mail_settings() {
     assert!(config.contains(&format!("\nurl = \"{URL}\"\n")), "{config}");
     assert!(config.contains("\nlanguage = \"de\"\n"), "{config}");
 
-    // A new server fetches the cluster secret, which decrypts the signing keys and the mail server's password.
+    // A new server fetches the cluster secret, which decrypts the signing keys and the SMTP server's password.
     let until = Instant::now() + PATIENCE;
     let has_keys = |stream| get(stream, "/oauth2/jwks").contains("RS256");
     for port in &ports {
@@ -193,7 +193,7 @@ fn wrong_options_are_refused_before_anything_is_written() {
     public_certificate(folder.path(), "other.example.org");
     let machine = JoiningTestServerFixture::new(folder.path().join("s1"));
     let proxied = format!("--url {URL} --behind-proxy");
-    let mail = format!("{proxied} --mail-server mail.example.org:25 --mail-from");
+    let email = format!("{proxied} --mail-server mail.example.org:25 --mail-from");
     for (options, expected) in [
         (format!("--url {URL}"), "--behind-proxy"),
         ("--behind-proxy".to_owned(), "--url"),
@@ -208,12 +208,12 @@ fn wrong_options_are_refused_before_anything_is_written() {
             "don't match",
         ),
         (
-            format!("{mail} id@example.org --mail-tls none"),
+            format!("{email} id@example.org --mail-tls none"),
             "only for a relay on this host",
         ),
-        (format!("{mail} id"), "not an email address"),
+        (format!("{email} id"), "not an email address"),
         (
-            format!("{mail} id@example.org --mail-user id --mail-password-file none"),
+            format!("{email} id@example.org --mail-user id --mail-password-file none"),
             "cannot read none",
         ),
     ] {

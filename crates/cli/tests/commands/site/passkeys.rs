@@ -49,7 +49,7 @@ impl CliTestCluster {
         (device, home.into_body())
     }
 
-    /// Sets a password by a link, as after a mail for a forgotten one. Returns the next page.
+    /// Sets a password by a link, as after an email for a forgotten one. Returns the next page.
     async fn set_password_by_link(&self, name: &str) -> String {
         let (at, mut browser) = (Server(&self.cluster, 0), Browser::default());
         let link = self.json_of(&format!("password-link {name}"));
@@ -154,7 +154,7 @@ async fn a_new_name_counts_whom_it_locks_out_and_invites_only_them_again() {
     assert!(directory.passkey_suffices(None, &mut of_ana).await);
 
     directory.succeed(&words(rename));
-    let mail = directory.set_mail().await;
+    let email = directory.set_email().await;
     let (exit, errors) = directory.errors_of("sso reinvite --yes");
     assert_eq!(exit, Some(7), "{errors}");
     assert!(!directory.password_suffices("ben").await);
@@ -165,18 +165,18 @@ async fn a_new_name_counts_whom_it_locks_out_and_invites_only_them_again() {
             "id.example.org"
         );
     }
-    mail.wait_for(2).await;
+    email.wait_for(2).await;
 
     // Notices are sent in the order of their changes, so one about ben's password would precede this one.
     directory.succeed(&words("modify dora --set mail=lima@example.org"));
-    let mails = mail.wait_for(4).await;
-    let mut recipients: Vec<_> = mails.iter().map(|mail| mail.to.as_str()).collect();
+    let emails = email.wait_for(4).await;
+    let mut recipients: Vec<_> = emails.iter().map(|email| email.to.as_str()).collect();
     recipients.sort_unstable();
     assert_eq!(
         recipients,
         ["ana", "ben", "dora", "lima"].map(|name| format!("{name}@example.org"))
     );
-    for moved in &mails[..2] {
+    for moved in &emails[..2] {
         for part in [
             "Subject: Your localhost login has moved",
             "from id.example.org to localhost",
@@ -199,18 +199,18 @@ async fn a_reset_of_passkeys_that_still_work_is_never_silent() {
     directory
         .add_user_with_passkey("ben", "--set mail=ben@example.org")
         .await;
-    let mail = directory.set_mail().await;
+    let email = directory.set_email().await;
     let client = directory.cluster.admin().expect("a client");
     for name in ["ana", "ben"] {
         let account = AccountName::meant_by(name);
         let reset = client.reset_factors_to_reinvite(&account, None).await;
         assert!(reset.expect("reset").mail_sent, "{name}");
     }
-    let mails = mail.wait_for(2).await;
+    let emails = email.wait_for(2).await;
     assert!(
-        mails
+        emails
             .iter()
-            .any(|mail| mail.text.contains("MFA methods were reset"))
+            .any(|email| email.text.contains("MFA methods were reset"))
     );
 }
 
@@ -218,7 +218,7 @@ async fn a_reset_of_passkeys_that_still_work_is_never_silent() {
 async fn pending_invitations_are_resent_once_with_the_new_domain() {
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();
-    let mail = directory.set_mail().await;
+    let email = directory.set_email().await;
     let invite = |name: &str| {
         directory.succeed(&words(&format!(
             "create {name} {name} --set mail={name}@example.org"
@@ -247,12 +247,12 @@ async fn pending_invitations_are_resent_once_with_the_new_domain() {
         "{note}"
     );
 
-    let mails = mail.wait_for(4).await;
+    let emails = email.wait_for(4).await;
     assert!(
-        mails[2].text.contains("Subject: Set up your account"),
-        "{mails:?}"
+        emails[2].text.contains("Subject: Set up your account"),
+        "{emails:?}"
     );
-    let resent = &mails[3];
+    let resent = &emails[3];
     assert_eq!(resent.to, "ana@example.org");
     for part in [
         "has a new link",

@@ -12,7 +12,7 @@ use quorid_test_support::{
     app::{CALLBACK, text},
     browser::PASSWORD,
     receiver::{Receiver, Request},
-    smtp::MailServer,
+    smtp::SmtpServer,
     snapshot::{assert_kept, recorded},
 };
 use serde_json::{Value, json};
@@ -65,7 +65,7 @@ async fn every_command_has_recorded_json_that_stays() {
         .setting("acme.https_listen", https)
         .setting("acme.http_listen", http)
         .setting("ldap.base", "dc=example,dc=org");
-    let (_mail, cluster) = MailServer::with_cluster(builder).await;
+    let (_email, cluster) = SmtpServer::with_cluster(builder).await;
     let mut recorder = Recorder {
         directory: CliTestCluster { cluster },
         commands: runnable(&quorid_cli::command(), "quorid"),

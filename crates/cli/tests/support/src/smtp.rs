@@ -1,4 +1,4 @@
-//! A mail server on loopback.
+//! An SMTP server on loopback.
 
 use std::{
     sync::{Arc, Mutex},
@@ -16,29 +16,29 @@ use tokio::{
 };
 use tokio_rustls::{TlsAcceptor, rustls::ServerConfig};
 
-/// The only password that the mail server accepts. It also takes mail without a login.
-pub const MAIL_PASSWORD: &str = "sesame-at-the-mail-server";
+/// The only password that the SMTP server accepts. It also takes email without a login.
+pub const EMAIL_PASSWORD: &str = "sesame-at-the-mail-server";
 
-/// A mail server that keeps what it gets. It refuses recipients that begin with `gone`. After the first mail to one that
+/// An SMTP server that keeps what it gets. It refuses recipients that begin with `gone`. After the first email to one that
 /// begins with `cut`, it closes the connection without a reply.
 #[derive(Clone)]
-pub struct MailServer {
-    mails: watch::Sender<Vec<Mail>>,
+pub struct SmtpServer {
+    emails: watch::Sender<Vec<Email>>,
     greeting: Arc<Mutex<&'static str>>,
-    /// Number of mails from which the server keeps a mail, but withholds its reply.
+    /// Number of emails from which the server keeps an email, but withholds its reply.
     silent_from: watch::Sender<usize>,
 }
 
-/// A mail that the server has got.
+/// An email that the server has got.
 #[derive(Debug, Clone)]
-pub struct Mail {
+pub struct Email {
     /// Address of the recipient.
     pub to: String,
     /// Header and body, without the soft line breaks of quoted-printable.
     pub text: String,
 }
 
-impl Mail {
+impl Email {
     /// Path of the first link.
     pub fn link(&self) -> &str {
         let mut links = self
@@ -50,8 +50,8 @@ impl Mail {
     }
 }
 
-impl MailServer {
-    /// Starts a mail server, which ends with the test's runtime, and a cluster that sends its mail there.
+impl SmtpServer {
+    /// Starts an SMTP server, which ends with the test's runtime, and a cluster that sends its email there.
     pub async fn with_cluster(cluster: TestbedBuilder) -> (Self, Testbed) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
@@ -64,7 +64,7 @@ impl MailServer {
         (Self::serve(listener, Some(acceptor(&cluster))), cluster)
     }
 
-    /// Starts a mail server without TLS, and returns its address.
+    /// Starts an SMTP server without TLS, and returns its address.
     pub async fn plain() -> (Self, String) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address").to_string();
@@ -73,7 +73,7 @@ impl MailServer {
 
     fn serve(listener: TcpListener, tls: Option<TlsAcceptor>) -> Self {
         let server = Self {
-            mails: watch::Sender::default(),
+            emails: watch::Sender::default(),
             greeting: Arc::new(Mutex::new("220 mail")),
             silent_from: watch::Sender::new(usize::MAX),
         };
@@ -98,19 +98,19 @@ impl MailServer {
         *self.greeting.lock().expect("whole") = reply;
     }
 
-    /// Withholds the reply to the mail with this number, from 1, and to later ones, until it is called with a higher one.
+    /// Withholds the reply to the email with this number, from 1, and to later ones, until it is called with a higher one.
     pub fn fall_silent_at(&self, number: usize) {
         self.silent_from.send_replace(number);
     }
 
-    /// Waits for at least `count` mails, and returns all. Panics after a minute without a new one.
-    pub async fn wait_for(&self, count: usize) -> Vec<Mail> {
-        let mut mails = self.mails.subscribe();
-        while mails.borrow_and_update().len() < count {
-            let changed = timeout(Duration::from_secs(60), mails.changed()).await;
+    /// Waits for at least `count` emails, and returns all. Panics after a minute without a new one.
+    pub async fn wait_for(&self, count: usize) -> Vec<Email> {
+        let mut emails = self.emails.subscribe();
+        while emails.borrow_and_update().len() < count {
+            let changed = timeout(Duration::from_secs(60), emails.changed()).await;
             changed.expect("a mail in time").expect("a server");
         }
-        mails.borrow().clone()
+        emails.borrow().clone()
     }
 
     async fn talk(self, stream: impl AsyncRead + AsyncWrite + Unpin) -> Option<()> {
@@ -134,7 +134,7 @@ impl MailServer {
                         .ok()
                         .filter(|length| *length > 0)?;
                 }
-                let is_first = self.mails.borrow().iter().all(|email| email.to != to);
+                let is_first = self.emails.borrow().iter().all(|email| email.to != to);
                 self.keep(to.clone(), text.replace("=\r\n", "")).await;
                 if is_first && to.starts_with("cut") {
                     return None;
@@ -149,7 +149,7 @@ impl MailServer {
                 }
             } else if let Some(login) = text.strip_prefix("AUTH PLAIN ") {
                 let login = BASE64_STANDARD.decode(login.trim_end()).ok()?;
-                if login.ends_with(MAIL_PASSWORD.as_bytes()) {
+                if login.ends_with(EMAIL_PASSWORD.as_bytes()) {
                     "235 welcome"
                 } else {
                     "535 wrong password"
@@ -167,9 +167,9 @@ impl MailServer {
 
     async fn keep(&self, to: String, text: String) {
         let mut number = 0;
-        self.mails.send_modify(|mails| {
-            mails.push(Mail { to, text });
-            number = mails.len();
+        self.emails.send_modify(|emails| {
+            emails.push(Email { to, text });
+            number = emails.len();
         });
         let mut silent_from = self.silent_from.subscribe();
         drop(

@@ -30,7 +30,7 @@ use crate::{
 
 type Events<V> = Result<Vec<StateChangeEvent>, <V as ObjectView>::Error>;
 
-/// The reason why a client cannot invite an account; `None` if it can. With `again`, a sent mail is no reason.
+/// The reason why a client cannot invite an account; `None` if it can. With `again`, a sent email is no reason.
 pub fn invitation_obstacle<V: StateView>(
     view: &V,
     now: Time,
@@ -220,7 +220,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(events)
     }
 
-    /// Stores the result of a mail. A link that has not left the cluster is removed, so that retries displace none that has.
+    /// Stores the result of an email. A link that has not left the cluster is removed, so that retries displace none that has.
     fn store_delivery(&self, delivery: &InvitationDelivery) -> Events<V> {
         let invitation = self.view.invitation(&delivery.account)?;
         let invitation = invitation.filter(|invitation| {
@@ -247,10 +247,10 @@ impl<V: StateView> OperationExecution<'_, V> {
                 (InvitationState::Failed { time, reason }, false)
             }
             DeliveryOutcome::Deferred(error) => (deferred(error), false),
-            DeliveryOutcome::Unknown(error) if has_mailed_enough(self.view, &invitation)? => {
-                let mails = AccountInvitation::UNKNOWN_MAX;
+            DeliveryOutcome::Unknown(error) if has_emailed_enough(self.view, &invitation)? => {
+                let emails = AccountInvitation::UNKNOWN_MAX;
                 let reason = InvitationFailure::Refused(format!(
-                    "the mail server has confirmed none of {mails} mails, which may have arrived: {error}"
+                    "the mail server has confirmed none of {emails} mails, which may have arrived: {error}"
                 ));
                 (InvitationState::Failed { time, reason }, true)
             }
@@ -270,12 +270,12 @@ fn is_queued(invitation: &AccountInvitation) -> bool {
     InvitationStage::QUEUED.contains(&invitation.state.stage())
 }
 
-/// Whether the mails of a queued invitation that may have arrived have reached their limit. Only these keep their links.
-fn has_mailed_enough<V: StateView>(
+/// Whether the emails of a queued invitation that may have arrived have reached their limit. Only these keep their links.
+fn has_emailed_enough<V: StateView>(
     view: &V,
     invitation: &AccountInvitation,
 ) -> Result<bool, V::Error> {
-    if view.level()? < FeatureLevel::LIMITED_UNKNOWN_MAILS {
+    if view.level()? < FeatureLevel::LIMITED_UNKNOWN_EMAILS {
         return Ok(false);
     }
     let mut links = stored_links(view, invitation)?;

@@ -31,9 +31,9 @@ use crate::{
     site::settings::DirectorySetting,
 };
 
-/// Minimum time between two password reset links that unauthenticated clients can have mailed to one account, in ms.
+/// Minimum time between two password reset links that unauthenticated clients can have emailed to one account, in ms.
 /// Without it, these clients could fill the mailbox.
-const MAILED_PAUSE_MS: u64 = 15 * 60 * 1_000;
+const EMAILED_PAUSE_MS: u64 = 15 * 60 * 1_000;
 
 impl<V: StateView> OperationExecution<'_, V> {
     /// Creates a token for an account and removes the account's expired tokens.
@@ -315,7 +315,7 @@ fn replaced_tokens<E>(
         // A password reset link that an unauthenticated client requests replaces only earlier links that such clients
         // requested, not links that the help desk has created.
         TokenPurpose::PasswordLink if stamp.actor == ChangeAuthor::Unauthenticated => {
-            let is_recent = |link: &AccountToken| now < link.created.time.after(MAILED_PAUSE_MS);
+            let is_recent = |link: &AccountToken| now < link.created.time.after(EMAILED_PAUSE_MS);
             if others.iter().any(is_recent) {
                 let limit = DirectoryLimit::MailedLinks;
                 return reject(Rejection::LimitExceeded { limit });

@@ -421,7 +421,7 @@ impl RequestFieldHasher {
                 .selector(account)
                 .flag(*approves),
             // Servers never repeat a request id.
-            delegation::Step::Mailed(_) => self.tag(4),
+            delegation::Step::Emailed(_) => self.tag(4),
         }
     }
 

@@ -38,7 +38,7 @@ impl MemoryState {
         self.targets.values()
     }
 
-    /// The queue of mails about delegated groups.
+    /// The queue of emails about delegated groups.
     pub fn group_notices(&self) -> &BTreeSet<Notice> {
         &self.group_notices
     }

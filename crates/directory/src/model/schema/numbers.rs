@@ -27,7 +27,7 @@ pub const DESCRIPTION: AttributeNumber = AttributeNumber(13);
 /// Number of the attribute for the name of a group.
 pub const GROUP_NAME: AttributeNumber = AttributeNumber(14);
 
-/// Number of the attribute for the mail addresses of an account. Password reset links are sent to the first address.
+/// Number of the attribute for the email addresses of an account. Password reset links are sent to the first address.
 pub const MAIL: AttributeNumber = AttributeNumber(5);
 /// Number of the attribute for the POSIX number of an account or a group. For an account, it is both the user id and
 /// the group id.

@@ -19,9 +19,9 @@ const ZONE: &str = "a time zone such as Europe/Lisbon";
 const REFERENCE: &str = "the username or ID of an account";
 const SSH_KEY: &str = "a public key such as `ssh-ed25519 AAAA... ana@laptop`, without options";
 
-/// Parses a mail address: a Mailbox of RFC 5321 without quoted strings and address literals, but with the letters of
+/// Parses an email address: a Mailbox of RFC 5321 without quoted strings and address literals, but with the letters of
 /// RFC 6531. The domain is checked after its conversion to lower case, which may change its length and characters.
-pub(super) fn mail(text: &str) -> Result<String, ValueError> {
+pub(super) fn email(text: &str) -> Result<String, ValueError> {
     let text = match text.rsplit_once('@') {
         Some((local, domain)) => format!("{local}@{}", domain.to_lowercase().nfc()),
         None => return Err(ValueError::Shape { expected: MAIL }),

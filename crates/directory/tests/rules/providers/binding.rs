@@ -38,7 +38,7 @@ fn other_link(log: &Log) -> Link {
     Link::new(&provider.expect("a provider"), "ben", "")
 }
 
-/// The directory below the level of bound accounts. Ben has a mail address.
+/// The directory below the level of bound accounts. Ben has an email address.
 fn older_directory() -> Log {
     let mut log = directory_at(FeatureLevel(13));
     log.run(modify("ben", "mail", "ben@example.org"))
@@ -107,7 +107,7 @@ fn the_binding_outlasts_changes_of_the_account_and_the_provider() {
 }
 
 #[test]
-fn undoing_the_permission_stops_mailed_links_and_other_providers() {
+fn undoing_the_permission_stops_emailed_links_and_other_providers() {
     let mut log = older_directory();
     raise_level(&mut log);
     log.run(modify("acme", "provider_allows_local_logins", "true"))
@@ -159,7 +159,7 @@ fn only_an_admin_gives_a_first_password() {
 }
 
 #[test]
-fn an_earlier_password_stays_but_is_not_reset_by_mail() {
+fn an_earlier_password_stays_but_is_not_reset_by_email() {
     let mut log = older_directory();
     let ben = ben(&mut log);
     run(&mut log, ben, password("a")).expect("set");
@@ -253,7 +253,7 @@ fn a_refusal_ends_logins_and_tokens_and_takes_the_keys_of_a_bound_account() {
 }
 
 #[test]
-fn an_account_whose_only_way_in_is_a_link_gets_no_password_by_mail() {
+fn an_account_whose_only_way_in_is_a_link_gets_no_password_by_email() {
     let mut log = directory();
     let link_for_cleo =
         |number| create_token(by_login("cleo"), token(number, TokenPurpose::PasswordLink));

@@ -233,16 +233,16 @@ fn a_name_from_an_address_in_the_providers_domain_opens_apps() {
         "email_domain=acme.example",
     ))
     .expect("set");
-    for (mail, is_admitted) in [
+    for (email, is_admitted) in [
         ("ben@other.example", false),
         ("benjamin@acme.example", false),
         ("Ben@acme.example", true),
     ] {
-        log.run(modify("ben", "mail", mail)).expect("set");
+        log.run(modify("ben", "mail", email)).expect("set");
         assert_eq!(
             admits_ben(&log, Target::Provisioning(&wiki)),
             is_admitted,
-            "{mail}"
+            "{email}"
         );
     }
 }

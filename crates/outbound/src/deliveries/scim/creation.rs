@@ -378,7 +378,7 @@ impl Sender<'_> {
 
 /// The digests of the username and the address that a user's account was last sent.
 fn sent_names(copy: &RemoteCopy) -> impl Iterator<Item = u64> {
-    let names = [Attribute::UserName, Attribute::Mail].into_iter();
+    let names = [Attribute::UserName, Attribute::Email].into_iter();
     let names = names.filter_map(|attribute| copy.sent.get(attribute as usize).copied());
     names.filter(|name| *name != 0)
 }

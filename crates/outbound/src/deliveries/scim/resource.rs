@@ -32,7 +32,7 @@ pub(super) enum Attribute {
     FormattedName = 2,
     GivenName = 3,
     FamilyName = 4,
-    Mail = 5,
+    Email = 5,
     Title = 6,
     Language = 7,
     Zone = 8,
@@ -57,7 +57,7 @@ impl Resource {
     /// The value of an attribute; empty if it is not shown.
     pub(super) fn get(&self, attribute: Attribute) -> String {
         match (attribute, attribute.path().split_once('.')) {
-            (Attribute::Mail, _) => own_address(&self.value)
+            (Attribute::Email, _) => own_address(&self.value)
                 .map_or_else(String::new, |at| text(&self.value["emails"][at]["value"])),
             (_, Some((outer, inner))) => text(&self.value[outer][inner]),
             (_, None) => text(&self.value[attribute.path()]),
@@ -124,7 +124,7 @@ impl Resource {
 
     /// Whether it shows the result of an edit.
     pub(super) fn shows(&self, edit: &Edit) -> bool {
-        if edit.attribute == Attribute::Mail && !edit.value.is_empty() {
+        if edit.attribute == Attribute::Email && !edit.value.is_empty() {
             self.has_address(&edit.value)
         } else if edit.attribute == Attribute::Active {
             self.is_active().to_string() == edit.value
@@ -179,7 +179,7 @@ impl Attribute {
             Self::FormattedName => "name.formatted",
             Self::GivenName => "name.givenName",
             Self::FamilyName => "name.familyName",
-            Self::Mail => "emails",
+            Self::Email => "emails",
             Self::Title => "title",
             Self::Language => "preferredLanguage",
             Self::Zone => "timezone",
@@ -205,7 +205,7 @@ impl Edit {
     pub(super) fn operation(&self, current: &Value) -> Value {
         let mut path = self.attribute.path();
         let mut value = self.json();
-        if self.attribute == Attribute::Mail {
+        if self.attribute == Attribute::Email {
             let addresses = entries(&current["emails"]);
             let work = addresses.iter().filter(|entry| entry["type"] == "work");
             if work.count() == 1 && !self.value.is_empty() {
@@ -240,7 +240,7 @@ impl Edit {
     }
 
     pub(super) fn apply(&self, resource: &mut Value) {
-        if self.attribute == Attribute::Mail {
+        if self.attribute == Attribute::Email {
             let addresses = self.addresses(resource);
             return set(resource, "emails", addresses);
         }
@@ -278,7 +278,7 @@ fn stated_values(local_user: &ScimUser) -> [Edit; 9] {
         Attribute::FormattedName.to(&local_user.display_name),
         Attribute::GivenName.to(&local_user.given_name),
         Attribute::FamilyName.to(&local_user.family_name),
-        Attribute::Mail.to(&local_user.mail),
+        Attribute::Email.to(&local_user.mail),
         Attribute::Title.to(&local_user.title),
         Attribute::Language.to(&local_user.language),
         Attribute::Zone.to(&local_user.zone),
@@ -347,7 +347,7 @@ pub(super) fn edits(values: &[Edit], current: Option<&Resource>, unowned: u32) -
             return false;
         }
         // A change of case is sent too, except in an address.
-        let is_exact = ![Attribute::Active, Attribute::Mail].contains(&edit.attribute);
+        let is_exact = ![Attribute::Active, Attribute::Email].contains(&edit.attribute);
         current.is_none_or(|current| {
             !current.shows(edit) || is_exact && current.get(edit.attribute) != edit.value
         })
@@ -509,7 +509,7 @@ mod tests {
         assert_eq!(
             edits,
             [
-                Attribute::Mail.to("ana@example.org"),
+                Attribute::Email.to("ana@example.org"),
                 Attribute::Zone.to("")
             ]
         );

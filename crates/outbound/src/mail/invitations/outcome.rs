@@ -1,4 +1,4 @@
-//! Decides whether an error of the mail server ends one invitation, or may concern all of them.
+//! Decides whether an error of the SMTP server ends one invitation, or may concern all of them.
 
 use std::time::Duration;
 
@@ -6,22 +6,22 @@ use quorid_directory::DeliveryOutcome;
 use tokio::time::Instant;
 
 use crate::{
-    mail::{MailError, Step},
+    mail::{EmailError, Step},
     reason,
 };
 
-/// Number of equal refusals in a row from which the mail server is the likelier cause than the addresses.
+/// Number of equal refusals in a row from which the SMTP server is the likelier cause than the addresses.
 const SERIES_MIN: u32 = 10;
-/// Time after which a series is believed. The addresses may all be wrong, and then no mail would ever end it.
+/// Time after which a series is believed. The addresses may all be wrong, and then no email would ever end it.
 const DOUBT: Duration = Duration::from_secs(60 * 60);
 
-/// Converts the results of mails, in their order.
+/// Converts the results of emails, in their order.
 #[derive(Default)]
 pub(super) struct Outcomes {
     series: Option<Series>,
 }
 
-/// Equal refusals of recipients, without an accepted mail between them.
+/// Equal refusals of recipients, without an accepted email between them.
 struct Series {
     /// Status and enhanced status. The texts differ by addresses and session ids.
     codes: (u16, Option<String>),
@@ -32,19 +32,19 @@ struct Series {
 }
 
 impl Outcomes {
-    /// Converts the result of a mail whose link has the secret `code`.
-    pub(super) fn judge(&mut self, sent: &Result<(), MailError>, code: &str) -> DeliveryOutcome {
+    /// Converts the result of an email whose link has the secret `code`.
+    pub(super) fn judge(&mut self, sent: &Result<(), EmailError>, code: &str) -> DeliveryOutcome {
         let Err(error) = sent else {
             self.series = None;
             return DeliveryOutcome::Accepted;
         };
         let why = reason(&error.to_string(), code);
         match error {
-            MailError::Address(_)
-            | MailError::Message(_)
-            | MailError::Layout(_)
-            | MailError::InternationalAddress => DeliveryOutcome::Refused(why),
-            MailError::Server {
+            EmailError::Address(_)
+            | EmailError::Message(_)
+            | EmailError::Layout(_)
+            | EmailError::InternationalAddress => DeliveryOutcome::Refused(why),
+            EmailError::Server {
                 step: Step::Recipient,
                 status: Some(status),
                 text,
@@ -55,19 +55,19 @@ impl Outcomes {
                 }
                 DeliveryOutcome::Refused(why)
             }
-            MailError::Server {
+            EmailError::Server {
                 step: Step::Text,
                 status: None,
                 ..
             }
-            | MailError::Timeout(Step::Text, _) => DeliveryOutcome::Unknown(why),
-            MailError::Server { .. }
-            | MailError::Timeout(..)
-            | MailError::Token(_)
-            | MailError::Lacks(_)
-            | MailError::Tls(_)
-            | MailError::File { .. }
-            | MailError::Pem(_) => DeliveryOutcome::Deferred(why),
+            | EmailError::Timeout(Step::Text, _) => DeliveryOutcome::Unknown(why),
+            EmailError::Server { .. }
+            | EmailError::Timeout(..)
+            | EmailError::Token(_)
+            | EmailError::Lacks(_)
+            | EmailError::Tls(_)
+            | EmailError::File { .. }
+            | EmailError::Pem(_) => DeliveryOutcome::Deferred(why),
         }
     }
 
@@ -130,7 +130,7 @@ mod tests {
     use super::*;
 
     fn judge(outcomes: &mut Outcomes, step: Step, reply: &str) -> &'static str {
-        let error = MailError::Server {
+        let error = EmailError::Server {
             step,
             status: reply.get(..3).and_then(|status| status.parse().ok()),
             text: reply.to_owned(),
@@ -187,7 +187,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_mail_whose_text_was_sent_may_have_arrived() {
+    fn only_an_email_whose_text_was_sent_may_have_arrived() {
         for (step, expected) in [
             (Step::Connection, "deferred"),
             (Step::Recipient, "deferred"),
@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn equal_refusals_in_a_row_are_deferred_until_a_mail_is_accepted_or_an_hour_is_over() {
+    async fn equal_refusals_in_a_row_are_deferred_until_an_email_is_accepted_or_an_hour_is_over() {
         let mut outcomes = Outcomes::default();
         let refuse = |outcomes: &mut Outcomes, number: u32| {
             judge(

@@ -1,7 +1,7 @@
 //! The wording of an invitation.
 
 use quorid_languages::Language;
-use quorid_service::{InvitationMail, InvitationOccasion};
+use quorid_service::{InvitationEmail, InvitationOccasion};
 
 use crate::mail::{Brand, Email};
 
@@ -9,12 +9,12 @@ use crate::mail::{Brand, Email};
 pub(super) fn compose(
     language: Language,
     brand: &Brand,
-    mail: &InvitationMail,
+    queued: &InvitationEmail,
     url: &str,
     left_ms: u64,
 ) -> Email {
     let mut values = vec![("site", brand.name.as_str())];
-    let (subject, lead, change) = match &mail.occasion {
+    let (subject, lead, change) = match &queued.occasion {
         InvitationOccasion::NewAccount => ("invitation-subject", "invitation-lead", None),
         InvitationOccasion::LinkMoved(change) => (
             "invitation-again-subject",
@@ -31,10 +31,13 @@ pub(super) fn compose(
         values.extend([("from", change.from.as_str()), ("to", &change.to)]);
     }
     let mut email = Email::new(language, &language.format(subject, &values))
-        .greet(&mail.recipient.name)
+        .greet(&queued.recipient.name)
         .paragraph(&language.format(lead, &values))
-        .fact(language.text("email-username"), &mail.recipient.login_name);
-    if matches!(mail.occasion, InvitationOccasion::LoginMoved(_)) {
+        .fact(
+            language.text("email-username"),
+            &queued.recipient.login_name,
+        );
+    if matches!(queued.occasion, InvitationOccasion::LoginMoved(_)) {
         email = email
             .paragraph(language.text("invitation-moved-why"))
             .button(language.text("invitation-moved-button"), url);
@@ -45,7 +48,7 @@ pub(super) fn compose(
             .button(language.text("invitation-button"), url);
     }
     email
-        .expiry(mail.expires, left_ms)
+        .expiry(queued.expires, left_ms)
         .note(language.text("invitation-note"))
 }
 
@@ -60,7 +63,7 @@ mod tests {
     const URL: &str = "https://id.example.org:8443/console/new-password/code";
 
     fn text(language: Language, occasion: InvitationOccasion) -> String {
-        let mail = InvitationMail {
+        let queued = InvitationEmail {
             account: ObjectId::from_bytes([1; 16]),
             link: TokenId::from_bytes([1; 8]),
             code: "code".to_owned().into(),
@@ -78,7 +81,7 @@ mod tests {
             ..LoginPageAppearance::default()
         };
         let brand = Brand::new("Example Ltd", &appearance);
-        let email = compose(language, &brand, &mail, URL, 0);
+        let email = compose(language, &brand, &queued, URL, 0);
         assert!(email.subject.contains("Example Ltd"), "{}", email.subject);
         layout::text(&brand, &email)
     }

@@ -172,7 +172,7 @@ impl Stored<'_> {
             .saml
             .metadata
             .as_ref()
-            .is_some_and(|app| app.needs_mail)
+            .is_some_and(|app| app.needs_email)
             && !self.has(REDIRECT_URI)
         {
             spec.set_default(SUBJECT, Some("mail"));

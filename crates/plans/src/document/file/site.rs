@@ -1,4 +1,4 @@
-//! The entries of a file for the site: single sign-on, mail and backups.
+//! The entries of a file for the site: single sign-on, email and backups.
 
 use std::path::PathBuf;
 

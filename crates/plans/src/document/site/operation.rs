@@ -23,8 +23,8 @@ use crate::{
 const WITHOUT_KEYS: &str = "without `recipients`, backups revert to the key from `quorid init` if a server has one; \
     otherwise they are not encrypted";
 
-/// Compares mail and backups. A whole directory without a table has none of its settings.
-pub(in crate::document) async fn mail_and_backups(
+/// Compares email and backups. A whole directory without a table has none of its settings.
+pub(in crate::document) async fn email_and_backups(
     document: &Document,
     client: &Client,
 ) -> Result<Vec<Step>> {
@@ -38,10 +38,10 @@ pub(in crate::document) async fn mail_and_backups(
         let entry = document.mail.as_ref();
         let before = stored.mail.unwrap_or_default();
         let wanted = entry
-            .map(|entry| mail_settings(&entry.value, &before))
+            .map(|entry| email_settings(&entry.value, &before))
             .unwrap_or_default();
         let secret = entry.and_then(|entry| entry.value.secret.as_ref());
-        let mut changes = compare(&mail_entry(before), &mail_entry(wanted.clone()));
+        let mut changes = compare(&email_entry(before), &email_entry(wanted.clone()));
         changes.extend(new_secret(secret, &stored.mail_secret_fingerprint));
         let request = ChangeSiteRequest {
             mail: Some(wanted),
@@ -82,7 +82,7 @@ pub(in crate::document) async fn mail_and_backups(
 /// Adds the stored settings to a document, without their secrets.
 pub(in crate::document) async fn export(document: &mut Document, client: &Client) -> Result {
     let stored = client.site().await?;
-    document.mail = stored.mail.map(|mail| mail_entry(mail).into());
+    document.mail = stored.mail.map(|email| email_entry(email).into());
     let backups = stored
         .backups
         .filter(|backups| *backups != BackupSettings::default());
@@ -138,7 +138,7 @@ fn reveal(secret: Option<&Password>) -> String {
     secret.map_or("", Password::reveal).to_owned()
 }
 
-fn mail_settings(entry: &MailEntry, stored: &MailSettings) -> MailSettings {
+fn email_settings(entry: &MailEntry, stored: &MailSettings) -> MailSettings {
     let base = if !entry.keeps_omitted {
         MailSettings::default()
     } else if entry.server == stored.server {
@@ -164,16 +164,16 @@ fn mail_settings(entry: &MailEntry, stored: &MailSettings) -> MailSettings {
     }
 }
 
-fn mail_entry(mail: MailSettings) -> MailEntry {
+fn email_entry(email: MailSettings) -> MailEntry {
     MailEntry {
-        server: mail.server,
-        from: mail.from,
-        tls: non_default(mail.tls),
-        user: non_default(mail.user),
-        token_address: non_default(mail.token_address),
-        client_id: non_default(mail.client_id),
-        scope: non_default(mail.scope),
-        invitations_per_minute: non_default(mail.invitations_per_minute),
+        server: email.server,
+        from: email.from,
+        tls: non_default(email.tls),
+        user: non_default(email.user),
+        token_address: non_default(email.token_address),
+        client_id: non_default(email.client_id),
+        scope: non_default(email.scope),
+        invitations_per_minute: non_default(email.invitations_per_minute),
         ..MailEntry::default()
     }
 }

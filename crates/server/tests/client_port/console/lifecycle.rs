@@ -61,8 +61,8 @@ async fn a_user_manager_saves_a_rule_after_its_preview() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dormant_user_gets_a_mail_once_an_admin_has_approved_the_list() {
-    let (server, mut mails) = mail::with_notices().await;
+async fn a_dormant_user_gets_an_email_once_an_admin_has_approved_the_list() {
+    let (server, mut emails) = mail::with_notices().await;
     create_ana(&server).await;
     give_ana(&server, "user_manager").await;
     let admin = server.connect_as_admin().await;
@@ -106,7 +106,7 @@ async fn a_dormant_user_gets_a_mail_once_an_admin_has_approved_the_list() {
     assert_eq!(save(0).await, "303");
     assert!(page("").await.contains("no user is warned or disabled"));
     assert_eq!(save(1).await, "303");
-    let warning = timeout(Duration::from_secs(120), mails.recv())
+    let warning = timeout(Duration::from_secs(120), emails.recv())
         .await
         .expect("in time")
         .expect("a mail");

@@ -45,7 +45,7 @@ async fn a_link_sets_one_password_even_if_it_is_used_at_all_servers_at_once() {
     create_ana(&servers[0]).await;
     let link = link(&servers[0], false).await;
     for server in &servers {
-        // Programs that scan mail also open links. So opening a password link must not make it
+        // Programs that scan email also open links. So opening a password link must not make it
         // invalid.
         let page = server.get(&link).await;
         assert_eq!(status(&page), "200", "{page}");

@@ -1,4 +1,4 @@
-//! Tests of password links that the server sends by mail. A small SMTP server receives the mails.
+//! Tests of password links that the server sends by email. A small SMTP server receives the emails.
 
 use std::{
     net,
@@ -29,13 +29,13 @@ use crate::{
     support::{TestServer, accounts},
 };
 
-/// Starts a server that sends mail, and an SMTP server. Returns the server and the stream of mails that the SMTP server
+/// Starts a server that sends email, and an SMTP server. Returns the server and the stream of emails that the SMTP server
 /// receives, without notices of changes.
-pub(crate) async fn with_mail(tls: MailTlsMode) -> (TestServer, UnboundedReceiver<String>) {
-    start(tls, |mail| !mail.contains("If you did not expect this")).await
+pub(crate) async fn with_email(tls: MailTlsMode) -> (TestServer, UnboundedReceiver<String>) {
+    start(tls, |email| !email.contains("If you did not expect this")).await
 }
 
-/// Like [`with_mail`], with all mails.
+/// Like [`with_email`], with all emails.
 pub(crate) async fn with_notices() -> (TestServer, UnboundedReceiver<String>) {
     start(MailTlsMode::Implicit, |_| true).await
 }
@@ -61,16 +61,16 @@ async fn start(
     })
     .await;
     let files = files.into_inner().expect("whole");
-    let (taken, mails) = unbounded_channel();
-    let taken = move |mail: String| {
-        if is_wanted(&mail) {
-            drop(taken.send(mail));
+    let (taken, emails) = unbounded_channel();
+    let taken = move |email: String| {
+        if is_wanted(&email) {
+            drop(taken.send(email));
         }
     };
     listener.set_nonblocking(true).expect("set");
     let listener = TcpListener::from_std(listener).expect("a listener");
     tokio::spawn(serve(listener, acceptor(&files), tls, taken));
-    (server, mails)
+    (server, emails)
 }
 
 fn acceptor(files: &TlsConfigSection) -> TlsAcceptor {
@@ -131,7 +131,7 @@ async fn start_tls(stream: TcpStream) -> TcpStream {
     }
 }
 
-/// Serves one SMTP connection and passes on the mails that it receives. The first mail to `busy@...` is refused with a
+/// Serves one SMTP connection and passes on the emails that it receives. The first email to `busy@...` is refused with a
 /// temporary error.
 async fn talk(
     stream: impl AsyncRead + AsyncWrite + Unpin,
@@ -185,16 +185,16 @@ async fn talk(
     }
 }
 
-pub(crate) async fn next(mails: &mut UnboundedReceiver<String>) -> String {
-    let mail = timeout(Duration::from_secs(20), mails.recv()).await;
-    let mail = mail.expect("in time").expect("a message");
-    // Joins the lines that the quoted-printable encoding of the mail has broken.
-    mail.replace("=\r\n", "")
+pub(crate) async fn next(emails: &mut UnboundedReceiver<String>) -> String {
+    let email = timeout(Duration::from_secs(20), emails.recv()).await;
+    let email = email.expect("in time").expect("a message");
+    // Joins the lines that the quoted-printable encoding of the email has broken.
+    email.replace("=\r\n", "")
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_forgotten_password_is_reset_by_mail_without_revealing_accounts() {
-    let (server, mut mails) = with_mail(MailTlsMode::Starttls).await;
+async fn a_forgotten_password_is_reset_by_email_without_revealing_accounts() {
+    let (server, mut emails) = with_email(MailTlsMode::Starttls).await;
     create_ana(&server).await;
     super::set(&server, "mail", "ana@example.org").await;
     assert!(
@@ -212,20 +212,20 @@ async fn a_forgotten_password_is_reset_by_mail_without_revealing_accounts() {
     };
     let nobody = ask("nobody").await;
     assert_eq!(ask("Ana%40Example.org").await, nobody);
-    let mail = next(&mut mails).await;
-    assert!(mail.contains("To: ana@example.org\r\n"), "{mail}");
-    // A second password mail to the same account within a short time is not sent, whether the account is given by username
+    let email = next(&mut emails).await;
+    assert!(email.contains("To: ana@example.org\r\n"), "{email}");
+    // A second password email to the same account within a short time is not sent, whether the account is given by username
     // or by address.
     assert_eq!(ask("ana").await, nobody);
-    let answer = set(&server, link(&mail), "four+words").await;
+    let answer = set(&server, link(&email), "four+words").await;
     assert_eq!(status(&answer), "303", "{answer}");
     assert!(!header(&answer, "set-cookie").is_empty());
-    assert!(mails.try_recv().is_err(), "more mail than was to be sent");
+    assert!(emails.try_recv().is_err(), "more mail than was to be sent");
 }
 
-/// Returns the path of the password link in a mail.
-pub(crate) fn link(mail: &str) -> &str {
-    let mut links = mail
+/// Returns the path of the password link in an email.
+pub(crate) fn link(email: &str) -> &str {
+    let mut links = email
         .lines()
         .filter_map(|line| line.strip_prefix("https://"));
     let link = links.next().expect("a link");
@@ -239,13 +239,13 @@ async fn ask(server: &TestServer, name: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_mailed_link_ends_when_its_account_gets_a_role() {
-    let (server, mut mails) = with_mail(MailTlsMode::Starttls).await;
+async fn an_emailed_link_ends_when_its_account_gets_a_role() {
+    let (server, mut emails) = with_email(MailTlsMode::Starttls).await;
     create_ana(&server).await;
     super::set(&server, "mail", "ana@example.org").await;
     ask(&server, "ana").await;
-    let mail = next(&mut mails).await;
-    let link = link(&mail);
+    let email = next(&mut emails).await;
+    let link = link(&email);
     assert_eq!(status(&server.get(link).await), "200");
     let mut groups = GroupsClient::new(server.connect_as_admin().await);
     let made = groups.create_group(group("readers", Some("reader"))).await;
@@ -258,7 +258,7 @@ async fn a_mailed_link_ends_when_its_account_gets_a_role() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn public_metrics_do_not_reveal_whether_an_account_exists() {
-    let (server, mut mails) = with_mail(MailTlsMode::Starttls).await;
+    let (server, mut emails) = with_email(MailTlsMode::Starttls).await;
     create_ana(&server).await;
     super::set(&server, "mail", "ana@example.org").await;
     let number = async |name: &str| {
@@ -269,7 +269,7 @@ async fn public_metrics_do_not_reveal_whether_an_account_exists() {
         number.parse::<u64>().expect("a number")
     };
     let changes = number("quorid_changes ").await;
-    // Each request for a password link adds one log entry, whether the account exists or not, and whether a mail is
+    // Each request for a password link adds one log entry, whether the account exists or not, and whether an email is
     // sent or not.
     for name in ["nobody", "ana", "ana"] {
         let applied = number("quorid_log_applied_index ").await;
@@ -277,23 +277,23 @@ async fn public_metrics_do_not_reveal_whether_an_account_exists() {
         let then = format!("quorid_log_applied_index {}\n", applied + 1);
         page_with(&server, "/metrics", "A: b", &then).await;
     }
-    next(&mut mails).await;
+    next(&mut emails).await;
     assert_eq!(number("quorid_changes ").await, changes);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_link_is_mailed_again_if_the_mail_server_was_busy() {
-    let (server, mut mails) = with_mail(MailTlsMode::Starttls).await;
+async fn a_link_is_emailed_again_if_the_smtp_server_was_busy() {
+    let (server, mut emails) = with_email(MailTlsMode::Starttls).await;
     create_ana(&server).await;
     super::set(&server, "mail", "busy@example.org").await;
     ask(&server, "ana").await;
-    let mail = next(&mut mails).await;
-    assert_eq!(status(&server.get(link(&mail)).await), "200");
+    let email = next(&mut emails).await;
+    assert_eq!(status(&server.get(link(&email)).await), "200");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_admin_can_send_a_password_link_to_the_owner_of_an_account() {
-    let (server, mut mails) = with_mail(MailTlsMode::Implicit).await;
+    let (server, mut emails) = with_email(MailTlsMode::Implicit).await;
     create_ana(&server).await;
     let admin = server.connect_as_admin().await;
     let mut groups = GroupsClient::new(admin.clone());
@@ -323,30 +323,33 @@ async fn an_admin_can_send_a_password_link_to_the_owner_of_an_account() {
     let sent = server.post(&to, &[&cookie, OWN], &form).await;
     assert!(sent.contains("on its way to ben@example.org"), "{sent}");
     assert!(!sent.contains("/console/new-password/"), "{sent}");
-    let mail = next(&mut mails).await;
-    assert!(mail.contains("To: ben@example.org\r\n"), "{mail}");
-    assert!(mail.contains("/console/new-password/"), "{mail}");
+    let email = next(&mut emails).await;
+    assert!(email.contains("To: ben@example.org\r\n"), "{email}");
+    assert!(email.contains("/console/new-password/"), "{email}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_link_reaches_an_international_domain_and_ends_with_the_address() {
-    let (server, mut mails) = with_mail(MailTlsMode::Starttls).await;
+    let (server, mut emails) = with_email(MailTlsMode::Starttls).await;
     create_ana(&server).await;
     super::set(&server, "mail", "ana@bücher.example").await;
     ask(&server, "ana").await;
-    let mail = next(&mut mails).await;
-    assert!(mail.contains("To: ana@xn--bcher-kva.example\r\n"), "{mail}");
-    assert_eq!(status(&server.get(link(&mail)).await), "200");
+    let email = next(&mut emails).await;
+    assert!(
+        email.contains("To: ana@xn--bcher-kva.example\r\n"),
+        "{email}"
+    );
+    assert_eq!(status(&server.get(link(&email)).await), "200");
     super::set(&server, "mail", "ana@example.org").await;
     assert_eq!(
-        status(&set(&server, link(&mail), "four+words").await),
+        status(&set(&server, link(&email), "four+words").await),
         "410"
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_admin_sends_a_test_mail_through_a_local_relay_and_sees_its_refusal() {
-    let (server, mut mails) = with_mail(MailTlsMode::None).await;
+async fn an_admin_sends_a_test_email_through_a_local_relay_and_sees_its_refusal() {
+    let (server, mut emails) = with_email(MailTlsMode::None).await;
     let (cookie, seal) = super::apps::set_up(&server).await;
     let page = server.get_with("/console/mail", &[&cookie]).await;
     assert!(
@@ -367,9 +370,9 @@ async fn an_admin_sends_a_test_mail_through_a_local_relay_and_sees_its_refusal()
         assert_eq!(status(&page), code, "{page}");
         assert!(page.contains(text), "{page}");
     }
-    let mail = next(&mut mails).await;
+    let email = next(&mut emails).await;
     assert!(
-        mail.contains("To: ana@example.org") && mail.contains("Test email"),
-        "{mail}"
+        email.contains("To: ana@example.org") && email.contains("Test email"),
+        "{email}"
     );
 }

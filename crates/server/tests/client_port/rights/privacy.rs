@@ -384,7 +384,7 @@ async fn an_existing_directory_keeps_its_behaviour_until_an_admin_changes_it() {
         server.connect_as_admin().await,
         server.connect_without_certificate().await,
     );
-    let sees_mail = async || {
+    let sees_email = async || {
         let otto = GetAccountRequest {
             name: "accounts/login:otto".to_owned(),
             ..GetAccountRequest::default()
@@ -398,13 +398,13 @@ async fn an_existing_directory_keeps_its_behaviour_until_an_admin_changes_it() {
             .iter()
             .any(|attribute| attribute.name == "mail")
     };
-    assert!(sees_mail().await);
+    assert!(sees_email().await);
 
     cluster(&admin)
         .raise_level(RaiseLevelRequest::default())
         .await
         .expect("raised");
-    assert!(sees_mail().await);
+    assert!(sees_email().await);
     let settings = cluster(&admin)
         .get_settings(GetSettingsRequest {})
         .await
@@ -421,7 +421,7 @@ async fn an_existing_directory_keeps_its_behaviour_until_an_admin_changes_it() {
     );
 
     set_visible_attributes(&admin, "none").await;
-    assert!(!sees_mail().await);
+    assert!(!sees_email().await);
 }
 
 #[tokio::test(flavor = "multi_thread")]

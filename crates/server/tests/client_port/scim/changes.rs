@@ -246,8 +246,8 @@ async fn a_change_about_one_member_leaves_the_others() {
         let now = client.get(&group).await.body;
         assert_eq!(now["members"][0]["value"], ana.as_str(), "{operation}");
     }
-    let mails: Vec<_> = (0..3_000).map(|i| format!("{i}@b.example")).collect();
-    let many = json!({"Operations": [{"op": "add", "path": "emails", "value": mails}]});
+    let emails: Vec<_> = (0..3_000).map(|i| format!("{i}@b.example")).collect();
+    let many = json!({"Operations": [{"op": "add", "path": "emails", "value": emails}]});
     let refused = client.ask("PATCH", &format!("/Users/{ana}"), many).await;
     assert_eq!(refused.body["scimType"], "invalidValue", "{}", refused.body);
 }

@@ -1,4 +1,4 @@
-//! Tests of a delegated group in the portal: a request, its answer, the review, and their mails.
+//! Tests of a delegated group in the portal: a request, its answer, the review, and their emails.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use super::{
     browser::{SsoTestBrowser, between},
     testbed::{ISSUER, SsoTestbed, create},
 };
-use crate::{console::mail::with_mail, rights::group};
+use crate::{console::mail::with_email, rights::group};
 
 const REQUESTS: &str = "/console/requests";
 const APPS: &str = "/console/apps";
@@ -19,7 +19,7 @@ const DAY_S: u64 = 24 * 60 * 60;
 
 /// Lets the group `writers`, which olga owns, open the app. Returns the path of its page.
 async fn delegate(testbed: &SsoTestbed) -> String {
-    // The mail server defers the first mail to this address.
+    // The SMTP server defers the first email to this address.
     create(
         &testbed.admin,
         "person",
@@ -73,13 +73,13 @@ async fn ask(browser: &mut SsoTestBrowser, form: &str, reason: &str) -> (u16, St
         .page()
 }
 
-async fn expect_mail(mails: &mut UnboundedReceiver<String>, parts: &[&str]) {
-    let mail = timeout(Duration::from_secs(120), mails.recv())
+async fn expect_email(emails: &mut UnboundedReceiver<String>, parts: &[&str]) {
+    let email = timeout(Duration::from_secs(120), emails.recv())
         .await
         .expect("in time")
         .expect("a mail");
-    let mail = mail.replace("=\r\n", "");
-    assert!(parts.iter().all(|part| mail.contains(part)), "{mail}");
+    let email = email.replace("=\r\n", "");
+    assert!(parts.iter().all(|part| email.contains(part)), "{email}");
 }
 
 /// The value of the first member's box.
@@ -103,7 +103,7 @@ async fn disabling_or_deleting_an_owner_warns_about_their_groups() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_user_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
-    let (server, mut mails) = with_mail(MailTlsMode::Implicit).await;
+    let (server, mut emails) = with_email(MailTlsMode::Implicit).await;
     let testbed = SsoTestbed::with(vec![server]).await;
     let review = delegate(&testbed).await;
     let app = testbed.gitea.authorization(&[]);
@@ -112,8 +112,8 @@ async fn a_user_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
     let (_, form) = ben.click(&refusal, "Request access").await.page();
     assert_eq!(ask(&mut ben, &form, "<b>docs").await.0, 200);
     assert_eq!(ben.open(&app).await.page().0, 403);
-    expect_mail(
-        &mut mails,
+    expect_email(
+        &mut emails,
         &[
             "To: busy@",
             "requested access to Gitea (writers)",
@@ -129,8 +129,8 @@ async fn a_user_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
         "{page}"
     );
     let (_, page) = olga.press(&page, "Approve", &[]).await.page();
-    expect_mail(
-        &mut mails,
+    expect_email(
+        &mut emails,
         &["To: ben@", "was approved", "Access expires: "],
     )
     .await;
@@ -157,7 +157,7 @@ async fn a_user_asks_the_owner_approves_and_the_review_renews_or_ends_it() {
     );
 
     testbed.pass_s(80 * DAY_S);
-    expect_mail(&mut mails, &["To: busy@", "expiring soon: 2\r", &review]).await;
+    expect_email(&mut emails, &["To: busy@", "expiring soon: 2\r", &review]).await;
     let (mut olga, page) = visit(&testbed, "olga", &review).await;
     let (_, page) = olga
         .press(

@@ -276,11 +276,11 @@ async fn count_ldap(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
     let mut client = LdapTestClient::admin(&testbed.servers[0]).await;
     let user = format!("uid={name},ou=people,{LDAP_BASE}");
     let team = format!("cn=p2,ou=groups,{LDAP_BASE}");
-    let mail = format!("{name}@example.org");
+    let email = format!("{name}@example.org");
     let attributes = [
         ("objectClass", "inetOrgPerson"),
         ("cn", "Some One"),
-        ("mail", &mail),
+        ("mail", &email),
     ];
     let added = costs.count(testbed, "LDAP add", client.add(&user, &attributes));
     assert_eq!(added.await, LdapResultCode::Success);
@@ -292,7 +292,7 @@ async fn count_ldap(testbed: &SsoTestbed, name: &str, costs: &mut Costs) {
     assert_eq!(joined.await, LdapResultCode::Success);
     for (search, filter, expected) in [
         ("LDAP uid", format!("(uid={name})"), name),
-        ("LDAP mail", format!("(mail={mail})"), name),
+        ("LDAP mail", format!("(mail={email})"), name),
         ("LDAP member", format!("(member={user})"), "p2"),
         (
             "LDAP memberOf",

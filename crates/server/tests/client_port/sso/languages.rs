@@ -1,4 +1,4 @@
-//! Tests of the language of pages and mails.
+//! Tests of the language of pages and emails.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use quorid_api::proto::{
@@ -80,7 +80,7 @@ async fn the_app_decides_then_the_account_then_the_browser_then_the_setting() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_language_of_an_app_holds_through_its_login_and_nowhere_else() {
-    let (server, mut mails) = mail::with_notices().await;
+    let (server, mut emails) = mail::with_notices().await;
     let testbed = SsoTestbed::with(vec![server]).await;
     testbed.set("gitea", "needs_second_factor", "true").await;
     let mut browser = testbed.browser();
@@ -97,7 +97,7 @@ async fn the_language_of_an_app_holds_through_its_login_and_nowhere_else() {
         .await
         .page();
     assert_eq!(language(&page), "de");
-    let text = next_text(&mut mails).await;
+    let text = next_text(&mut emails).await;
     assert!(text.starts_with("Hallo Ana,"), "{text}");
     assert_eq!(language_at(&mut forgetful, mail::link(&text)).await, "de");
     let mut elsewhere = testbed.browser();
@@ -163,10 +163,10 @@ async fn names_stay_text_in_every_language() {
     }
 }
 
-/// Returns the decoded text part of the next mail.
-async fn next_text(mails: &mut UnboundedReceiver<String>) -> String {
-    let mail = mail::next(mails).await;
-    let part = between(&mail, "Content-Type: text/plain", "\r\n--").expect("a text part");
+/// Returns the decoded text part of the next email.
+async fn next_text(emails: &mut UnboundedReceiver<String>) -> String {
+    let email = mail::next(emails).await;
+    let part = between(&email, "Content-Type: text/plain", "\r\n--").expect("a text part");
     let (head, body) = part.split_once("\r\n\r\n").expect("a body");
     let bytes = if head.contains("Encoding: base64") {
         STANDARD.decode(body.replace("\r\n", "")).expect("base64")
@@ -181,9 +181,9 @@ async fn next_text(mails: &mut UnboundedReceiver<String>) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn mails_have_the_language_of_the_account_and_name_the_site() {
+async fn emails_have_the_language_of_the_account_and_name_the_site() {
     const SITE: &str = "<b>=1+1";
-    let (server, mut mails) = mail::with_notices().await;
+    let (server, mut emails) = mail::with_notices().await;
     let testbed = SsoTestbed::with(vec![server]).await;
     let name = ChangeSsoRequest {
         name: Some(SITE.to_owned()),
@@ -195,7 +195,7 @@ async fn mails_have_the_language_of_the_account_and_name_the_site() {
         .expect("named");
     let mut browser = testbed.browser_of_ana().await;
     add_passkey(&mut browser, &mut TestAuthenticator::new([1; 32])).await;
-    let text = next_text(&mut mails).await;
+    let text = next_text(&mut emails).await;
     assert!(text.contains(&format!("your account at {SITE}.")), "{text}");
     testbed.set("ana", "locale", "fr-CA").await;
 
@@ -205,7 +205,7 @@ async fn mails_have_the_language_of_the_account_and_name_the_site() {
     stranger
         .press(&page, "Link senden", &[("name", "ana")])
         .await;
-    let text = next_text(&mut mails).await;
+    let text = next_text(&mut emails).await;
     assert!(
         text.starts_with("Bonjour Ana,\n\nNous avons") && text.contains(SITE),
         "{text}"
@@ -221,14 +221,14 @@ async fn mails_have_the_language_of_the_account_and_name_the_site() {
         .reset_factors(reset)
         .await
         .expect("reset");
-    let text = next_text(&mut mails).await;
+    let text = next_text(&mut emails).await;
     assert!(
         text.contains("Un administrateur a supprimé") && text.contains(SITE),
         "{text}"
     );
 
     testbed.set("ana", "mail", "lima@example.org").await;
-    let text = next_text(&mut mails).await;
+    let text = next_text(&mut emails).await;
     assert!(
         text.contains("Votre adresse e-mail a été modifiée\n"),
         "{text}"

@@ -14,7 +14,7 @@ use crate::{
 const ANA: [(&str, &str); 2] = [("name", "ana"), ("password", "sesame")];
 
 #[tokio::test]
-async fn a_current_mail_address_replaces_the_username() {
+async fn a_current_email_address_replaces_the_username() {
     let testbed = SsoTestbed::start().await;
     let gitea = testbed.gitea.authorization(&[]);
     let log_in = async |name| testbed.browser().log_in(&gitea, name).await;
@@ -120,7 +120,7 @@ async fn a_page_left_open_leads_to_the_app_while_its_redirect_uri_is_registered(
 
 #[tokio::test]
 async fn a_forgotten_password_ends_at_the_app_with_or_without_the_link() {
-    let (server, mut mails) = mail::with_mail(MailTlsMode::Implicit).await;
+    let (server, mut emails) = mail::with_email(MailTlsMode::Implicit).await;
     let testbed = SsoTestbed::with(vec![server]).await;
     let mut browser = testbed.browser();
     let (_, page) = browser.open(&testbed.gitea.authorization(&[])).await.page();
@@ -142,17 +142,17 @@ async fn a_forgotten_password_ends_at_the_app_with_or_without_the_link() {
     );
     browser.clone().press(&page, "Log in", &ANA).await.code();
     browser
-        .use_link(mail::link(&mail::next(&mut mails).await))
+        .use_link(mail::link(&mail::next(&mut emails).await))
         .await
         .code();
 }
 
 #[tokio::test]
 async fn the_help_page_offers_what_works_at_the_site_and_leads_back_to_the_app() {
-    let (with_mail, _mails) = mail::with_mail(MailTlsMode::Implicit).await;
+    let (with_email, _emails) = mail::with_email(MailTlsMode::Implicit).await;
     let off = |settings: &mut ServerSettings| settings.console = Some(false);
     for (server, sends_email) in [
-        (with_mail, true),
+        (with_email, true),
         (TestServer::start(AccessMode::Closed).await, false),
         (
             TestServer::start_changed(AccessMode::Closed, off).await,

@@ -15,8 +15,8 @@ use crate::{
     engine::audit,
 };
 
-/// Contents of an invitation that the leader has to mail. It has a secret, and so no `Debug` output.
-pub struct InvitationMail {
+/// Contents of an invitation that the leader has to email. It has a secret, and so no `Debug` output.
+pub struct InvitationEmail {
     /// Id of the invited account.
     pub account: ObjectId,
     /// Id of the link's token.
@@ -56,8 +56,8 @@ impl AccountInvitations<'_> {
         Ok(found.iter().map(|invitation| invitation.account).collect())
     }
 
-    /// Stores a new link for each account, and returns the mails for those that the rules have accepted.
-    pub async fn issue(self, accounts: &[ObjectId]) -> Result<Vec<InvitationMail>, ServiceError> {
+    /// Stores a new link for each account, and returns the emails for those that the rules have accepted.
+    pub async fn issue(self, accounts: &[ObjectId]) -> Result<Vec<InvitationEmail>, ServiceError> {
         let (mut links, mut secrets) = (Vec::new(), Vec::new());
         for &account in accounts {
             let (id, secret) = self.service.tokens().generate();
@@ -72,14 +72,14 @@ impl AccountInvitations<'_> {
         self.propose(InvitationStep::Issue(links.clone())).await?;
         let sso = self.service.accounts().moved_issuer();
         let view = self.service.node.read()?;
-        let mut mails = Vec::new();
+        let mut emails = Vec::new();
         for (link, secret) in links.iter().zip(&secrets) {
-            mails.extend(mail(&view, sso.as_deref(), link, secret)?);
+            emails.extend(email(&view, sso.as_deref(), link, secret)?);
         }
-        Ok(mails)
+        Ok(emails)
     }
 
-    /// Stores the results of mails.
+    /// Stores the results of emails.
     pub async fn report(self, deliveries: Vec<InvitationDelivery>) -> Result<(), ServiceError> {
         self.propose(InvitationStep::Report(deliveries)).await
     }
@@ -94,12 +94,12 @@ impl AccountInvitations<'_> {
     }
 }
 
-fn mail(
+fn email(
     view: &ReadView,
     sso: Option<&Issuer>,
     link: &InvitationLink,
     secret: &TokenSecret,
-) -> Result<Option<InvitationMail>, Fault> {
+) -> Result<Option<InvitationEmail>, Fault> {
     let token = view
         .token(&link.id)?
         .filter(|token| token.digest == link.digest);
@@ -110,7 +110,7 @@ fn mail(
     ) else {
         return Ok(None);
     };
-    Ok(Some(InvitationMail {
+    Ok(Some(InvitationEmail {
         account: link.account,
         link: link.id,
         code: secret.text(link.id),

@@ -42,7 +42,7 @@ pub struct SsoUpdate {
     pub appearance: LoginPageAppearanceChange,
     /// New icon of an app.
     pub app_icon: Option<AppIconChange>,
-    /// Change of mail and backups.
+    /// Change of email and backups.
     pub site: SiteUpdate,
     /// Whether a new cluster secret and new signing keys replace the present ones at once, for example after a server
     /// was stolen. All codes and tokens of apps become invalid.

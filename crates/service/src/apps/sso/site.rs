@@ -1,19 +1,19 @@
 //! Reads and changes the settings of the site, and encrypts their secrets.
 
-use quorid_directory::{BackupSchedule, Revision, Site, SiteMail, StateView as _};
+use quorid_directory::{BackupSchedule, Revision, Site, SiteEmail, StateView as _};
 use zeroize::Zeroizing;
 
 use super::{Sso, SsoAvailability, SsoUpdateError};
 use crate::{AtRevision, Caller, ServiceError};
 
-/// Purpose under which the secrets of mail server and bucket are encrypted.
+/// Purpose under which the secrets of SMTP server and bucket are encrypted.
 const SECRET: &str = "site secret";
 
 /// A change of the site's settings. Fields that are `None` keep their value.
 #[derive(Debug, Default)]
 pub struct SiteUpdate {
-    /// The new mail server, or none.
-    pub mail: Option<Option<SiteMail>>,
+    /// The new SMTP server, or none.
+    pub mail: Option<Option<SiteEmail>>,
     /// The new schedule of backups.
     pub backups: Option<BackupSchedule>,
     /// Whether a backup is due even if the schedule stays.
@@ -23,8 +23,8 @@ pub struct SiteUpdate {
 impl SiteUpdate {
     /// `next` is the earliest revision that the change can get.
     pub(super) fn apply(&self, site: &mut Site, next: Revision) {
-        if let Some(mail) = &self.mail {
-            site.mail.clone_from(mail);
+        if let Some(email) = &self.mail {
+            site.mail.clone_from(email);
         }
         let changed = self
             .backups

@@ -30,6 +30,6 @@ pub(super) fn line(step: &Step) -> (&'static str, AuditLine) {
             "refuse_request",
             removing(account.to_string(), selector_line(group)),
         ),
-        Step::Mailed(_) => ("note_group_mail", AuditLine::default()),
+        Step::Emailed(_) => ("note_group_mail", AuditLine::default()),
     }
 }

@@ -1,4 +1,4 @@
-//! Invitations of accounts by mail: the actions of the page *Invitations*, and the parts that other pages have for them.
+//! Invitations of accounts by email: the actions of the page *Invitations*, and the parts that other pages have for them.
 
 mod page;
 
@@ -9,7 +9,7 @@ use quorid_directory::{
     AccountInvitation, DirectoryObject, InvitationObstacle, InvitationStage, InvitationState,
     ObjectId, ObjectKind, ObjectSelector, Role, SearchFilter,
 };
-use quorid_frontend::links::NO_MAIL_SERVER;
+use quorid_frontend::links::NO_SMTP_SERVER;
 use quorid_languages::Language;
 use quorid_service::{Caller, InvitationQuery, ReadConsistency, Reader, ServiceError};
 use strum::{Display, EnumString};
@@ -35,7 +35,7 @@ const FIELD: &str = "invite";
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Display, EnumString)]
 #[strum(serialize_all = "lowercase")]
 pub(crate) enum Action {
-    /// Invites those who were not sent a mail yet.
+    /// Invites those who were not sent an email yet.
     #[strum(serialize = "everybody")]
     Invite,
     /// Also invites those who were.
@@ -105,16 +105,16 @@ pub(crate) async fn may_invite(
     account: &DirectoryObject,
 ) -> Result<bool, ServiceError> {
     let invitations = visit.service().account_invitations();
-    Ok(visit.web.mail().is_some() && invitations.may_invite(&visit.caller, account).await?)
+    Ok(visit.web.email().is_some() && invitations.may_invite(&visit.caller, account).await?)
 }
 
-/// Creates the box for the page *New account*, if the server can send mail.
+/// Creates the box for the page *New account*, if the server can send email.
 pub(crate) fn field(visit: &Visit) -> Option<HtmlFormField> {
     let is_checked = !visit.is_form() || visit.form.find(FIELD).is_some();
     let help = "A user with an email address and no password gets a link to choose a passkey or a password.";
     visit
         .web
-        .mail()
+        .email()
         .map(|_| HtmlFormField::checkbox(FIELD, "Send an invitation", is_checked).with_help(help))
 }
 
@@ -123,7 +123,7 @@ pub(crate) async fn after_creation(
     visit: &Visit,
     id: ObjectId,
 ) -> Result<(), (StatusCode, String)> {
-    if visit.form.find(FIELD).is_none() || visit.web.mail().is_none() {
+    if visit.form.find(FIELD).is_none() || visit.web.email().is_none() {
         return Ok(());
     }
     let (status, why) = match apply(visit, &visit.caller, Action::Invite, &by_id([id])).await {
@@ -142,8 +142,8 @@ pub(crate) async fn after_creation(
 /// Creates the section for the result of an import. `form` invites the new accounts.
 pub(crate) fn after_import(visit: &Visit, form: PageForm) -> PageSection {
     let section = PageSection::new("Invitations");
-    if visit.web.mail().is_none() {
-        return section.lead(no_mail_text(Language::ENGLISH));
+    if visit.web.email().is_none() {
+        return section.lead(no_email_text(Language::ENGLISH));
     }
     let lead =
         "Each new user with an email address and no password gets a link that is valid for a week.";
@@ -245,9 +245,9 @@ pub(crate) async fn execute(
 }
 
 fn refusal(visit: &Visit, action: Action) -> Option<Reply> {
-    (action != Action::Cancel && visit.web.mail().is_none() && visit.has(Role::HelpDesk)).then(
+    (action != Action::Cancel && visit.web.email().is_none() && visit.has(Role::HelpDesk)).then(
         || {
-            let text = no_mail_text(visit.language);
+            let text = no_email_text(visit.language);
             let page = Page::translated(visit.language, "desk-invitations")
                 .error(StatusCode::UNPROCESSABLE_ENTITY, text);
             Reply::Page(page)
@@ -268,11 +268,11 @@ fn obstacle_text(language: Language, obstacle: InvitationObstacle) -> &'static s
     })
 }
 
-fn no_mail_text(language: Language) -> String {
+fn no_email_text(language: Language) -> String {
     if language != Language::ENGLISH {
         return language.text("desk-no-mail-server").to_owned();
     }
-    problem::sentence(&NO_MAIL_SERVER.replace('`', ""))
+    problem::sentence(&NO_SMTP_SERVER.replace('`', ""))
 }
 
 async fn apply(

@@ -52,7 +52,7 @@ pub(crate) fn login_first(visit: &Visit, route: Path) -> Option<String> {
         | Path::NewApi
         | Path::NewMachine
         | Path::Provider
-        | Path::MailServer
+        | Path::SmtpServer
         | Path::BackupSettings
         | Path::NewSource
         | Path::EditSource

@@ -1,7 +1,7 @@
 //! Web console form with which the help desk resets the second factors of an account.
 
 use quorid_directory::{DirectoryObject, ObjectKind, ObjectSelector};
-use quorid_frontend::factor_reset::FactorResetMailOutcome;
+use quorid_frontend::factor_reset::FactorResetEmailOutcome;
 use quorid_languages::Language;
 use quorid_service::ServiceError;
 
@@ -33,14 +33,14 @@ pub(crate) fn section(language: Language, account: &DirectoryObject) -> PageSect
 
 pub(crate) async fn reset(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let reset = visit.web.reset_factors(&visit.caller, named.clone(), None);
-    let (reset, mail) = reset.await?;
+    let (reset, email) = reset.await?;
     let (reset, language) = (reset.value, visit.language);
-    let text = match mail {
-        FactorResetMailOutcome::NotNeeded => language.text("desk-reset-not-needed").to_owned(),
-        FactorResetMailOutcome::Sent => {
+    let text = match email {
+        FactorResetEmailOutcome::NotNeeded => language.text("desk-reset-not-needed").to_owned(),
+        FactorResetEmailOutcome::Sent => {
             language.format("desk-reset-sent", &[("address", &reset.owner.address)])
         }
-        FactorResetMailOutcome::NotSent(why) => {
+        FactorResetEmailOutcome::NotSent(why) => {
             language.format("desk-reset-not-sent", &[("why", &why.to_string())])
         }
     };

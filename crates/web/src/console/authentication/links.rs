@@ -2,7 +2,7 @@
 //! who has no way to log in yet may choose a passkey or a provider instead. If an LDAP source checks the password, the
 //! link only confirms MFA methods.
 //!
-//! Opening a password link does not use it up, because mail scanners open links too. Only sending the form does. If the
+//! Opening a password link does not use it up, because email scanners open links too. Only sending the form does. If the
 //! response is lost, the form can be sent again: the link is invalid then, but the password in the form is the current
 //! one.
 
@@ -16,10 +16,10 @@ use quorid_directory::{
 use quorid_factors::PasskeyError;
 use quorid_frontend::links::WELCOME;
 use quorid_languages::Language;
-use quorid_outbound::mail::{MailClient, MailError};
+use quorid_outbound::mail::{EmailClient, EmailError};
 use quorid_service::{
     Caller, ChangeRequest, LoginCredentials, NewTokenWithSecret, PasswordChange,
-    PasswordResetLinkAccount, PasswordResetLinkMail, Recipient, SecondFactorError, ServiceError,
+    PasswordResetLinkAccount, PasswordResetLinkEmail, Recipient, SecondFactorError, ServiceError,
     SsoAvailability, TokenCreationRequest, providers::Intent,
 };
 
@@ -36,8 +36,8 @@ use crate::{
     url::Url,
 };
 
-/// Value of the form field `way` that selects delivery of a password link by mail.
-const BY_MAIL: &str = "mail";
+/// Value of the form field `way` that selects delivery of a password link by email.
+const BY_EMAIL: &str = "mail";
 /// Hidden field of the form for a first password. A form that is sent again comes without a valid link to tell that.
 const FIRST: &str = "first";
 /// Query parameter with the provider that a newcomer has chosen.
@@ -58,8 +58,8 @@ pub(crate) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
 /// Creates the form that creates a link.
 pub(crate) fn form(visit: &Visit, account: &DirectoryObject) -> PageForm {
     let address = account.text(MAIL);
-    let may_mail = visit.web.mail().is_some() && !address.is_empty();
-    let ways = may_mail.then(|| {
+    let may_email = visit.web.email().is_some() && !address.is_empty();
+    let ways = may_email.then(|| {
         HtmlFormField::new("way", visit.language.text("desk-link-delivery"), "")
             .with_help(
                 visit
@@ -68,7 +68,7 @@ pub(crate) fn form(visit: &Visit, account: &DirectoryObject) -> PageForm {
             )
             .with_choices(vec![
                 ("page", visit.language.text("desk-link-here")),
-                (BY_MAIL, visit.language.text("desk-link-by-mail")),
+                (BY_EMAIL, visit.language.text("desk-link-by-mail")),
             ])
     });
     PageForm::new(
@@ -86,16 +86,16 @@ fn title(link: &NewTokenWithSecret) -> &'static str {
     }
 }
 
-/// Creates a password link for an account, and shows the link once or sends it by mail.
+/// Creates a password link for an account, and shows the link once or sends it by email.
 pub(crate) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let new = TokenCreationRequest::password_link(named.clone(), None, None, None);
     let created = visit.service().tokens().create(&visit.caller, new).await?;
     let shown = &created.value.shown;
     let mut unsent = None;
-    if let Some(mail) = &visit.web.mail()
-        && visit.form.get("way") == BY_MAIL
+    if let Some(email) = &visit.web.email()
+        && visit.form.get("way") == BY_EMAIL
     {
-        match send(visit, mail, named, &created.value).await? {
+        match send(visit, email, named, &created.value).await? {
             Ok(page) => return Ok(Reply::Page(page)),
             Err(why) => unsent = Some(why),
         }
@@ -130,22 +130,22 @@ pub(crate) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Repl
     }))
 }
 
-/// Sends a password link to the mail address of the account. Returns the page that confirms the sending.
+/// Sends a password link to the email address of the account. Returns the page that confirms the sending.
 async fn send(
     visit: &Visit,
-    mail: &MailClient,
+    email: &EmailClient,
     named: &ObjectSelector,
     created: &NewTokenWithSecret,
-) -> Result<Result<Page, MailError>, ServiceError> {
+) -> Result<Result<Page, EmailError>, ServiceError> {
     let token = &created.shown.token;
     let account = visit.reading().await?.find(named)?;
-    let link = PasswordResetLinkMail {
+    let link = PasswordResetLinkEmail {
         recipient: account.as_ref().map(Recipient::new).unwrap_or_default(),
         code: created.text.clone(),
         expires: token.expires.unwrap_or(token.created.time),
         only_confirms: created.only_confirms,
     };
-    let sent = password_reset::post(&visit.web, mail, &link).await;
+    let sent = password_reset::post(&visit.web, email, &link).await;
     Ok(sent.map(|()| {
         let text = visit
             .language

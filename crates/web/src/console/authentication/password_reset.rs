@@ -1,11 +1,11 @@
-//! Web console form for forgotten passwords, which sends a link by mail. The response is the same whether or not the
-//! account exists, and does not wait for the mail, so that it does not reveal which accounts exist.
+//! Web console form for forgotten passwords, which sends a link by email. The response is the same whether or not the
+//! account exists, and does not wait for the email, so that it does not reveal which accounts exist.
 
 use std::sync::Arc;
 
 use quorid_languages::Language;
-use quorid_outbound::mail::{Email, MailClient, MailError, PAUSES};
-use quorid_service::{Caller, PasswordResetLinkMail};
+use quorid_outbound::mail::{Email, EmailClient, EmailError, PAUSES};
+use quorid_service::{Caller, PasswordResetLinkEmail};
 use tokio::time::sleep;
 use tracing::{info, warn};
 
@@ -36,13 +36,13 @@ pub(crate) fn answer(
     )])
 }
 
-/// Mails a link in the language of the account, or else in that of the page.
+/// Emails a link in the language of the account, or else in that of the page.
 async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
-    let Some(mail) = &web.mail() else {
+    let Some(email_client) = &web.email() else {
         return;
     };
-    // The server sends no further mail if too many already wait for the mail server.
-    let Some(_place) = mail.place() else {
+    // The server sends no further email if too many already wait for the SMTP server.
+    let Some(_place) = email_client.place() else {
         warn!(
             event = "mail_failed",
             "email not sent: too many emails are queued for the mail server"
@@ -52,7 +52,7 @@ async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
     let mut link = match web
         .service
         .passwords()
-        .create_reset_mail(caller, named)
+        .create_reset_email(caller, named)
         .await
     {
         Ok(Some(link)) => link,
@@ -66,7 +66,7 @@ async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
         link.recipient.locale = language.tag().to_owned();
     }
     let mut pauses = PAUSES.into_iter();
-    while let Err(why) = post(web, mail, &link).await {
+    while let Err(why) = post(web, email_client, &link).await {
         match pauses.next() {
             Some(pause) if why.may_pass() => sleep(pause).await,
             Some(_) | None => return,
@@ -74,15 +74,15 @@ async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
     }
 }
 
-/// Sends a password link by mail and logs the result. There is no metric for such mails, because metrics are public and
+/// Sends a password link by email and logs the result. There is no metric for such emails, because metrics are public and
 /// would reveal which accounts exist.
 pub(crate) async fn post(
     web: &Web,
-    mail: &MailClient,
-    link: &PasswordResetLinkMail,
-) -> Result<(), MailError> {
-    let language = mail.language(&link.recipient.locale);
-    let brand = mail.brand(&web.service);
+    email_client: &EmailClient,
+    link: &PasswordResetLinkEmail,
+) -> Result<(), EmailError> {
+    let language = email_client.language(&link.recipient.locale);
+    let brand = email_client.brand(&web.service);
     let site = [("site", brand.name.as_str())];
     let (subject, lead, button) = if link.only_confirms {
         let lead = ["password-at-source", "link-confirm-lead"].map(|id| language.text(id));
@@ -95,10 +95,12 @@ pub(crate) async fn post(
         .greet(&link.recipient.name)
         .paragraph(&lead)
         .fact(language.text("email-username"), &link.recipient.login_name)
-        .button(language.text(button), &web.mailed_link(&link.code))
-        .expiry(link.expires, mail.time_left_ms(link.expires))
+        .button(language.text(button), &web.emailed_link(&link.code))
+        .expiry(link.expires, email_client.time_left_ms(link.expires))
         .note(language.text("reset-email-note"));
-    let sent = mail.send(&link.recipient.address, &brand, &email).await;
+    let sent = email_client
+        .send(&link.recipient.address, &brand, &email)
+        .await;
     match &sent {
         Ok(()) => {
             info!(

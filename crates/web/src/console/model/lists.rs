@@ -107,7 +107,7 @@ async fn total(
 
 /// Creates the search form, with a filter for each column that the visitor sees.
 fn form(language: Language, query: &ListQuery, columns: &[ListColumn]) -> PageForm {
-    let label = if columns.contains(&ListColumn::Mail) {
+    let label = if columns.contains(&ListColumn::Email) {
         language.text("desk-name-and-mail")
     } else {
         language.text("desk-name")

@@ -164,7 +164,7 @@ fn action(visit: &Visit, check: &Check) -> Option<PageLink> {
         Topic::Backups => PageLink::new("Set up backups", Url::Backups),
         Topic::Sources => PageLink::new("Show sources", Url::Sources),
         Topic::Email if is_setup => PageLink::new("Show users", Url::Accounts),
-        Topic::Email => PageLink::new("Set up email", Url::Mail),
+        Topic::Email => PageLink::new("Set up email", Url::Email),
         Topic::Organization => PageLink::new("Set the name", Url::Appearance),
         Topic::Users => PageLink::new("Import users", Url::Import),
         Topic::Apps => PageLink::new("Add an app", Url::NewApp),

@@ -1,9 +1,9 @@
-//! Web console pages on which admins see and change the mail settings, and send a test mail.
+//! Web console pages on which admins see and change the email settings, and send a test email.
 
 use http::StatusCode;
 use quorid_api::proto::{self, ChangeSiteRequest};
 use quorid_directory::MAIL;
-use quorid_outbound::mail::{MailSettings, MailTlsMode};
+use quorid_outbound::mail::{EmailSettings, MailTlsMode};
 use quorid_service::ServiceError;
 
 use crate::{
@@ -12,15 +12,15 @@ use crate::{
     url::Url,
 };
 
-/// Shows the page, after sending the test mail that its form asks for.
+/// Shows the page, after sending the test email that its form asks for.
 pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     let page = Page::new("Email")
         .lead("Quorid sends invitations, password reset links and security alerts by email.");
-    let Some(mail) = visit.web.mail() else {
+    let Some(email) = visit.web.email() else {
         let section = PageSection::new("Email is not set up")
             .lead(format!("The server {} sends no email.", visit.web.name));
         return Ok(Reply::Page(
-            page.button("Set up email", Url::MailServer)
+            page.button("Set up email", Url::SmtpServer)
                 .section(section),
         ));
     };
@@ -28,13 +28,13 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         "saved" => page.with_success("Saved for all servers. Now send a test email."),
         _ => page,
     };
-    let page = page.link("Edit settings", Url::MailServer);
+    let page = page.link("Edit settings", Url::SmtpServer);
     let page = if visit.is_form() {
         send(visit, page).await?
     } else {
         page
     };
-    let page = page.section(facts(visit, &mail.settings));
+    let page = page.section(facts(visit, &email.settings));
     Ok(Reply::Page(page.section(test_form(visit))))
 }
 
@@ -55,22 +55,22 @@ async fn send(visit: &Visit, page: Page) -> Result<Page, ServiceError> {
     })
 }
 
-/// Shows or saves the form for the site's mail server.
+/// Shows or saves the form for the site's SMTP server.
 pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     const TITLE: &str = "SMTP server";
     if let Some(page) = site::without_sso(visit, TITLE) {
         return Ok(page.into());
     }
     let stored = visit.web.site(&visit.caller).await?.value;
-    let mut mail = stored.mail.unwrap_or_default();
+    let mut email = stored.mail.unwrap_or_default();
     let mut invalid = None;
     let fields = form_fields(
         visit,
-        &mut mail,
+        &mut email,
         !stored.mail_secret_fingerprint.is_empty(),
         &mut invalid,
     );
-    let form = PageForm::new(Url::MailServer, "Test and save").fields(fields);
+    let form = PageForm::new(Url::SmtpServer, "Test and save").fields(fields);
     let own = stored
         .report
         .unwrap_or_default()
@@ -87,62 +87,62 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
         return Ok(page.into());
     }
     let request = ChangeSiteRequest {
-        mail: Some(if mail.server.is_empty() {
+        mail: Some(if email.server.is_empty() {
             proto::MailSettings::default()
         } else {
-            mail
+            email
         }),
         mail_secret: visit.form.get(site::SECRET).to_owned(),
         ..ChangeSiteRequest::default()
     };
     Ok(match site::save(visit, &request, invalid).await? {
-        Ok(()) => Reply::To(Url::Mail.done("saved")),
+        Ok(()) => Reply::To(Url::Email.done("saved")),
         Err((status, text)) => page.error(status, text).into(),
     })
 }
 
 fn form_fields(
     visit: &Visit,
-    mail: &mut proto::MailSettings,
+    email: &mut proto::MailSettings,
     has_secret: bool,
     invalid: &mut Option<String>,
 ) -> Vec<HtmlFormField> {
     let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
     bound
-        .text("server", "Host and port", &mut mail.server)
+        .text("server", "Host and port", &mut email.server)
         .help("For example, mail.example.org:587. Leave it empty to turn off email.");
     bound
-        .text("tls", "Encryption", &mut mail.tls)
+        .text("tls", "Encryption", &mut email.tls)
         .input(FormInputType::choice([
             ("starttls", "STARTTLS, as on port 587"),
             ("implicit", "TLS, as on port 465"),
             ("none", "none, for a relay on each server's host"),
         ]));
     bound
-        .text("from", "Sender", &mut mail.from)
+        .text("from", "Sender", &mut email.from)
         .help("For example, id@example.org.");
     bound
-        .text("user", "Username", &mut mail.user)
+        .text("user", "Username", &mut email.user)
         .help("Leave it empty if the SMTP server needs no login.");
     bound.add(site::secret_field("Password or client secret", has_secret));
     site::number(
         &mut bound,
         ("rate", "Invitations per minute (600 if empty)"),
-        &mut mail.invitations_per_minute,
+        &mut email.invitations_per_minute,
         invalid,
     );
     bound
-        .text("token-address", "Token endpoint", &mut mail.token_address)
+        .text("token-address", "Token endpoint", &mut email.token_address)
         .first_of("Only for XOAUTH2");
-    bound.text("client-id", "Client ID", &mut mail.client_id);
-    bound.text("scope", "Scopes", &mut mail.scope);
+    bound.text("client-id", "Client ID", &mut email.client_id);
+    bound.text("scope", "Scopes", &mut email.scope);
     if let Some(field) = confirmation::field(visit) {
         bound.add(field).first_of("Confirmation");
     }
     bound.fields
 }
 
-fn facts(visit: &Visit, settings: &MailSettings) -> PageSection {
+fn facts(visit: &Visit, settings: &EmailSettings) -> PageSection {
     let encryption = match settings.tls {
         MailTlsMode::Starttls => "STARTTLS",
         MailTlsMode::Implicit => "TLS",
@@ -172,7 +172,7 @@ fn test_form(visit: &Visit) -> PageSection {
     let own = visit.visitor.account.texts(MAIL).next();
     let to = visit.form.find("to").or(own).unwrap_or_default();
     PageSection::new("Test").form(
-        PageForm::new(Url::Mail, "Send a test email").field(
+        PageForm::new(Url::Email, "Send a test email").field(
             HtmlFormField::new("to", "Email address", to)
                 .required()
                 .with_autocomplete("email"),

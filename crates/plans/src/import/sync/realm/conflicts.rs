@@ -89,7 +89,7 @@ impl Conflicts {
         Claim {
             subject: user.subject.clone(),
             username: user.account.login_name.clone(),
-            email_key: user.mail().map(email_key),
+            email_key: user.email().map(email_key),
         }
     }
 

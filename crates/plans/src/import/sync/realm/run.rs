@@ -130,7 +130,7 @@ impl RealmPlan {
         }
         let resolution = self.resolutions.get(&row);
         if let Some(why) = resolution.and_then(|resolution| resolution.email.as_ref()) {
-            user.lose_mail(why);
+            user.lose_email(why);
         }
         // A dry run cannot validate a record that waits for a deletion or a restore.
         let waits = resolution == Some(&Resolution::default())

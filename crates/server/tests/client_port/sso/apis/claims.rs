@@ -193,14 +193,20 @@ async fn a_login_ends_when_its_subject_would_change() {
     let apis = Apis::start().await;
     let by_id = apis.log_in(&apis.gitea, &[]).await;
     apis.set("gitea", "subject", "mail").await;
-    let by_mail = apis.log_in(&apis.gitea, &[]).await;
+    let by_email = apis.log_in(&apis.gitea, &[]).await;
     assert_eq!(apis.http().user_info(&by_id["access_token"]).await.0, 401);
-    assert_eq!(apis.http().user_info(&by_mail["access_token"]).await.0, 200);
+    assert_eq!(
+        apis.http().user_info(&by_email["access_token"]).await.0,
+        200
+    );
     apis.set("ana", "mail", "root@example.org").await;
-    assert_eq!(apis.http().user_info(&by_mail["access_token"]).await.0, 401);
+    assert_eq!(
+        apis.http().user_info(&by_email["access_token"]).await.0,
+        401
+    );
     assert_eq!(
         apis.gitea
-            .refresh(apis.http(), &by_mail["refresh_token"])
+            .refresh(apis.http(), &by_email["refresh_token"])
             .await
             .0,
         400

@@ -100,12 +100,12 @@ async fn the_list_has_factors_unused_codes_devices_and_the_lock_of_codes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reset_mails_the_owner_and_its_retry_keeps_newer_factors() {
-    let (server, mut mails) = mail::with_mail(MailTlsMode::Starttls).await;
+async fn a_reset_emails_the_owner_and_its_retry_keeps_newer_factors() {
+    let (server, mut emails) = mail::with_email(MailTlsMode::Starttls).await;
     let (testbed, _, _) = ana_with_totp(SsoTestbed::with(vec![server]).await).await;
     assert!(dry_run_finds_factors(&testbed).await);
     assert_eq!(factors_of_ana(&testbed).await.factors.len(), 1);
-    assert!(mails.is_empty());
+    assert!(emails.is_empty());
 
     let request = reset_request();
     let first = reset(&testbed, request.clone()).await;
@@ -117,7 +117,7 @@ async fn a_reset_mails_the_owner_and_its_retry_keeps_newer_factors() {
         mail_error: String::new(),
     };
     assert_eq!(first, expected);
-    let text = mail::next(&mut mails).await;
+    let text = mail::next(&mut emails).await;
     for part in [
         "To: ana@example.org",
         "Subject: Your MFA methods were reset",
@@ -130,7 +130,7 @@ async fn a_reset_mails_the_owner_and_its_retry_keeps_newer_factors() {
     assert_eq!((listed.factors.len(), listed.recovery_codes_left), (0, 0));
     let second = reset(&testbed, reset_request()).await;
     assert_eq!((second.had_factors, second.mail_sent), (false, false));
-    assert!(mails.is_empty());
+    assert!(emails.is_empty());
 
     let mut browser = testbed.browser_of_ana().await;
     TestTotpApp::add(&testbed, &mut browser, "/console/factors/totp").await;
@@ -139,8 +139,8 @@ async fn a_reset_mails_the_owner_and_its_retry_keeps_newer_factors() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_reset_is_valid_if_its_mail_is_refused_and_says_why() {
-    let (server, mails) = mail::with_mail(MailTlsMode::Implicit).await;
+async fn a_reset_is_valid_if_its_email_is_refused_and_says_why() {
+    let (server, emails) = mail::with_email(MailTlsMode::Implicit).await;
     let (testbed, _, _) = ana_with_totp(SsoTestbed::with(vec![server]).await).await;
     testbed.set("ana", "mail", "gone@example.org").await;
 
@@ -148,7 +148,7 @@ async fn a_reset_is_valid_if_its_mail_is_refused_and_says_why() {
 
     assert_eq!((reset.had_factors, reset.mail_sent), (true, false));
     assert!(reset.mail_error.contains("no such mailbox"), "{reset:?}");
-    assert!(mails.is_empty());
+    assert!(emails.is_empty());
     assert_eq!(factors_of_ana(&testbed).await.factors, []);
 }
 

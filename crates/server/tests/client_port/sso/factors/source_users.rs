@@ -93,7 +93,7 @@ async fn an_admins_link_confirms_a_method_once_and_only_in_its_browser() {
 
 #[tokio::test]
 async fn an_emailed_link_says_where_the_password_is_reset_and_leads_to_the_app() {
-    let (server, mut mails) = mail::with_mail(MailTlsMode::Implicit).await;
+    let (server, mut emails) = mail::with_email(MailTlsMode::Implicit).await;
     let testbed = SsoTestbed::with(vec![server]).await;
     let mut browser = testbed.browser();
     let (_, page) = browser.open("/console/forgotten").await.page();
@@ -118,9 +118,9 @@ async fn an_emailed_link_says_where_the_password_is_reset_and_leads_to_the_app()
     browser
         .press(&page, "Send the link", &[("name", "ana")])
         .await;
-    let mailed = mail::next(&mut mails).await;
-    assert!(mailed.contains("Change it there"), "{mailed}");
-    let (_, page) = browser.open(mail::link(&mailed)).await.page();
+    let emailed = mail::next(&mut emails).await;
+    assert!(emailed.contains("Change it there"), "{emailed}");
+    let (_, page) = browser.open(mail::link(&emailed)).await.page();
     let (_, page) = browser.press(&page, "Continue", &[]).await.page();
 
     let code = log_in(&mut browser, &page, &mut passkey).await.code();

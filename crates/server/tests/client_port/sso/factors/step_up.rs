@@ -127,8 +127,8 @@ async fn an_exchange_does_not_make_an_unconfirmed_factor_count_at_another_api() 
 }
 
 #[tokio::test]
-async fn a_mailed_link_leads_through_the_enrolment_to_the_app() {
-    let (server, mut mails) = mail::with_mail(MailTlsMode::Implicit).await;
+async fn an_emailed_link_leads_through_the_enrolment_to_the_app() {
+    let (server, mut emails) = mail::with_email(MailTlsMode::Implicit).await;
     let testbed = SsoTestbed::with(vec![server]).await;
     let step_up = testbed.gitea.authorization(&[MFA, ("max_age", "0")]);
     let mut browser = testbed.browser();
@@ -142,9 +142,9 @@ async fn a_mailed_link_leads_through_the_enrolment_to_the_app() {
     browser
         .press(&page, "Send the link", &[("name", "ana")])
         .await;
-    let mailed = mail::next(&mut mails).await;
-    assert!(mailed.contains(&format!("{ISSUER}/console/")), "{mailed}");
-    let (_, page) = browser.use_link(mail::link(&mailed)).await.page();
+    let emailed = mail::next(&mut emails).await;
+    assert!(emailed.contains(&format!("{ISSUER}/console/")), "{emailed}");
+    let (_, page) = browser.use_link(mail::link(&emailed)).await.page();
     let code = enrol_and_continue(&testbed, &mut browser, &page).await;
 
     assert_eq!(

@@ -38,7 +38,7 @@ fn deletion(username: &str) -> DeleteAccountRequest {
 
 /// CVE-2026-56666 of Zitadel.
 #[tokio::test(flavor = "multi_thread")]
-async fn an_equal_mail_address_or_name_never_links() {
+async fn an_equal_email_address_or_name_never_links() {
     let site = Site::start().await;
     site.set("ana", "mail", "lima@example.org").await;
     for name in ["ana", "lima", "LIMA"] {

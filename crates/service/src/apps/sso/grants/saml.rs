@@ -57,7 +57,7 @@ impl SsoApp {
                 .collect(),
             format: match Subject::chosen_by(app) {
                 Subject::Id | Subject::Former => NameFormat::Persistent,
-                Subject::Mail => NameFormat::Mail,
+                Subject::Email => NameFormat::Email,
                 Subject::Username => NameFormat::Unspecified,
             },
             has_subject: !app.values(SUBJECT).is_empty(),

@@ -8,7 +8,7 @@ use quorid_service::{
     ShownInvitation,
 };
 
-use super::{Action, Tally, no_mail_text, obstacle_text};
+use super::{Action, Tally, no_email_text, obstacle_text};
 use crate::{
     console::{Reply, model::subject::path, visit::Visit},
     html::{
@@ -18,7 +18,7 @@ use crate::{
     url::Url,
 };
 
-/// Number of invitations on a page. Each has two forms, and perhaps an error of the mail server.
+/// Number of invitations on a page. Each has two forms, and perhaps an error of the SMTP server.
 const ROWS: usize = 25;
 
 pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
@@ -31,8 +31,8 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
         .lead(visit.language.text("desk-invitations-lead"))
         .with_success(&result_text(visit));
     page = with_actions(page, visit, counts);
-    if visit.web.mail().is_none() {
-        page = page.error(StatusCode::OK, no_mail_text(visit.language));
+    if visit.web.email().is_none() {
+        page = page.error(StatusCode::OK, no_email_text(visit.language));
     } else if let Some(why) = deferral(visit).await? {
         let text = visit
             .language
@@ -63,7 +63,7 @@ async fn list(
     Ok(listed.await?.value)
 }
 
-/// The error of a deferred mail.
+/// The error of a deferred email.
 async fn deferral(visit: &Visit) -> Result<Option<String>, ServiceError> {
     let deferred = list(visit, &[InvitationStage::Deferred], None, 1).await?;
     Ok(deferred.page.items.first().map(ShownInvitation::reason))
@@ -71,12 +71,12 @@ async fn deferral(visit: &Visit) -> Result<Option<String>, ServiceError> {
 
 /// Adds the links to the pages that confirm an action on all invitations.
 fn with_actions(mut page: Page, visit: &Visit, counts: InvitationCounts) -> Page {
-    let (mails, ended) = (visit.web.mail().is_some(), counts.sent + counts.failed);
+    let (emails, ended) = (visit.web.email().is_some(), counts.sent + counts.failed);
     let to = |action: Action| url(None, &[format!("{ACTION}={action}")]);
-    if mails {
+    if emails {
         page = page.button(visit.language.text("desk-invite-all"), to(Action::Invite));
     }
-    if mails && ended > 0 {
+    if emails && ended > 0 {
         page = page.link(
             visit.language.text("desk-send-all-again"),
             to(Action::InviteAgain),
@@ -178,7 +178,7 @@ fn row(
     } else {
         stage_text(visit.language, stage)
     };
-    let may_repeat = visit.web.mail().is_some() && !InvitationStage::QUEUED.contains(&stage);
+    let may_repeat = visit.web.email().is_some() && !InvitationStage::QUEUED.contains(&stage);
     vec![
         HtmlTableCell::link(&shown.login_name, path(ObjectKind::User, id).into()),
         HtmlTableCell::text(&shown.invitation.address),

@@ -27,7 +27,7 @@ const MEMBERS_MAX: usize = 1_000;
 pub(super) enum ListColumn {
     Username,
     FullName,
-    Mail,
+    Email,
     Department,
     State,
     Mfa,
@@ -43,7 +43,7 @@ impl ListColumn {
     const OF_ACCOUNTS: [Self; 7] = [
         Self::Username,
         Self::FullName,
-        Self::Mail,
+        Self::Email,
         Self::Department,
         Self::State,
         Self::Mfa,
@@ -104,7 +104,7 @@ impl ListColumn {
         match self {
             Self::Username => ("login_name", "profile-login-name"),
             Self::FullName => ("real_name", "desk-name"),
-            Self::Mail => ("mail", "desk-mail"),
+            Self::Email => ("mail", "desk-mail"),
             Self::Department => ("department", "profile-department"),
             Self::State => ("state", "desk-state"),
             Self::Mfa => ("mfa", "desk-mfa"),
@@ -120,7 +120,7 @@ impl ListColumn {
     fn attribute(self) -> Option<AttributeNumber> {
         match self {
             Self::FullName => Some(REAL_NAME),
-            Self::Mail => Some(MAIL),
+            Self::Email => Some(MAIL),
             Self::Department => Some(DEPARTMENT),
             Self::Description => Some(DESCRIPTION),
             Self::Roles => Some(ROLE),
@@ -147,7 +147,7 @@ impl ListColumn {
             }
             (Self::Roles, _) => HtmlTableCell::lines(role_labels(language, object)),
             _ => HtmlTableCell {
-                is_clipped: self == Self::Mail,
+                is_clipped: self == Self::Email,
                 ..HtmlTableCell::lines(self.lines(reading, object)?)
             },
         })

@@ -85,7 +85,7 @@ pub(super) struct ListQuery {
     pub(super) kind: ListKind,
     /// Whether accounts of every type match, as in the search for a group's members.
     pub(super) includes_all_accounts: bool,
-    /// Parts of names or mail addresses, in any order.
+    /// Parts of names or email addresses, in any order.
     pub(super) text: String,
     pub(super) group: String,
     pub(super) department: String,

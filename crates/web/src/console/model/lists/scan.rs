@@ -150,7 +150,7 @@ impl ListScan<'_> {
         })
     }
 
-    /// The beginnings that an index finds: of a name, of a mail address, and of a family name in the text's last word.
+    /// The beginnings that an index finds: of a name, of an email address, and of a family name in the text's last word.
     fn prefixes(&self) -> Vec<(AttributeNumber, String)> {
         let text = &self.query.text;
         if self.query.is_of_groups() {

@@ -70,7 +70,7 @@ impl SelectionAction {
 
 /// Creates the form below a list. The boxes in the list's rows belong to it.
 pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
-    let can_invite = query.kind == ListKind::Users && visit.web.mail().is_some();
+    let can_invite = query.kind == ListKind::Users && visit.web.email().is_some();
     let actions = SelectionAction::iter()
         .filter(|action| *action != SelectionAction::Invite || can_invite)
         .map(|action| (action.into(), visit.language.text(action.words().0)));

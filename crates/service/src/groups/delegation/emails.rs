@@ -1,4 +1,4 @@
-//! The leader's side of the queue of mails about delegated groups.
+//! The leader's side of the queue of emails about delegated groups.
 
 use quorid_directory::{
     DirectoryObject, ObjectId, ObjectView as _, Operation, StateView as _, Time,
@@ -10,25 +10,25 @@ use quorid_storage::Fault;
 use super::{Offer, ShownRequest, due_members, show};
 use crate::{Delegation, Recipient, ServiceError};
 
-/// Maximum number of owners who get one mail. An owning group may have everybody in it.
+/// Maximum number of owners who get one email. An owning group may have everybody in it.
 const OWNERS_MAX: usize = 50;
 
 /// The content and the recipients of a notice.
 #[derive(Debug)]
-pub struct GroupMail {
+pub struct GroupEmail {
     /// Id of the group.
     pub group: ObjectId,
     /// Name of the group.
     pub group_name: String,
     /// The group with the apps that a request for it gives.
     pub access: String,
-    /// The occasion of the mail.
+    /// The occasion of the email.
     pub topic: Topic,
-    /// Each gets a mail of their own.
+    /// Each gets an email of their own.
     pub recipients: Vec<Recipient>,
 }
 
-/// The subject of a [`GroupMail`].
+/// The subject of a [`GroupEmail`].
 #[derive(Debug)]
 pub enum Topic {
     /// Somebody asks for membership.
@@ -63,8 +63,8 @@ impl Delegation<'_> {
         self.service.node.read()?.next_group_notice(after)
     }
 
-    /// The mail for a notice; `None` if there is nothing to tell.
-    pub fn group_mail(self, notice: Notice) -> Result<Option<GroupMail>, ServiceError> {
+    /// The email for a notice; `None` if there is nothing to tell.
+    pub fn group_email(self, notice: Notice) -> Result<Option<GroupEmail>, ServiceError> {
         let view = self.service.node.read()?;
         let id = match notice {
             Notice::Asked(key) | Notice::Answered(key) => key.group,
@@ -84,7 +84,7 @@ impl Delegation<'_> {
         if let Notice::Asked(key) = notice {
             accounts.retain(|owner| owner.id != key.account);
         }
-        Ok(Some(GroupMail {
+        Ok(Some(GroupEmail {
             group: id,
             group_name: group.group_name().to_owned(),
             access: Offer::title(self.offer(&id)?.as_ref(), group.group_name()),
@@ -100,7 +100,7 @@ impl Delegation<'_> {
     /// Removes a notice from the queue. Fails unless this server is the leader.
     pub async fn finish_group_notice(self, notice: Notice) -> Result<(), ServiceError> {
         self.service
-            .propose_own(Operation::Delegation(Step::Mailed(notice)))
+            .propose_own(Operation::Delegation(Step::Emailed(notice)))
             .await
     }
 }
