@@ -26,11 +26,11 @@ impl SimCertificateFolder {
             .context("making a folder for certificates")?;
         let folder = Self(folder);
         let key = KeyPair::generate_for(&PKCS_ED25519)?;
-        let mut authority = params("Simulated CA", "quorid-ca", 1);
-        authority.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        authority.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-        folder.write("ca", &authority.self_signed(&key)?.pem(), &key)?;
-        let issuer = Issuer::new(authority, key);
+        let mut ca = params("Simulated CA", "quorid-ca", 1);
+        ca.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
+        ca.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+        folder.write("ca", &ca.self_signed(&key)?.pem(), &key)?;
+        let issuer = Issuer::new(ca, key);
         for (serial, name) in (2..).zip(servers) {
             let mut leaf = params(name, SERVER_UNIT, serial);
             leaf.subject_alt_names = [(*name).to_owned(), peer_server_name(name)]

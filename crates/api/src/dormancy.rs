@@ -1,4 +1,4 @@
-//! Dormant accounts.
+//! Inactive accounts.
 
 use std::time::Duration;
 

@@ -12,8 +12,8 @@ use rustls_pki_types::{
     pem::{self, PemObject},
 };
 
-const AUTHORITY: &str = "the CA certificate";
-/// Maximum size of a PEM file. All public authorities together have a few hundred KiB.
+const CA: &str = "the CA certificate";
+/// Maximum size of a PEM file. All public CAs together have a few hundred KiB.
 const BYTES_MAX: usize = 4 << 20;
 
 /// Error for a PEM file that is missing, unreadable or has the wrong content.
@@ -67,25 +67,25 @@ pub fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, PemError> {
 }
 
 /// Reads the trusted certificate authorities from a PEM file. The file may contain several, such as
-/// an old authority and its successor.
+/// an old CA and its successor.
 pub fn trusted(path: &Path) -> Result<RootCertStore, PemError> {
     roots(path, &authorities(path)?)
 }
 
-/// Reads the certificates of the authorities in a PEM file, in their order. Fails if the file
+/// Reads the certificates of the CAs in a PEM file, in their order. Fails if the file
 /// contains none.
 pub fn authorities(path: &Path) -> Result<Vec<CertificateDer<'static>>, PemError> {
-    certificates(AUTHORITY, path)
+    certificates(CA, path)
 }
 
-/// Creates a certificate store that trusts these authorities. `path` is the file from which they
+/// Creates a certificate store that trusts these CAs. `path` is the file from which they
 /// were read; error messages name it.
 pub fn roots(path: &Path, authorities: &[CertificateDer<'_>]) -> Result<RootCertStore, PemError> {
     let mut roots = RootCertStore::empty();
     for certificate in authorities {
         roots
             .add(certificate.clone().into_owned())
-            .map_err(|error| PemError::new(AUTHORITY, path, error))?;
+            .map_err(|error| PemError::new(CA, path, error))?;
     }
     Ok(roots)
 }

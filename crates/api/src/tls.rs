@@ -50,7 +50,7 @@ impl ClientTls {
 /// Action with which the user can fix a failed TLS handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Remedy {
-    /// The user must configure the certificate of the cluster's own authority as trusted.
+    /// The user must configure the certificate of the cluster's own CA as trusted.
     Authority,
     /// The user must correct the clocks of both machines, or renew the server's certificate.
     Dates,
@@ -59,7 +59,7 @@ pub enum Remedy {
     Name,
     /// The user must use the server's port for clients. Another service answers at this port.
     Port,
-    /// The user must use a valid client certificate from the cluster's authority.
+    /// The user must use a valid client certificate from the cluster's CA.
     OwnCertificate,
     /// The user must use an admin's certificate.
     Operator,

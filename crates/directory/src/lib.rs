@@ -27,7 +27,7 @@ pub use accounts::{
         cancellation_obstacle, invitation_obstacle,
     },
     account_type::AccountType,
-    dormancy::Dormancy,
+    dormancy::InactivityState,
     holds::{Hold, KEYCLOAK_SOURCE},
     invitation::{INVITED_USERNAME_PREFIX, is_unused_invitation},
     last_login::should_store_login,
@@ -48,8 +48,8 @@ pub use apps::{
     levels, lifetime, options as app_options,
     rules::{STANDARD_CLAIMS, Violation},
     sso::{
-        LoginPageAppearance, LogoutNotice, NoticeSubject, SigningKeyRotationStep, SsoConfiguration,
-        SsoSigningKey,
+        BackchannelLogout, LoginPageAppearance, NoticeSubject, SigningKeyRotationStep,
+        SsoConfiguration, SsoSigningKey,
     },
 };
 pub use authentication::{

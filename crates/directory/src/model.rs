@@ -137,7 +137,7 @@ impl ClientAddress {
         Self("-".to_owned())
     }
 
-    /// Marks a command that a server proposes for no client. Its principal is unauthenticated, so it has no rights.
+    /// Marks a command that a server proposes for no client. Its principal is unauthenticated, so it has no permissions.
     pub fn server() -> Self {
         Self(Self::SERVER.to_owned())
     }
@@ -251,7 +251,7 @@ impl CommonName {
     pub const CHARS_MAX: usize = 64;
 
     /// Converts the common name in a certificate. A long name is truncated and control characters are replaced. That is
-    /// safe because the name is only displayed and grants no rights.
+    /// safe because the name is only displayed and grants no permissions.
     pub fn of_certificate(common_name: &str) -> Self {
         let shown = common_name.chars().take(Self::CHARS_MAX);
         let shown = shown.map(|c| if c.is_control() { '\u{fffd}' } else { c });

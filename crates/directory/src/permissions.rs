@@ -1,4 +1,4 @@
-//! Rights of clients. Groups grant roles to their members, and roles grant rights. The check uses the groups and roles
+//! Permissions of clients. Groups grant roles to their members, and roles grant permissions. The check uses the groups and roles
 //! in the state to which a command is applied, so a revoked right has no effect on later commands.
 //!
 //! An object is *privileged* if it is a group with a role, or a member of one, directly or through other groups. So
@@ -43,7 +43,7 @@
 //! itself refuses what needs an open directory, and what the last column allows, because
 //! the state does not contain that configuration.
 //!
-//! A client with a token has the rights of the token's account, as far as the token's scope allows.
+//! A client with a token has the permissions of the token's account, as far as the token's scope allows.
 //! An API token that a password alone has created carries no role. No token can change the password
 //! of its own account, create other tokens or delete its own account, because the effect would
 //! outlive the token. But a user without a password sets one, and creates tokens, in a session
@@ -117,7 +117,7 @@ impl Role {
         Self::Operator,
     ];
 
-    /// Whether this role has all rights of another.
+    /// Whether this role has all permissions of another.
     pub fn includes(self, other: Self) -> bool {
         self >= other && (self, other) != (Self::HelpDesk, Self::Auditor)
     }
@@ -133,7 +133,7 @@ impl Role {
     }
 }
 
-/// Formats all roles that include the rights of this role, such as `user managers and admins`.
+/// Formats all roles that include the permissions of this role, such as `user managers and admins`.
 impl fmt::Display for Role {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -146,7 +146,7 @@ impl fmt::Display for Role {
     }
 }
 
-/// An operation for which the client's rights are checked.
+/// An operation for which the client's permissions are checked.
 #[derive(Debug, Clone, Copy)]
 pub enum Action<'a> {
     /// Creating an object of this kind with these attributes.
@@ -206,7 +206,7 @@ pub fn authorize<O: ObjectView>(
     principal: &Principal,
     action: Action<'_>,
 ) -> Result<Result<(), Rejection>, O::Error> {
-    match check_rights(objects, now, principal, action) {
+    match check_permissions(objects, now, principal, action) {
         Ok(()) => Ok(Ok(())),
         Err(ExecutionError::Rejected(rejection)) => Ok(Err(rejection)),
         Err(ExecutionError::ReadFailed(error)) => Err(error),
@@ -336,7 +336,7 @@ pub(crate) fn own_roles(group: &DirectoryObject) -> impl Iterator<Item = Role> {
 }
 
 /// Like [`authorize`], but returns both kinds of errors in one type, so that `?` works.
-pub(crate) fn check_rights<O: ObjectView>(
+pub(crate) fn check_permissions<O: ObjectView>(
     objects: &O,
     now: Time,
     principal: &Principal,
@@ -436,7 +436,7 @@ fn check_roles<O: ObjectView>(
                 // Creating a password reset link needs the same right as setting the password.
                 TokenPurpose::PasswordLink => {
                     let set = Action::Change(target, &[], PasswordAction::Set);
-                    check_rights(objects, now, principal, set)
+                    check_permissions(objects, now, principal, set)
                 }
                 TokenPurpose::Program | TokenPurpose::Session | TokenPurpose::Grant
                     if is_itself =>
@@ -528,7 +528,8 @@ enum ClientWithRoles {
     Account(ObjectId, BTreeSet<Role>),
 }
 
-/// Rights of a client on one object. Each level includes the rights of the levels before it.
+/// Permissions of a client on one object. Each level includes the permissions of the levels before
+/// it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum ObjectAccessLevel {
     Nothing,
@@ -689,8 +690,8 @@ fn check_edits<E>(
     edits: &[AttributeEdit],
 ) -> Result<(), ExecutionError<E>> {
     for edit in edits {
-        // An unknown attribute needs only the owner's rights here, because the schema check rejects
-        // the edit later.
+        // An unknown attribute needs only the owner's permissions here, because the schema check
+        // rejects the edit later.
         let row = schema.by_number(edit.attribute);
         let (least, role) = match row.map(|row| row.changed_by) {
             None | Some(WriteAccess::Owner) => (ObjectAccessLevel::Owner, Role::UserManager),
@@ -710,7 +711,7 @@ fn check_edits<E>(
     Ok(())
 }
 
-/// The rejection for a client without rights on an object. An unauthenticated client is asked for the password, if the
+/// The rejection for a client without permissions on an object. An unauthenticated client is asked for the password, if the
 /// account has one. For any other client, the rejection names the missing role.
 fn refused<O: ObjectView>(
     objects: &O,

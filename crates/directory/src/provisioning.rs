@@ -9,8 +9,8 @@
 //! A leader that finds an unknown copy sends the object at once and again after a minute, because no sender can keep a
 //! deposed leader's request from arriving late.
 //!
-//! **Invariant:** a receipt says that a user is out only if her copy is `checked` after her departure and after the
-//! last restore. [`Deprovisioning`] says what that takes. A receipt follows from the copies and her
+//! **Invariant:** a deprovisioning status says that a user is out only if her copy is `checked` after her departure and after the
+//! last restore. [`Deprovisioning`] says what that takes. A deprovisioning status follows from the copies and her
 //! checklist alone, so every server can give it.
 
 mod checklist;
@@ -37,7 +37,7 @@ pub use checklist::{Checklist, Departure, Line, Tick, has_left};
 pub(crate) use checklist::{
     follow_departure, follow_rename, forget as forget_checklist, note_login,
 };
-pub use consequences::{Consequences, brakes, ended_members, is_urgent};
+pub use consequences::{Consequences, ended_members, exceeds_threshold, is_urgent};
 pub use evidence::{Deprovisioning, Observation, SentNames};
 pub use options::{Feature, Features, OauthClient, Options, UserName};
 pub(crate) use rules::follow_addresses;
@@ -168,7 +168,7 @@ pub struct Progress {
     pub error_time: Time,
     /// Features for which another request has worked instead.
     pub lacks: Features,
-    /// Whether a comparison has ended. The brake holds no creation before that.
+    /// Whether a comparison has ended. The threshold holds no creation before that.
     pub is_synchronized: bool,
     /// Number of creations that wait for an admin.
     pub held_creations: u64,
@@ -287,7 +287,7 @@ pub enum Control {
     Resume,
     /// Reads a SCIM target's lists now, and repairs the differences.
     Compare,
-    /// Allows the deactivations and creations that the brake holds, if they are no more than this number.
+    /// Allows the deactivations and creations that the threshold holds, if they are no more than this number.
     Approve(u64),
     /// Sets the cursor of webhooks. Changes after it are sent again, or those before it skipped.
     Rewind(Revision),

@@ -274,7 +274,7 @@ impl SourceStep {
 impl<V: StateView> OperationExecution<'_, V> {
     /// Changes a source. A step for a source that is missing, or of another kind, changes nothing.
     pub(crate) fn source_step(self, step: &SourceStep) -> RuleResult<V> {
-        self.check_rights(Action::Operate)?;
+        self.check_permissions(Action::Operate)?;
         let now = self.stamp.time;
         let name = step.name().to_owned();
         let before = self.view.source(&name)?;

@@ -1,7 +1,7 @@
 //! What the client interfaces (gRPC, LDAP, SCIM and the web) share: state, callers, the request envelope and metrics.
 //!
 //! Each interface parses requests into the types of `quorid_directory`, calls the service, and encodes the response.
-//! The interfaces do not decide the rules for accounts and rights.
+//! The interfaces do not decide the rules for accounts and permissions.
 //!
 //! This crate is internal: its public items may change in any version.
 

@@ -50,7 +50,7 @@ impl GrpcCall<'_> {
         let report = self
             .service
             .accounts()
-            .dormant_accounts(self.caller, after_ms)
+            .inactive_accounts(self.caller, after_ms)
             .await?;
         Ok(report.map(|report| {
             let held = report.is_held();

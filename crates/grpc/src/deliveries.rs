@@ -1,4 +1,4 @@
-//! gRPC service `quorid.v1.Deliveries`: provisioning targets, and receipts.
+//! gRPC service `quorid.v1.Deliveries`: provisioning targets, and deprovisioning statuses.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ use quorid_directory::{
 };
 use quorid_service::{
     AtRevision,
-    provisioning::{Answer, Confirmation, FailedItem, Intention, Receipt, Status},
+    provisioning::{Answer, Confirmation, DeprovisioningStatus, FailedItem, Intention, Status},
 };
 use zeroize::Zeroizing;
 
@@ -220,7 +220,7 @@ fn lacking(features: Features) -> Vec<proto::LackingFeature> {
     lacking.collect()
 }
 
-fn receipt(receipt: Receipt) -> proto::Receipt {
+fn receipt(receipt: DeprovisioningStatus) -> proto::Receipt {
     proto::Receipt {
         change_revision: receipt.revision.0,
         confirmations: receipt

@@ -1,7 +1,7 @@
 //! Clients of the API inside the server, with which the web console executes the plans of the command line.
 //!
 //! Such a client speaks HTTP/2 over a pipe in memory. So it gets the same checks, errors and retries as any other
-//! client, and has the rights of the caller that it was made for.
+//! client, and has the permissions of the caller that it was made for.
 
 use std::{io, sync::Arc, time::Duration};
 

@@ -239,7 +239,7 @@ impl Testbed {
         }
     }
 
-    /// Path of the certificate of the cluster's authority.
+    /// Path of the certificate of the cluster's CA.
     pub fn authority(&self) -> PathBuf {
         self.machines.authority()
     }

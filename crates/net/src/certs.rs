@@ -7,10 +7,10 @@
 //! verify.
 //!
 //! Files are created atomically, and keys have mode 0600. An existing certificate is replaced only
-//! on request. The files of an authority are never replaced, because all certificates of the
+//! on request. The files of a CA are never replaced, because all certificates of the
 //! cluster depend on them.
 
-mod authority;
+mod ca;
 mod error;
 mod inspect;
 mod remote_keys;
@@ -30,7 +30,7 @@ use rcgen::{
 };
 use time::OffsetDateTime;
 
-pub use authority::Authority;
+pub use ca::CertificateAuthority;
 pub use error::CertError;
 pub use inspect::{CertificateDetails, CertificatePurpose, InvalidCertificate, facts, inspect};
 pub use remote_keys::{NewCertificateSubject, check_applicant, key_of};
@@ -38,10 +38,10 @@ pub use renewals::have_same_original;
 
 use crate::tls::{ADMIN_UNIT, PEER_DOMAIN, SERVER_UNIT, is_host_label, peer_server_name};
 
-/// Organisational unit in the certificate of a cluster's authority.
-pub const AUTHORITY_UNIT: &str = "quorid-ca";
+/// Organisational unit in the certificate of a cluster's CA.
+pub const CA_UNIT: &str = "quorid-ca";
 /// Default validity of a cluster's certificate authority: ten years, in days.
-pub const AUTHORITY_DAYS: u32 = 3_653;
+pub const CA_DAYS: u32 = 3_653;
 /// Default validity of a server's or admin's certificate, in days.
 pub const LEAF_DAYS: u32 = 825;
 /// Maximum validity of a certificate: a hundred years, in days.
@@ -50,7 +50,7 @@ pub const DAYS_MAX: u32 = 36_525;
 /// Time before its creation from which a certificate is valid, so that machines whose clock is
 /// behind accept it.
 pub(crate) const CLOCK_SKEW: Duration = Duration::from_secs(3_600);
-const AUTHORITY_NAME: &str = "ca";
+const CA_NAME: &str = "ca";
 
 /// Paths of a certificate and its private key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -72,7 +72,7 @@ impl CertPaths {
 
     /// Returns the paths of the certificate authority's files in `dir`: `ca.crt` and `ca.key`.
     pub fn authority(dir: &Path) -> Self {
-        Self::named(dir, AUTHORITY_NAME)
+        Self::named(dir, CA_NAME)
     }
 }
 
@@ -84,14 +84,14 @@ pub struct CertOptions {
     /// Directory for the new certificate and key; created if it is missing.
     pub out_dir: PathBuf,
     /// Validity of the new certificate in days. The certificate never outlives that of the
-    /// authority.
+    /// CA.
     pub days: u32,
     /// True if an existing certificate with the same name is replaced.
     pub force: bool,
 }
 
 impl CertOptions {
-    /// Returns options for creating a certificate in the directory of the authority, with the
+    /// Returns options for creating a certificate in the directory of the CA, with the
     /// default validity. Existing files are not replaced.
     pub fn in_dir(dir: &Path) -> Self {
         Self {
@@ -111,14 +111,14 @@ pub fn make_ca(dir: &Path, days: u32) -> Result<CertPaths, CertError> {
         &files,
         ": every certificate in its cluster depends on it; choose another directory with --out",
     )?;
-    let authority = Authority::generate(days)?;
-    authority.save_key(dir)?;
-    let certificate = to_pem(authority.certificate());
+    let ca = CertificateAuthority::generate(days)?;
+    ca.save_key(dir)?;
+    let certificate = to_pem(ca.certificate());
     write_file(&files.certificate, &certificate, 0o644, false)?;
     Ok(files)
 }
 
-/// Folder beside the authority, with the certificates of the servers whose keys were made elsewhere.
+/// Folder beside the CA, with the certificates of the servers whose keys were made elsewhere.
 const ISSUED: &str = "issued";
 
 /// Creates the TLS certificate of the server `name`, which clients reach under `hosts`. If `hosts`
@@ -144,7 +144,7 @@ pub fn make_server(
 
 /// Returns an error if `name` is not a valid server name.
 pub fn check_server_name(name: &str) -> Result<(), CertError> {
-    if is_host_label(name) && name != AUTHORITY_NAME {
+    if is_host_label(name) && name != CA_NAME {
         Ok(())
     } else {
         Err(CertError::ServerName(name.to_owned()))
@@ -180,7 +180,7 @@ fn hosts_before(name: &str, dir: &Path) -> Vec<String> {
     before.into_iter().filter(for_clients).collect()
 }
 
-/// Creates the certificate of the admin `name`. Admins have all rights.
+/// Creates the certificate of the admin `name`. Admins have all permissions.
 pub fn make_admin(name: &str, options: &CertOptions) -> Result<CertPaths, CertError> {
     make_leaf(name, admin(name)?, options)
 }
@@ -189,7 +189,7 @@ pub fn make_admin(name: &str, options: &CertOptions) -> Result<CertPaths, CertEr
 fn admin(name: &str) -> Result<CertificateParams, CertError> {
     let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '@' | '-');
     let begins_well = name.starts_with(|c: char| c.is_ascii_alphanumeric());
-    if name.len() > 63 || !begins_well || !name.chars().all(fits) || name == AUTHORITY_NAME {
+    if name.len() > 63 || !begins_well || !name.chars().all(fits) || name == CA_NAME {
         return Err(CertError::CommonName(name.to_owned()));
     }
     let mut params = params(name, ADMIN_UNIT, 0);
@@ -207,7 +207,8 @@ fn make_leaf(
         refuse_overwriting(&files, "; replace it with --force")?;
     }
     let key = new_key()?;
-    let certificate = Authority::read(&options.ca_dir)?.sign(params, &key, expiry(options.days))?;
+    let certificate =
+        CertificateAuthority::read(&options.ca_dir)?.sign(params, &key, expiry(options.days))?;
     write_pair(&files, &key, &to_pem(&certificate), options.force)?;
     Ok(files)
 }

@@ -1,6 +1,6 @@
 //! TLS for all ports of a server: loads and checks certificates, and identifies their owners.
 //!
-//! Each cluster has its own certificate authority, and two while the authority is being replaced.
+//! Each cluster has its own certificate authority, and two while the CA is being replaced.
 //! The organisational unit in a certificate gives the role of its owner: `quorid-server`, with the
 //! server's name as the common name, or `quorid-operator`. Servers verify each other by the DNS
 //! name `<server name>.server.quorid`, whatever address they connect to.
@@ -53,8 +53,8 @@ const ALPN_HTTP1: &[u8] = b"http/1.1";
 /// Paths of a server's certificate files, all in PEM format.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ServerTlsFilePaths {
-    /// Path of the certificate of the cluster's authority. The file has several certificates while
-    /// the authority is being replaced.
+    /// Path of the certificate of the cluster's CA. The file has several certificates while
+    /// the CA is being replaced.
     pub ca: PathBuf,
     /// Path of the server's certificate, which may be followed by intermediate certificates.
     pub cert: PathBuf,
@@ -180,9 +180,9 @@ fn parse<'a>(certificate: &'a CertificateDer<'_>) -> Option<X509Certificate<'a>>
     Some(X509Certificate::from_der(certificate).ok()?.1)
 }
 
-/// Whether a certificate names this authority as its issuer. Does not verify the signature.
-fn has_issued(authority: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -> bool {
-    authority.subject().as_raw() == certificate.issuer().as_raw()
+/// Whether a certificate names this CA as its issuer. Does not verify the signature.
+fn has_issued(ca: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -> bool {
+    ca.subject().as_raw() == certificate.issuer().as_raw()
 }
 
 /// Converts a time in a certificate, in seconds since 1970.
@@ -329,7 +329,7 @@ impl ServerTls {
     }
 
     /// Checks that the loaded certificate belongs to this server, is valid now, was issued by the
-    /// authority, and can be used for incoming and outgoing connections.
+    /// CA, and can be used for incoming and outgoing connections.
     pub fn check(&self, own: &NamedServer) -> Result<(), TlsSetupError> {
         self.loaded().check(own)
     }
@@ -425,7 +425,7 @@ impl ServerTls {
     }
 
     /// Returns the TLS configuration for connections to other servers. They see this server's
-    /// certificate, and only the cluster's authority is trusted.
+    /// certificate, and only the cluster's CA is trusted.
     #[must_use]
     pub fn client_config_peers(&self) -> PeerTlsClientConfig {
         PeerTlsClientConfig {
@@ -462,11 +462,11 @@ impl ServerTls {
     }
 }
 
-/// Verifies client certificates: a certificate must be issued by the cluster's authority and not be
+/// Verifies client certificates: a certificate must be issued by the cluster's CA and not be
 /// revoked.
 #[derive(Debug)]
 struct ClientCertificateVerifier {
-    of_authority: Arc<dyn ClientCertVerifier>,
+    of_ca: Arc<dyn ClientCertVerifier>,
     /// True if only certificates of servers are accepted, and those of admins are refused.
     servers_only: bool,
     revoked: RevocationList,
@@ -482,11 +482,11 @@ enum WrongHolder {
 
 impl ClientCertVerifier for ClientCertificateVerifier {
     fn client_auth_mandatory(&self) -> bool {
-        self.of_authority.client_auth_mandatory()
+        self.of_ca.client_auth_mandatory()
     }
 
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
-        self.of_authority.root_hint_subjects()
+        self.of_ca.root_hint_subjects()
     }
 
     fn verify_client_cert(
@@ -496,7 +496,7 @@ impl ClientCertVerifier for ClientCertificateVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
         let verified = self
-            .of_authority
+            .of_ca
             .verify_client_cert(end_entity, intermediates, now)?;
         if issued(end_entity).is_some_and(|certificate| self.revoked.has(&certificate)) {
             return Err(rustls::CertificateError::Revoked.into());
@@ -518,7 +518,7 @@ impl ClientCertVerifier for ClientCertificateVerifier {
         certificate: &CertificateDer<'_>,
         signature: &rustls::DigitallySignedStruct,
     ) -> Result<rustls::client::danger::HandshakeSignatureValid, rustls::Error> {
-        self.of_authority
+        self.of_ca
             .verify_tls12_signature(message, certificate, signature)
     }
 
@@ -528,12 +528,12 @@ impl ClientCertVerifier for ClientCertificateVerifier {
         certificate: &CertificateDer<'_>,
         signature: &rustls::DigitallySignedStruct,
     ) -> Result<rustls::client::danger::HandshakeSignatureValid, rustls::Error> {
-        self.of_authority
+        self.of_ca
             .verify_tls13_signature(message, certificate, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.of_authority.supported_verify_schemes()
+        self.of_ca.supported_verify_schemes()
     }
 }
 

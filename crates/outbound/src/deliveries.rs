@@ -54,7 +54,7 @@ const URGENT_MAX: usize = 256;
 pub struct Dispatcher {
     /// Service layer. The task ends when it is dropped.
     pub service: Weak<DirectoryService>,
-    /// Client that trusts the authorities of the operating system and of the cluster.
+    /// Client that trusts the CAs of the operating system and of the cluster.
     pub client: Client,
     /// [`REPEAT_AFTER`], except in tests.
     pub repeat_after: Duration,
@@ -67,13 +67,13 @@ struct News {
     changes: usize,
     /// Revision of the last change that overtakes others.
     last_urgent: Revision,
-    /// Revision of the last question for a receipt.
+    /// Revision of the last question for a deprovisioning status.
     last_asked: Revision,
     is_burst: bool,
 }
 
 impl News {
-    /// Changes whenever somebody may begin to wait for a receipt.
+    /// Changes whenever somebody may begin to wait for a deprovisioning status.
     fn pressing(self) -> (Revision, Revision) {
         (self.last_urgent, self.last_asked)
     }

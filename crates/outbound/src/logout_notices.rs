@@ -1,6 +1,6 @@
 //! Tells apps that a session has ended (OpenID Connect Back-Channel Logout).
 //!
-//! Pending logout notices are part of the replicated state. The Raft leader sends them, and the
+//! Pending back-channel logouts are part of the replicated state. The Raft leader sends them, and the
 //! next leader continues after a failover, so an app may get a notice twice but a failover loses
 //! none.
 //!
@@ -15,39 +15,40 @@ use std::{
 
 use futures_util::future::join_all;
 use http::{Request, StatusCode, header};
-use quorid_directory::{LogoutNotice, ObjectId, TokenId};
+use quorid_directory::{BackchannelLogout, ObjectId, TokenId};
 use quorid_runtime::{
     http_client::{Client, Error},
     timeout::AdaptiveTimeout,
 };
-use quorid_service::{DirectoryService, ServiceError, SignedLogoutNotice};
+use quorid_service::{DirectoryService, ServiceError, SignedBackchannelLogout};
 use tokio::{
     task::{JoinSet, yield_now},
     time::{Instant, sleep},
 };
 use tracing::{info, warn};
 
-/// Interval at which the leader checks for new logout notices to send to apps.
+/// Interval at which the leader checks for new back-channel logouts to send to apps.
 const LOOK: Duration = Duration::from_secs(1);
-/// Usual time-out for an app's response to a logout notice.
+/// Usual time-out for an app's response to a back-channel logout.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
-/// Delay before the first retry of a logout notice to an app. It doubles with each further failure.
+/// Delay before the first retry of a back-channel logout to an app. It doubles with each further
+/// failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
 const LONGEST_PAUSE: Duration = Duration::from_secs(10);
-/// Age in ms after which an undelivered logout notice is dropped. By then, the ID tokens that the
-/// app got in the session have expired.
+/// Age in ms after which an undelivered back-channel logout is dropped. By then, the ID tokens that
+/// the app got in the session have expired.
 const GIVEN_UP_AFTER_MS: u64 = 60 * 60 * 1_000;
-/// Maximum number of logout notices that are sent to one app at the same time.
+/// Maximum number of back-channel logouts that are sent to one app at the same time.
 const AT_ONCE: usize = 16;
-/// Maximum number of logout notices that are read at once, and that an app gets in one round.
+/// Maximum number of back-channel logouts that are read at once, and that an app gets in one round.
 const BATCH: usize = 1_024;
 
-/// Task that sends back-channel logout notices to apps. Each server runs one.
-pub struct LogoutNoticeSender {
-    /// Service layer, from which pending logout notices are read. The sending task ends when it is
-    /// dropped.
+/// Task that sends back-channel back-channel logouts to apps. Each server runs one.
+pub struct BackchannelLogoutSender {
+    /// Service layer, from which pending back-channel logouts are read. The sending task ends when
+    /// it is dropped.
     pub service: Weak<DirectoryService>,
-    /// Client that trusts the authorities of the operating system and of the cluster.
+    /// Client that trusts the CAs of the operating system and of the cluster.
     pub client: Client,
 }
 
@@ -68,12 +69,12 @@ struct Progress {
 /// The notices of an app's next round: those after its cursor, and then the first ones.
 #[derive(Default)]
 struct Round {
-    ahead: Vec<LogoutNotice>,
-    wrapped: Vec<LogoutNotice>,
+    ahead: Vec<BackchannelLogout>,
+    wrapped: Vec<BackchannelLogout>,
 }
 
 impl Round {
-    fn offer(&mut self, notice: LogoutNotice, cursor: Option<TokenId>) {
+    fn offer(&mut self, notice: BackchannelLogout, cursor: Option<TokenId>) {
         let is_ahead = Some(notice.session) > cursor;
         let part = if is_ahead {
             &mut self.ahead
@@ -85,7 +86,7 @@ impl Round {
         }
     }
 
-    fn into_notices(self) -> Vec<LogoutNotice> {
+    fn into_notices(self) -> Vec<BackchannelLogout> {
         self.ahead
             .into_iter()
             .chain(self.wrapped)
@@ -94,9 +95,9 @@ impl Round {
     }
 }
 
-impl LogoutNoticeSender {
-    /// Sends logout notices to apps whenever this server is the leader. Returns when the server
-    /// stops.
+impl BackchannelLogoutSender {
+    /// Sends back-channel logouts to apps whenever this server is the leader. Returns when the
+    /// server stops.
     pub async fn run(self) {
         let sender = Arc::new(self);
         let mut apps: BTreeMap<ObjectId, Progress> = BTreeMap::new();
@@ -109,7 +110,7 @@ impl LogoutNoticeSender {
             while let Some(finished) = tasks.try_join_next() {
                 apps.extend(finished);
             }
-            let read = |after| service.sso().logout_notices(after, BATCH);
+            let read = |after| service.sso().backchannel_logouts(after, BATCH);
             let Ok(rounds) = next_rounds(read, &apps).await else {
                 // This server does not lead.
                 tasks.shutdown().await;
@@ -129,7 +130,7 @@ impl LogoutNoticeSender {
     /// Sends notices to one app, as long as it accepts some. After a failure, it returns only after a pause.
     async fn deliver(
         self: Arc<Self>,
-        notices: Vec<LogoutNotice>,
+        notices: Vec<BackchannelLogout>,
         mut progress: Progress,
     ) -> Progress {
         let mut has_failed = false;
@@ -164,7 +165,7 @@ impl LogoutNoticeSender {
             }
             // If removing the finished notices fails, they are sent again.
             let is_stored =
-                done.is_empty() || service.sso().forget_logout_notices(done).await.is_ok();
+                done.is_empty() || service.sso().forget_backchannel_logouts(done).await.is_ok();
             if is_down || !is_stored {
                 break;
             }
@@ -180,14 +181,14 @@ impl LogoutNoticeSender {
     async fn send_all(
         &self,
         service: &DirectoryService,
-        notices: &[LogoutNotice],
+        notices: &[BackchannelLogout],
         timeout: Duration,
-    ) -> (Vec<Key>, Option<(SignedLogoutNotice, Error)>) {
+    ) -> (Vec<Key>, Option<(SignedBackchannelLogout, Error)>) {
         let issuer = service.sso().current_issuer_of_leader().await.ok();
         let sending = notices.iter().map(|notice| async {
             let signed = service
                 .sso()
-                .signed_logout_notice(issuer.as_ref()?, notice.clone())
+                .signed_backchannel_logout(issuer.as_ref()?, notice.clone())
                 .await
                 .ok()?;
             let sent = self.send(&signed, timeout).await;
@@ -218,7 +219,7 @@ impl LogoutNoticeSender {
         (done, failure)
     }
 
-    async fn send(&self, notice: &SignedLogoutNotice, timeout: Duration) -> Result<(), Error> {
+    async fn send(&self, notice: &SignedBackchannelLogout, timeout: Duration) -> Result<(), Error> {
         let head = Request::post(&notice.address)
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
         // A JWT contains only URL-safe characters, so it needs no form encoding.
@@ -230,7 +231,7 @@ impl LogoutNoticeSender {
 
 /// Chooses the notices for each app that has no running round. `read` returns the stored ones after a key.
 async fn next_rounds(
-    read: impl Fn(Option<Key>) -> Result<Vec<LogoutNotice>, ServiceError>,
+    read: impl Fn(Option<Key>) -> Result<Vec<BackchannelLogout>, ServiceError>,
     apps: &BTreeMap<ObjectId, Progress>,
 ) -> Result<BTreeMap<ObjectId, Round>, ServiceError> {
     let mut rounds: BTreeMap<_, Round> = BTreeMap::new();
@@ -249,7 +250,7 @@ async fn next_rounds(
     Ok(rounds)
 }
 
-fn warn_not_told(notice: &SignedLogoutNotice, error: &Error, given_up: usize) {
+fn warn_not_told(notice: &SignedBackchannelLogout, error: &Error, given_up: usize) {
     let (app, address) = (&notice.client_id, &notice.address);
     let next = if given_up == 0 {
         "trying again"
@@ -265,7 +266,7 @@ fn warn_not_told(notice: &SignedLogoutNotice, error: &Error, given_up: usize) {
     );
 }
 
-fn key(notice: &LogoutNotice) -> Key {
+fn key(notice: &BackchannelLogout) -> Key {
     (notice.session, notice.app)
 }
 
@@ -278,7 +279,7 @@ mod tests {
     #[tokio::test]
     async fn a_failing_app_does_not_delay_others_and_gets_its_notices_in_turns() {
         let (dead, alive) = (ObjectId::from_bytes([1; 16]), ObjectId::from_bytes([2; 16]));
-        let notice = |session: u64, app| LogoutNotice {
+        let notice = |session: u64, app| BackchannelLogout {
             subject: quorid_directory::NoticeSubject::Unrecorded,
             session: TokenId::from_bytes(session.to_be_bytes()),
             app,

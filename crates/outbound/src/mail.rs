@@ -80,7 +80,7 @@ pub enum EmailError {
     /// The HTML part could not be rendered.
     #[error("cannot compose the message: {0}")]
     Layout(#[from] askama::Error),
-    /// The trusted authorities or the name of the SMTP server are unusable.
+    /// The trusted CAs or the name of the SMTP server are unusable.
     #[error("cannot set up TLS: {0}")]
     Tls(lettre::transport::smtp::Error),
     /// There is no token for the login.
@@ -161,7 +161,7 @@ pub struct EmailClient {
 }
 
 impl EmailClient {
-    /// Creates a client for the SMTP server. Reads the file of authorities, but does not
+    /// Creates a client for the SMTP server. Reads the file of CAs, but does not
     /// connect yet. `http` fetches the tokens for a login by XOAUTH2.
     fn new(
         settings: EmailSettings,

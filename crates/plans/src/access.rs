@@ -302,15 +302,18 @@ fn sentences(effects: AccessEffects) -> Vec<String> {
             "api" => format!("the API {}", resource.name),
             _ => resource.name,
         };
-        for (list, direction, rights) in [
+        for (list, direction, permissions) in [
             (&mut losses, "lost", change.lost),
             (&mut gains, "gained", change.gained),
         ] {
-            let thing = match (change.change == direction, rights.join(" and ").as_str()) {
+            let thing = match (
+                change.change == direction,
+                permissions.join(" and ").as_str(),
+            ) {
                 (false, "") => continue,
-                (false, rights) => format!("{rights} in {name}"),
+                (false, permissions) => format!("{permissions} in {name}"),
                 (true, "") => name.clone(),
-                (true, rights) => format!("{name} ({rights})"),
+                (true, permissions) => format!("{name} ({permissions})"),
             };
             list.entry(account.clone()).or_default().push(thing);
         }

@@ -99,7 +99,7 @@ impl Error {
         matches!(&**error, quorid_api::Error::Rejected(rejected) if rejected.reason == *reason)
     }
 
-    /// Whether the client lacks the rights for a request.
+    /// Whether the client lacks the permissions for a request.
     #[must_use]
     pub fn is_denied(&self) -> bool {
         let ErrorKind::Request(error) = &self.kind else {

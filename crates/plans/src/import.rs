@@ -50,7 +50,7 @@ pub struct Import {
     pub update: bool,
     /// Whether groups that do not exist are created. Otherwise they are left out, with their members.
     pub creates_groups: bool,
-    /// Whether a line for which the client lacks the rights is rejected. Otherwise it stops the import.
+    /// Whether a line for which the client lacks the permissions is rejected. Otherwise it stops the import.
     pub rejects_denied: bool,
 }
 

@@ -17,7 +17,7 @@ use crate::{
 pub struct ConnectedApp {
     /// Name of the app.
     pub client_id: String,
-    /// Whether the servers send this app a logout notice when the account's session ends.
+    /// Whether the servers send this app a back-channel logout when the account's session ends.
     pub told: bool,
     /// Lifetime of the app's ID tokens in ms. An app that does not ask the server may accept one for that long.
     #[serde(skip)]

@@ -11,7 +11,8 @@ use quorid_api::{
     Read, UpdateGroup,
 };
 use quorid_directory::{
-    AttributeNumber, AttributeValue, MEMBER_RULE, MemberRule, Schema, provisioning::brakes,
+    AttributeNumber, AttributeValue, MEMBER_RULE, MemberRule, Schema,
+    provisioning::exceeds_threshold,
 };
 use quorid_formats::SERVICE;
 
@@ -86,10 +87,10 @@ impl Plan {
     }
 
     /// Refuses a plan by which many users leave, unless so many are approved.
-    pub fn check_brake(&self, approved: usize) -> Result {
+    pub fn check_threshold(&self, approved: usize) -> Result {
         let count = self.leaving.len();
         let members = count + self.staying;
-        if count <= approved || !brakes(count as u64, members as u64) {
+        if count <= approved || !exceeds_threshold(count as u64, members as u64) {
             return Ok(());
         }
         Err(Error::input(format!(

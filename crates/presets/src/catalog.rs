@@ -22,8 +22,8 @@ pub struct SsoAppPreset {
     pub redirect_uris: &'static [&'static str],
     /// Addresses to which the browser returns after a logout from the program.
     pub logout_uris: &'static [&'static str],
-    /// Address at which the program takes logout notices. Empty if it has none.
-    pub logout_notice: &'static str,
+    /// Address at which the program takes back-channel logouts. Empty if it has none.
+    pub backchannel_logout: &'static str,
     /// Whether the program is a public OAuth client, which cannot store a client secret safely.
     pub is_public: bool,
     /// Lifetime of ID tokens, for a program whose sessions end when its ID token expires. Empty for the default.
@@ -61,7 +61,7 @@ const DEFAULTS: SsoAppPreset = SsoAppPreset {
     id_token_lifetime: "",
     place: "",
     settings: "",
-    logout_notice: "",
+    backchannel_logout: "",
     disabled: "",
     by_name: "",
     note: "",
@@ -90,7 +90,7 @@ OIDCCryptoPassphrase \"exec:/usr/bin/openssl rand -hex 32\"
     AuthMerging And
     Require valid-user
 </Location>",
-        logout_notice: "{url}/login?logout=backchannel",
+        backchannel_logout: "{url}/login?logout=backchannel",
         disabled: "is logged out within seconds via back-channel logout, or otherwise within 8h",
         by_name: "`OIDCRemoteUserClaim preferred_username`",
         note: "The site's own `Require` lines still apply. To keep sessions across a reload or share them between \
@@ -220,7 +220,7 @@ Issuer URL:     {issuer}
 Client ID:      {client_id}
 Client secret:  {client_secret}
 Scope:          openid email profile",
-        logout_notice: "{url}/api/oauth/backchannel-logout",
+        backchannel_logout: "{url}/api/oauth/backchannel-logout",
         disabled: BY_NOTICE,
         note: "If your Immich version has no back-channel logout, sessions stay active too. Log in \
             as the Immich admin first: Immich links an existing account to the first user who logs \
@@ -279,7 +279,7 @@ php occ app:install user_oidc
 php occ user_oidc:provider quorid --clientid={client_id} --clientsecret={client_secret} \\
   --discoveryuri={issuer}/.well-known/openid-configuration --scope=\"openid profile email groups\" \\
   --unique-uid=1 --mapping-uid=sub --mapping-groups=groups --group-provisioning=1",
-        logout_notice: "{url}/index.php/apps/user_oidc/backchannel-logout/quorid",
+        backchannel_logout: "{url}/index.php/apps/user_oidc/backchannel-logout/quorid",
         disabled: BY_NOTICE,
         by_name: "`--unique-uid=0 --mapping-uid=preferred_username`",
         note: "Keep a local admin: each login replaces the user's groups in Nextcloud.",
@@ -409,7 +409,7 @@ impl SsoAppPreset {
         let all = [
             ("app_name", self.title),
             ("id_token_lifetime", self.id_token_lifetime),
-            ("logout_notice_address", self.logout_notice),
+            ("logout_notice_address", self.backchannel_logout),
         ];
         all.into_iter().filter(|(_, value)| !value.is_empty())
     }

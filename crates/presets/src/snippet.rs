@@ -22,8 +22,8 @@ pub struct SnippetValues<'a> {
     pub secret: Option<&'a str>,
     /// Lifetime of ID tokens, unless it is the default.
     pub id_token_lifetime: Option<&'a str>,
-    /// Whether the app has an address for logout notices.
-    pub takes_logout_notices: bool,
+    /// Whether the app has an address for back-channel logouts.
+    pub takes_backchannel_logouts: bool,
     /// Address of single sign-on.
     pub issuer: &'a str,
     /// File that most likely verifies the issuer's certificate. With a wrong one, nobody gets in.
@@ -49,7 +49,7 @@ impl Snippet {
         let (origin, path) = split_path(app.url);
         // The file's name stands in double quotes.
         let authorities = app.authorities.escape_debug().to_string();
-        // Logout notices are addressed to the first alias. The name works for logins too, and needs no escaping.
+        // Back-channel logouts are addressed to the first alias. The name works for logins too, and needs no escaping.
         let client_id = Some(app.client_id).filter(|id| !preset.is_proxy() && is_plain_name(id));
         let placeholders = [
             ("{url}", app.url),
@@ -79,14 +79,14 @@ impl Snippet {
 
 fn notes(preset: &SsoAppPreset, app: &SnippetValues<'_>) -> Vec<String> {
     let mut notes = vec![format!("A disabled user {}.", preset.disabled)];
-    if !preset.logout_notice.is_empty() && !app.takes_logout_notices {
+    if !preset.backchannel_logout.is_empty() && !app.takes_backchannel_logouts {
         notes.push(format!(
             "The app has no back-channel logout URL yet. Set it in the app's options, or run: quorid app modify {} \
              --backchannel-logout '{}'",
-            app.name, preset.logout_notice
+            app.name, preset.backchannel_logout
         ));
     }
-    if !preset.logout_notice.is_empty() {
+    if !preset.backchannel_logout.is_empty() {
         notes.push(
             "With back-channel logout, users are logged out of the app, even on phones, \
             once session_lifetime has elapsed."

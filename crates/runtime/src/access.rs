@@ -1,5 +1,5 @@
-//! Access mode of the directory: rights that unauthenticated clients have in addition to the rules
-//! of `quorid_directory::authorize`. The table of these rights is in
+//! Access mode of the directory: permissions that unauthenticated clients have in addition to the
+//! rules of `quorid_directory::authorize`. The table of these permissions is in
 //! docs/reference/configuration.md.
 
 use serde::Deserialize;

@@ -156,10 +156,10 @@ impl AtomicFileWriter {
 }
 
 /// Gives a new file the owner, group and mode of the file at `replaced`, if there is one, so that the same programs can
-/// read it. Only root may give a file away; and where the group cannot be kept, the new group gets no rights.
+/// read it. Only root may give a file away; and where the group cannot be kept, the new group gets no permissions.
 pub fn inherit_access(new: &File, replaced: &Path) -> io::Result<()> {
     const STICKY: u32 = 0o1000;
-    const GROUP_RIGHTS: u32 = 0o070;
+    const GROUP_PERMISSIONS: u32 = 0o070;
     let old = match fs::metadata(replaced) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         old => old?,
@@ -175,7 +175,7 @@ pub fn inherit_access(new: &File, replaced: &Path) -> io::Result<()> {
         & if kept.is_ok() {
             0o777
         } else {
-            0o777 & !GROUP_RIGHTS
+            0o777 & !GROUP_PERMISSIONS
         };
     // File systems without modes, such as FAT, refuse every change.
     if new.metadata()?.mode() & 0o777 == mode {

@@ -100,7 +100,7 @@ pub enum Error {
 }
 
 impl Client {
-    /// Creates a client. Without `tls`, which names the trusted authorities, it refuses `https` URLs.
+    /// Creates a client. Without `tls`, which names the trusted CAs, it refuses `https` URLs.
     #[must_use]
     pub fn new(network: Arc<dyn Network>, tls: Option<Arc<ClientConfig>>) -> Self {
         Self {

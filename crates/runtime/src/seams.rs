@@ -29,7 +29,7 @@ use tokio::{
 
 pub use self::threads::{CallerThreadExecutor, Executor, SystemThreadExecutor, wake_in_batch};
 
-/// Clock, randomness, network, disk, threads and trusted authorities of a server. A simulation
+/// Clock, randomness, network, disk, threads and trusted CAs of a server. A simulation
 /// replaces them.
 #[derive(Clone)]
 pub struct Seams {
@@ -43,7 +43,7 @@ pub struct Seams {
     pub entropy: Arc<dyn RandomByteSource>,
     /// Threads on which the server runs long work and client connections.
     pub threads: Arc<dyn Executor>,
-    /// Certificates of the authorities that the operating system trusts, for TLS connections to
+    /// Certificates of the CAs that the operating system trusts, for TLS connections to
     /// apps that use single sign-on.
     pub public_authorities: Vec<CertificateDer<'static>>,
 }

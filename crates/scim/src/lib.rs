@@ -2,7 +2,7 @@
 //! and groups.
 //!
 //! SCIM resources are computed from accounts and groups when they are read, and a SCIM change becomes the same edits as
-//! in all other interfaces. So the same rules and rights apply, and every server of the cluster answers.
+//! in all other interfaces. So the same rules and permissions apply, and every server of the cluster answers.
 //!
 //! This crate is internal: its public items may change in any version.
 

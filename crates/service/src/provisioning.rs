@@ -20,7 +20,7 @@ pub(crate) use self::offboardings::KnownDepartures;
 pub use self::{
     offboardings::{OffboardingCursor, Offboardings},
     preview::{Intention, Preview},
-    receipt::{Answer, Confirmation, Receipt, TickedOff},
+    receipt::{Answer, Confirmation, DeprovisioningStatus, MarkedDone},
     sending::{Backlog, Outlook, Target, TargetView},
     status::{FailedItem, State, Status},
 };

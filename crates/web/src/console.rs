@@ -1,7 +1,7 @@
 //! Web console: HTML pages on the client port of every server.
 //!
 //! A session of the web console is a token in a cookie, and the service checks it like any other token. The pages
-//! themselves decide no rights. All of them work without scripts; `script.js` only adds convenience.
+//! themselves decide no permissions. All of them work without scripts; `script.js` only adds convenience.
 
 mod accounts;
 mod apps;

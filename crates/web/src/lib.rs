@@ -31,7 +31,7 @@ pub struct SsoSettings {
     pub stale_reads: bool,
 }
 
-/// Creates a client of this server's API that has the rights of a caller.
+/// Creates a client of this server's API that has the permissions of a caller.
 pub type LocalClient = Box<dyn Fn(Caller) -> Client + Send + Sync>;
 
 /// State of the web interface, on top of what all interfaces share.

@@ -120,8 +120,8 @@ urls! {
         NewGroup = "groups/new",
         Import = "import",
         Appearance = "appearance",
-        PublicName = "public-name",
-        Dormant = "dormant",
+        Domain = "public-name",
+        Inactive = "dormant",
         /// The users who have left and have open tasks.
         Offboardings = "offboardings",
         Email = "mail",
@@ -146,7 +146,7 @@ urls! {
         Elections = "elections",
         Invite = "invite",
         /// Form that ends all sessions of an account.
-        /// The receipt of an account, which may be deleted.
+        /// The deprovisioning status of an account, which may be deleted.
         Receipt(id: ObjectId) = "accounts/{id}/receipt",
         SessionsOf(id: ObjectId) = "accounts/{id}/sessions",
         SetPassword(id: ObjectId) = "accounts/{id}/password",

@@ -5,9 +5,9 @@ mod answers;
 mod changes;
 mod groups;
 mod kept;
+mod permissions;
 mod reasons;
 mod replay;
-mod rights;
 mod rules;
 
 use std::{collections::BTreeMap, time::Duration};
@@ -36,7 +36,7 @@ pub struct CommittedLogCheckReport {
     pub commands: u64,
     /// Number of times that the memberships of a group were suspended.
     pub suspensions: u64,
-    /// Ids of the sessions whose back-channel logout notices were removed from the directory.
+    /// Ids of the sessions whose back-channel back-channel logouts were removed from the directory.
     pub forgotten_notices: Vec<String>,
 }
 

@@ -66,7 +66,7 @@ impl RandomSsoCommandGenerator {
                 create(APP, ObjectKind::Service, "wiki", &attributes)
             }
             (2, ..) => self.configure(index, chance),
-            (3, Some(session), _) => Operation::ForgetLogoutNotices(vec![(session, APP)]),
+            (3, Some(session), _) => Operation::ForgetBackchannelLogouts(vec![(session, APP)]),
             (4, Some(session), _) => Operation::RevokeTokens {
                 tokens: TokenSelector::Id(session),
             },

@@ -113,12 +113,12 @@ impl ExpectedDirectoryState {
         self.applied.map_or(0, |at| at.index + 1)
     }
 
-    /// Returns the number of OAuth grants of apps, and the number of pending back-channel logout
-    /// notices.
+    /// Returns the number of OAuth grants of apps, and the number of pending back-channel
+    /// back-channel logouts.
     pub(super) fn app_logins_and_notices(&self) -> [u64; 2] {
         let tokens = self.directory.tokens().values();
         let logins = tokens.filter(|token| token.grant.is_some()).count();
-        [logins, self.directory.logout_notices().count()].map(|count| count as u64)
+        [logins, self.directory.backchannel_logouts().count()].map(|count| count as u64)
     }
 
     pub(super) fn apply(
@@ -210,7 +210,7 @@ impl ExpectedDirectoryState {
             + directory.checklists().len()
             + usize::from(sso.is_some())
             + directory.assertions().count()
-            + directory.logout_notices().count();
+            + directory.backchannel_logouts().count();
         if rows == expected {
             Ok(())
         } else {

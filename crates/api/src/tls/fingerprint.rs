@@ -15,8 +15,8 @@ use sha2::{Digest as _, Sha256};
 
 use super::ClientTls;
 
-/// TLS configuration that accepts a server only if one of these authorities issued its certificate
-/// and the server also sends the authority's certificate. `authorities` contains the SHA-256
+/// TLS configuration that accepts a server only if one of these CAs issued its certificate
+/// and the server also sends the CA's certificate. `authorities` contains the SHA-256
 /// fingerprints of their certificates. All other checks are the usual ones.
 pub(crate) fn trusting_fingerprints(authorities: &[Vec<u8>]) -> ClientTls {
     let provider = Arc::new(super::provider());

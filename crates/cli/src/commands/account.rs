@@ -4,7 +4,7 @@ pub(crate) mod check_password;
 pub(crate) mod create;
 pub(crate) mod delete;
 pub(crate) mod disable;
-mod dormant;
+mod inactive;
 pub(crate) mod lookup;
 pub(crate) mod modify;
 pub(crate) mod operating_user;
@@ -59,8 +59,8 @@ pub(crate) enum AccountCommand {
     #[command(after_help = lookup::EXAMPLES)]
     Show(ClientArgs<lookup::LookupAccountArgs>),
     /// Lists users who have not logged in recently
-    #[command(name = "inactive", after_help = dormant::EXAMPLES)]
-    Dormant(ClientArgs<dormant::DormantArgs>),
+    #[command(name = "inactive", after_help = inactive::EXAMPLES)]
+    Dormant(ClientArgs<inactive::InactiveArgs>),
     #[command(flatten)]
     Verb(Verb),
 }
@@ -81,7 +81,7 @@ impl AccountCommand {
                 get::run(ListObjectsArgs::users(args.filter, args.read), context).await
             }),
             Self::Show(c) => client(outer, c, lookup::run),
-            Self::Dormant(c) => client(outer, c, dormant::run),
+            Self::Dormant(c) => client(outer, c, inactive::run),
             Self::Verb(verb) => verb.run(outer),
         }
     }

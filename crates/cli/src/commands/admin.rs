@@ -102,21 +102,21 @@ fn recover(args: &RecoverArgs, out: CliOutputWriter) -> CommandResult {
             ),
         );
     }
-    let authority = ca_key::recover(sealed.iter().map(Vec::as_slice), &args.keys, &config.tls.ca)?;
+    let ca = ca_key::recover(sealed.iter().map(Vec::as_slice), &args.keys, &config.tls.ca)?;
 
     let folder = args.admin.begin_or_replace(true)?;
     let files = CertPaths::authority(&folder.dir);
     let known = quorid_api::pem::authorities(&files.certificate);
-    if !args.force && known.is_ok_and(|known| !known.contains(authority.certificate())) {
+    if !args.force && known.is_ok_and(|known| !known.contains(ca.certificate())) {
         let why = format!("{} belongs to another cluster", folder.dir.display());
         return Err(CommandFailure::usage(why).hint("another --client-dir, or --force"));
     }
     let roots = fs::read_to_string(&config.tls.ca)
         .or_failure(CommandFailure::io, config.tls.ca.display())?;
     write_file(&files.certificate, &roots, 0o644, true)?;
-    authority.issue_admin(&name, &folder.certificate(&name), LEAF_DAYS)?;
+    ca.issue_admin(&name, &folder.certificate(&name), LEAF_DAYS)?;
     if args.save_ca_key && !files.key.exists() {
-        authority.save_key(&folder.dir)?;
+        ca.save_key(&folder.dir)?;
     }
     let mut servers = known_members(&config.data_dir);
     servers.retain(|address| *address != config.own.client_address);

@@ -11,8 +11,7 @@ use std::{
 
 use clap::{Args, Subcommand};
 use quorid_net::certs::{
-    self, AUTHORITY_DAYS, CertError, CertOptions, CertPaths, CertificateDetails, DAYS_MAX,
-    LEAF_DAYS,
+    self, CA_DAYS, CertError, CertOptions, CertPaths, CertificateDetails, DAYS_MAX, LEAF_DAYS,
 };
 use serde_json::{Value, json};
 
@@ -67,7 +66,7 @@ pub(crate) struct CreateCaCertificateArgs {
     #[arg(long, value_name = "DIR")]
     out: PathBuf,
     /// Days until the CA certificate expires
-    #[arg(long, value_name = "NUMBER", default_value_t = AUTHORITY_DAYS,
+    #[arg(long, value_name = "NUMBER", default_value_t = CA_DAYS,
         value_parser = clap::value_parser!(u32).range(1..=i64::from(DAYS_MAX)))]
     days: u32,
 }
@@ -141,15 +140,15 @@ impl CertCliCommand {
 }
 
 impl SharedLeafCertificateArgs {
-    /// Creates a certificate by `sign`, with the authority that `--ca` names or that this user has.
+    /// Creates a certificate by `sign`, with the CA that `--ca` names or that this user has.
     fn create(
         &self,
         out: CliOutputWriter,
         sign: impl FnOnce(&CertOptions) -> Result<CertPaths, CertError>,
     ) -> CommandResult {
-        let own = own_authority_dir();
+        let own = own_ca_dir();
         let ca_dir = match &self.ca {
-            // All other commands take the authority's certificate for --ca.
+            // All other commands take the CA's certificate for --ca.
             Some(file) if file.is_file() => dir_of(file).to_owned(),
             Some(dir) => dir.clone(),
             None => own.clone().unwrap_or_else(|| ".".into()),
@@ -163,30 +162,29 @@ impl SharedLeafCertificateArgs {
         match sign(&options) {
             Ok(files) => made(&files, out),
             Err(error @ CertError::Authority { .. }) => {
-                Err(CommandFailure::from(error)
-                    .hint(authority_hint(&options.ca_dir, own.as_deref())))
+                Err(CommandFailure::from(error).hint(ca_hint(&options.ca_dir, own.as_deref())))
             }
             Err(error) => Err(error.into()),
         }
     }
 }
 
-/// The directory in which this user has the certificate of an authority.
-fn own_authority_dir() -> Option<PathBuf> {
+/// The directory in which this user has the certificate of a CA.
+fn own_ca_dir() -> Option<PathBuf> {
     let of_client = env::var_os("QUORID_CA").map(|file| dir_of(Path::new(&file)).to_owned());
     let usual = settings::usual_dir(&|name| env::var_os(name));
     let mut dirs = [Some(".".into()), of_client, usual].into_iter().flatten();
-    dirs.find(|dir| has_authority(dir))
+    dirs.find(|dir| has_ca(dir))
 }
 
-fn has_authority(dir: &Path) -> bool {
+fn has_ca(dir: &Path) -> bool {
     CertPaths::authority(dir).certificate.exists()
 }
 
-/// Hint for an authority that cannot sign. It advises a new authority only to a user who has none, because the cluster
+/// Hint for a CA that cannot sign. It advises a new CA only to a user who has none, because the cluster
 /// would refuse its certificates.
-fn authority_hint(tried: &Path, own: Option<&Path>) -> String {
-    if has_authority(tried) {
+fn ca_hint(tried: &Path, own: Option<&Path>) -> String {
+    if has_ca(tried) {
         return "run this on the host that has ca.key, or pass its directory with --ca; on a server, `quorid admin \
             recover --save-ca-key` writes ca.key"
             .to_owned();

@@ -1,6 +1,6 @@
 //! `quorid init`: makes a new cluster of one server on this machine, and its first admin.
 
-mod authority;
+mod ca;
 mod https;
 mod own_address;
 mod proxy;
@@ -27,12 +27,12 @@ use quorid_server::first_server::begin_cluster;
 use tokio::runtime::Runtime;
 
 use self::{
-    authority::ClusterCa,
+    ca::ClusterCa,
     https::HttpsOptions,
     proxy::ProxyLines,
     recovery::{RecoveryOptions, Source},
     report::Report,
-    site::{EmailOptions, PublicNameOptions},
+    site::{DomainOptions, EmailOptions},
 };
 use crate::{
     commands::{acme, sso::OPEN_ACCESS_WARNING},
@@ -99,7 +99,7 @@ pub(crate) struct InitClusterArgs {
     #[arg(long, conflicts_with_all = ["no_start", "floating_ip"])]
     unattended: bool,
     #[command(flatten)]
-    public_name: PublicNameOptions,
+    public_name: DomainOptions,
     #[command(flatten)]
     mail: EmailOptions,
     #[command(flatten)]
@@ -113,7 +113,7 @@ pub(crate) struct InitClusterArgs {
 }
 
 impl InitClusterArgs {
-    /// The options for the installation, with the ports that the public name needs.
+    /// The options for the installation, with the ports that the domain needs.
     fn place(&self, url: Option<&OidcIssuerUrl>, uses_acme: bool) -> ServerInstallOptions {
         let mut place = self.place.clone();
         place.is_temporary = self.unattended;
@@ -337,8 +337,8 @@ fn certify(
     admin: &AdminCredentialsFolder,
 ) -> CommandResult<(String, String)> {
     ca.save(admin)?;
-    // An authority that was read from files keeps a copy of each server's certificate beside them.
-    let of_files = certs::Authority::read(&admin.dir).ok();
+    // A CA that was read from files keeps a copy of each server's certificate beside them.
+    let of_files = certs::CertificateAuthority::read(&admin.dir).ok();
     let authority = of_files.as_ref().unwrap_or(&ca.authority);
     authority.issue_admin(ADMIN, &admin.certificate(ADMIN), LEAF_DAYS)?;
     let public_key = certs::key_of(&installed.certificate().key)?;

@@ -1,6 +1,6 @@
 //! `quorid sso`: sets up single sign-on, shows it and changes it.
 
-mod public_name;
+mod domain;
 mod saml_keys;
 
 use std::{collections::BTreeMap, fs, path::Path, process::ExitCode};
@@ -70,8 +70,8 @@ pub(crate) enum SsoCliCommand {
     #[command(after_help = MODIFY_EXAMPLES)]
     Modify(ClientArgs<AppearanceOptions>),
     /// Reinvites locked-out and pending users after a domain change
-    #[command(after_help = public_name::EXAMPLES)]
-    Reinvite(ClientArgs<public_name::ReinviteArgs>),
+    #[command(after_help = domain::EXAMPLES)]
+    Reinvite(ClientArgs<domain::ReinviteArgs>),
     /// Replaces all keys now; users must log in to their apps again
     #[command(after_help = REKEY_EXAMPLES)]
     Rekey(ClientArgs<ConfirmationOption>),
@@ -139,7 +139,7 @@ impl SsoCliCommand {
                 show(&context.client.sso().await?, context)
             }),
             Self::Modify(c) => client(outer, c, set),
-            Self::Reinvite(c) => client(outer, c, public_name::reinvite),
+            Self::Reinvite(c) => client(outer, c, domain::reinvite),
             Self::Rekey(c) => client(outer, c, rekey),
             Self::SamlKey(c) => c.run(outer),
         }
@@ -225,7 +225,7 @@ async fn init(args: InitSsoArgs, context: &Context) -> CommandResult {
     };
     let mut affected = None;
     if args.replace {
-        affected = public_name::confirm(&change.issuer, args.dry_run, args.yes, context).await?;
+        affected = domain::confirm(&change.issuer, args.dry_run, args.yes, context).await?;
         if args.dry_run {
             return Ok(());
         }

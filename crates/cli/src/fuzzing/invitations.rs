@@ -10,7 +10,7 @@ use quorid_api::proto::{
 };
 use quorid_corpus::seed;
 use quorid_net::certs::{
-    self, AUTHORITY_DAYS, CertPaths, CertificatePurpose, NewCertificateSubject, facts,
+    self, CA_DAYS, CertPaths, CertificatePurpose, NewCertificateSubject, facts,
 };
 use quorid_server::config::{self, ValidatedServerConfig};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
@@ -86,9 +86,9 @@ fn token(text: &str) {
     }
 }
 
-static AUTHORITY: LazyLock<TempDir> = LazyLock::new(|| {
+static CA: LazyLock<TempDir> = LazyLock::new(|| {
     let folder = tempfile::tempdir().expect("a folder");
-    certs::make_ca(folder.path(), AUTHORITY_DAYS).expect("an authority");
+    certs::make_ca(folder.path(), CA_DAYS).expect("an authority");
     folder
 });
 
@@ -99,7 +99,7 @@ fn certificate(request: &InvitedRequest) {
         name: NAME,
         hosts: &request.hosts,
     };
-    let signed = certs::Authority::read(AUTHORITY.path())
+    let signed = certs::CertificateAuthority::read(CA.path())
         .and_then(|authority| authority.sign_for(&applicant, &request.public_key, 1));
     let pem = match signed {
         Ok(pem) => pem,

@@ -36,7 +36,7 @@ struct CacheEntry {
 }
 
 impl ClientClusterCacheFile {
-    /// Loads the cache file of the cluster with these servers and this certificate authority. Another authority means
+    /// Loads the cache file of the cluster with these servers and this certificate authority. Another CA means
     /// another cluster, even at the same addresses.
     pub(crate) fn load(cache_dir: Option<PathBuf>, servers: &[String], ca: &[u8]) -> Self {
         let Some(dir) = cache_dir else {
@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn another_authority_is_another_cluster() {
+    fn another_ca_is_another_cluster() {
         let dir = tempfile::tempdir().unwrap();
         load(dir.path(), b"ca").store(servers(&["three:3"]), 42);
         let kept = load(dir.path(), b"other");

@@ -34,7 +34,7 @@ pub(crate) struct Context {
     /// The changes of a dry run, whose effects on access are printed after it.
     pub(crate) draft: Draft,
     pub(crate) out: CliOutputWriter,
-    /// File with the certificates of the cluster's authorities.
+    /// File with the certificates of the cluster's CAs.
     pub(crate) ca: PathBuf,
     config: ClientConfig,
     kept: ClientClusterCacheFile,
@@ -52,7 +52,7 @@ struct RecordWithRevision<T> {
 }
 
 impl Context {
-    /// The username of the account by whose password or token this client has its rights.
+    /// The username of the account by whose password or token this client has its permissions.
     pub(crate) async fn username(&self) -> CommandResult<Option<String>> {
         let Some(credentials) = &self.config.credentials else {
             return Ok(None);
@@ -183,8 +183,8 @@ impl Context {
         self.known
     }
 
-    /// Directory in which the private key of the cluster's authority is expected: the directory of its certificate.
-    pub(crate) fn authority_dir(&self) -> &Path {
+    /// Directory in which the private key of the cluster's CA is expected: the directory of its certificate.
+    pub(crate) fn ca_dir(&self) -> &Path {
         dir_of(&self.ca)
     }
 

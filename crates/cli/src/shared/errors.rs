@@ -339,9 +339,9 @@ impl From<CertError> for CommandFailure {
             | CertError::Host(_)
             | CertError::PeerName(_)
             | CertError::NoHost(_)
-            | CertError::AuthorityExpired(_)
+            | CertError::CaExpired(_)
             | CertError::NotIssued(_)
-            | CertError::AuthorityMismatch { .. }
+            | CertError::CaMismatch { .. }
             | CertError::File(_)
             | CertError::Authority { .. } => CliExitCode::Usage,
         };

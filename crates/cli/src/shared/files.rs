@@ -49,7 +49,7 @@ impl Files for LocalFiles {
     }
 }
 
-/// Trusts the authorities of the system, or those in the file that `SSL_CERT_FILE` names.
+/// Trusts the CAs of the system, or those in the file that `SSL_CERT_FILE` names.
 pub(super) fn tls() -> Result<Arc<ClientConfig>> {
     let file = env::var_os("SSL_CERT_FILE").unwrap_or_else(|| PUBLIC_AUTHORITIES.into());
     tls_trusting(Path::new(&file)).map_err(|error| {

@@ -40,7 +40,7 @@ const SYSTEM_AUDIT_LOG: &str = "/var/log/quorid/audit.log";
 const JOINING: &str = "joining";
 
 /// Headings in the help of `quorid init` and `quorid join`.
-pub(crate) const PUBLIC_NAME_HEADING: &str = "Domain";
+pub(crate) const DOMAIN_HEADING: &str = "Domain";
 pub(crate) const EMAIL_HEADING: &str = "Email";
 
 /// Options for the directories and ports of a new server.

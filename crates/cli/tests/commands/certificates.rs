@@ -24,10 +24,10 @@ use crate::directory::{CliTestCluster, testbed};
 const PATIENCE: Duration = Duration::from_secs(60);
 
 impl CliTestCluster {
-    /// Issues a certificate with the test cluster's authority, and replaces an earlier certificate for the same name.
+    /// Issues a certificate with the test cluster's CA, and replaces an earlier certificate for the same name.
     fn certify(&self, holder: &[&str]) -> CertPaths {
-        let authority = self.cluster.authority();
-        let certificates = authority.parent().expect("a directory");
+        let ca = self.cluster.authority();
+        let certificates = ca.parent().expect("a directory");
         let directory = certificates.to_str().expect("text");
         let options = ["--ca", directory, "--force"];
         self.succeed(&[&["cert"], holder, &options].concat());
@@ -270,7 +270,7 @@ struct BackgroundLoadTestClients {
 }
 
 impl BackgroundLoadTestClients {
-    /// Starts test clients that trust the certificate authorities which are in the authority file at this moment.
+    /// Starts test clients that trust the certificate authorities which are in the CA file at this moment.
     fn begin(name: &str, cluster: &Testbed, admin: &CertPaths) -> Self {
         let tls = quorid_api::tls::load(&ClientTlsFiles {
             ca: cluster.authority(),
@@ -325,21 +325,21 @@ async fn work(name: String, config: ClientConfig, stop: Arc<AtomicBool>) -> (u32
     (requests, slowest)
 }
 
-/// Test of the steps in docs/operations/certificates.md, which replace all certificates and their authority.
+/// Test of the steps in docs/operations/certificates.md, which replace all certificates and their CA.
 #[tokio::test(flavor = "multi_thread")]
-async fn all_certificates_and_their_authority_are_replaced_while_clients_work_without_an_error() {
+async fn all_certificates_and_their_ca_are_replaced_while_clients_work_without_an_error() {
     let mut directory = CliTestCluster::on_three().await;
-    let authority = directory.cluster.authority();
+    let ca = directory.cluster.authority();
     let old_admin = directory.cluster.admin_files();
     let load = BackgroundLoadTestClients::begin("old", &directory.cluster, &old_admin);
 
     let new = directory.file("new-certs");
     let new_certs = new.to_str().expect("text");
     directory.succeed(&["cert", "ca", "--out", new_certs]);
-    let new_authority = CertPaths::authority(&new).certificate;
-    let both = [&authority, &new_authority].map(|file| fs::read(file).expect("read"));
+    let new_ca = CertPaths::authority(&new).certificate;
+    let both = [&ca, &new_ca].map(|file| fs::read(file).expect("read"));
     let began = SystemTime::now();
-    fs::write(&authority, both.concat()).expect("written");
+    fs::write(&ca, both.concat()).expect("written");
     directory.all_renewed(began).await;
     let next = BackgroundLoadTestClients::begin("both", &directory.cluster, &old_admin);
     load.end().await;
@@ -357,7 +357,7 @@ async fn all_certificates_and_their_authority_are_replaced_while_clients_work_wi
             new_certs,
         ]);
         let made = CertPaths::named(&new, name);
-        let used = CertPaths::named(authority.parent().expect("a directory"), name);
+        let used = CertPaths::named(ca.parent().expect("a directory"), name);
         fs::copy(made.certificate, used.certificate).expect("copied");
         fs::copy(made.key, used.key).expect("copied");
     }
@@ -368,7 +368,7 @@ async fn all_certificates_and_their_authority_are_replaced_while_clients_work_wi
     next.end().await;
 
     let began = SystemTime::now();
-    fs::copy(new_authority, &authority).expect("copied");
+    fs::copy(new_ca, &ca).expect("copied");
     directory.all_renewed(began).await;
     let next = BackgroundLoadTestClients::begin("last", &directory.cluster, &new_admin);
     load.end().await;

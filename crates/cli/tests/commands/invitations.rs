@@ -1,8 +1,8 @@
 //! Tests that invite new servers and admins with invitation tokens.
 
 mod ca_recovery;
+mod domain;
 mod from_backup;
-mod public_name;
 
 use std::{
     io::{BufRead as _, BufReader, Read as _},
@@ -509,7 +509,7 @@ async fn an_invited_server_listens_only_on_the_interface_that_the_first_one_uses
 }
 
 #[test]
-fn certificates_come_from_the_authority_that_init_has_made() {
+fn certificates_come_from_the_ca_that_init_has_made() {
     let directory = tempfile::tempdir().expect("a directory");
     let machine = JoiningTestServerFixture::new(directory.path().join("first"));
     let cert = |options: &[&str]| {

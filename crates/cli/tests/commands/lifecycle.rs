@@ -54,7 +54,7 @@ async fn wait_for_wiki(directory: &CliTestCluster, key: &str, count: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_rule_has_a_dry_run_and_a_brake_and_its_members_reach_an_app() {
+async fn a_rule_has_a_dry_run_and_a_threshold_and_its_members_reach_an_app() {
     let directory = CliTestCluster::start().await;
     let run = |command: &str| run(&directory, command);
     directory.set_up_sso();

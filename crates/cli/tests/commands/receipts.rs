@@ -24,7 +24,7 @@ fn exit_code(directory: &CliTestCluster, command: &str) -> Option<i32> {
         .code()
 }
 
-/// Each line's app, and who has ticked it off.
+/// Each line's app, and who has marked it as done.
 fn by_hand(receipt: &Value) -> Vec<(&str, &str)> {
     let lines = receipt["by_hand"].as_array().expect("a list").iter();
     lines
@@ -37,7 +37,7 @@ fn tick_button(app: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn apps_without_a_target_stay_on_the_receipt_until_they_are_ticked_off() {
+async fn apps_without_a_target_stay_on_the_receipt_until_they_are_marked_done() {
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();
     let at = Server(&directory.cluster, 0);

@@ -1,5 +1,4 @@
-//! Tests of the settings for all servers: email, backups, the site's own texts, and the public
-//! name.
+//! Tests of the settings for all servers: email, backups, the site's own texts, and the domain.
 
 mod passkeys;
 

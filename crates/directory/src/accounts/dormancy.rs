@@ -1,9 +1,9 @@
-//! Dormant accounts: users who have not logged in for the time in the setting `dormant_after`.
+//! Inactive accounts: users who have not logged in for the time in the setting `dormant_after`.
 //!
 //! A warning stores `dormancy_deadline`, and the account is disabled then. Each step removes or sets that attribute, so an
 //! account that somebody enables again gets a new warning.
 //!
-//! **Invariant:** the leader only names accounts that may be dormant, and holds back if they are many. The rules decide
+//! **Invariant:** the leader only names accounts that may be inactive, and holds back if they are many. The rules decide
 //! on each: none is disabled without a stored warning, and no admin without another active one.
 
 use crate::{
@@ -37,10 +37,10 @@ pub(crate) const REASON: &str = "the account is dormant";
 
 /// The state of an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Dormancy {
+pub enum InactivityState {
     /// It is in use, is exempt, or cannot log in anyway.
     Unaffected,
-    /// It is dormant, and needs a warning.
+    /// It is inactive, and needs a warning.
     Unwarned,
     /// Its deadline has not passed.
     Warned,
@@ -50,7 +50,7 @@ pub enum Dormancy {
     Reprieved,
 }
 
-impl Dormancy {
+impl InactivityState {
     /// Judges an object for a value of `dormant_after`.
     pub fn judge<V: StateView>(
         view: &V,
@@ -59,20 +59,20 @@ impl Dormancy {
         now: Time,
     ) -> Result<Self, V::Error> {
         let is_active = |admin: &DirectoryObject| Ok(!is_unused(view, admin, after_ms, now)?);
-        let is_dormant = is_unused(view, account, after_ms, now)?
+        let is_inactive = is_unused(view, account, after_ms, now)?
             && (!roles_of(view, &account.id)?.contains(&Role::Operator)
                 || has_permanent_admin(view, now, is_active)?);
-        let Some(deadline) = account.dormancy_deadline() else {
-            return Ok(if is_dormant {
+        let Some(deadline) = account.inactivity_deadline() else {
+            return Ok(if is_inactive {
                 Self::Unwarned
             } else {
                 Self::Unaffected
             });
         };
-        // With a short `dormant_after`, somebody who has heeded the warning can be dormant again before its deadline.
+        // With a short `dormant_after`, somebody who has heeded the warning can be inactive again before its deadline.
         let warned = Time(deadline.0.saturating_sub(GRACE_MS));
         Ok(
-            if !is_dormant || view.last_login(&account.id)? >= Some(warned.day()) {
+            if !is_inactive || view.last_login(&account.id)? >= Some(warned.day()) {
                 Self::Reprieved
             } else if now < deadline {
                 Self::Warned
@@ -84,8 +84,8 @@ impl Dormancy {
 }
 
 impl DirectoryObject {
-    /// The time at which a dormant account is disabled; `None` without a warning.
-    pub fn dormancy_deadline(&self) -> Option<Time> {
+    /// The time at which an inactive account is disabled; `None` without a warning.
+    pub fn inactivity_deadline(&self) -> Option<Time> {
         self.texts(DORMANCY_DEADLINE).find_map(unix_ms).map(Time)
     }
 }
@@ -115,7 +115,7 @@ fn is_unused<V: StateView>(
 
 impl<V: StateView> OperationExecution<'_, V> {
     /// Takes the step that an account needs now. A login since the leader's search counts.
-    pub(crate) fn follow_dormancy(self, account: ObjectId) -> RuleResult<V> {
+    pub(crate) fn follow_inactivity(self, account: ObjectId) -> RuleResult<V> {
         let view = self.view;
         let now = self.stamp.time;
         let account = find(view, &ObjectSelector::AccountId(account))?;
@@ -124,26 +124,28 @@ impl<V: StateView> OperationExecution<'_, V> {
             attribute: DORMANCY_DEADLINE,
             action: EditAction::Clear,
         };
-        let dormancy = Dormancy::judge(view, &account, after_ms, now)?;
-        let edits = match dormancy {
-            Dormancy::Unaffected | Dormancy::Warned => return Ok(Execution::unchanged(account)),
-            Dormancy::Unwarned => {
+        let inactivity = InactivityState::judge(view, &account, after_ms, now)?;
+        let edits = match inactivity {
+            InactivityState::Unaffected | InactivityState::Warned => {
+                return Ok(Execution::unchanged(account));
+            }
+            InactivityState::Unwarned => {
                 // Rounded down, so that the day of the warning follows from it.
                 let deadline = Time(now.0 - now.0 % 1_000).after(GRACE_MS);
                 vec![AttributeEdit::set(DORMANCY_DEADLINE, time_value(deadline))]
             }
-            Dormancy::Due if view.level()? >= FeatureLevel::HOLDS => {
+            InactivityState::Due if view.level()? >= FeatureLevel::HOLDS => {
                 vec![end_warning, Hold::Inactivity.add()]
             }
-            Dormancy::Due => vec![
+            InactivityState::Due => vec![
                 end_warning,
                 AttributeEdit::set(DISABLED, AttributeValue::Text("true".to_owned())),
             ],
-            Dormancy::Reprieved => vec![end_warning],
+            InactivityState::Reprieved => vec![end_warning],
         };
         let changes = RequestedObjectChanges::of_attributes(&edits);
         let mut executed = change(view, self.revision, self.stamp, account, &changes)?;
-        if dormancy == Dormancy::Due
+        if inactivity == InactivityState::Due
             && let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut()
         {
             REASON.clone_into(&mut record.reason);

@@ -11,8 +11,8 @@
 //!
 //! Below feature level 13, every stored grant is `Redeemed`, and one that ends is removed.
 //!
-//! **Invariant:** the access of an app, a *grant*, never leaves a final state. No session is removed without a logout
-//! notice for each app that got a grant in it. See docs/decisions/sso.md.
+//! **Invariant:** the access of an app, a *grant*, never leaves a final state. No session is removed without a back-channel
+//! logout for each app that got a grant in it. See docs/decisions/sso.md.
 
 mod logins;
 mod rules;

@@ -1,4 +1,4 @@
-//! Single sign-on: its configuration, the rules for its signing keys, and logout notices.
+//! Single sign-on: its configuration, the rules for its signing keys, and back-channel logouts.
 //!
 //! An app is a service account with a redirect URI. The directory stores private keys only encrypted, and never decrypts
 //! them.
@@ -111,10 +111,10 @@ impl LoginPageAppearance {
 /// Notice that tells an app that a user's single sign-on session has ended. Servers store the
 /// notice until the app has received it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogoutNotice {
+pub struct BackchannelLogout {
     /// Id of the single sign-on session that has ended.
     pub session: TokenId,
-    /// Object id of the app that receives the logout notice.
+    /// Object id of the app that receives the back-channel logout.
     pub app: ObjectId,
     /// Id of the account whose session has ended.
     pub account: ObjectId,
@@ -124,7 +124,7 @@ pub struct LogoutNotice {
     pub subject: NoticeSubject,
 }
 
-/// The claim `sub` of a logout notice.
+/// The claim `sub` of a back-channel logout.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NoticeSubject {
     /// The notice was stored below feature level 14.
@@ -271,7 +271,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 && config.site == new.site
         });
         if !only_rotates {
-            self.check_rights(Action::Operate)?;
+            self.check_permissions(Action::Operate)?;
         }
         let ends_logins = stored
             .as_ref()
@@ -297,21 +297,24 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.directory_result(Some(change), events))
     }
 
-    /// Removes logout notices that were delivered to their apps or cannot be delivered.
-    pub(crate) fn forget_logout_notices(self, notices: &[(TokenId, ObjectId)]) -> RuleResult<V> {
+    /// Removes back-channel logouts that were delivered to their apps or cannot be delivered.
+    pub(crate) fn forget_backchannel_logouts(
+        self,
+        notices: &[(TokenId, ObjectId)],
+    ) -> RuleResult<V> {
         let mut events = Vec::new();
         for (session, app) in notices.iter().copied().collect::<BTreeSet<_>>() {
-            if self.view.logout_notice(&session, &app)?.is_some() {
-                events.push(StateChangeEvent::LogoutNoticeRemoved { session, app });
+            if self.view.backchannel_logout(&session, &app)?.is_some() {
+                events.push(StateChangeEvent::BackchannelLogoutRemoved { session, app });
             }
         }
         Ok(self.directory_result(None, events))
     }
 }
 
-/// The logout notices to send to apps when tokens of an account end: one for each app and session
-/// in which the user logged in to it.
-pub(crate) fn logout_notices<V: StateView>(
+/// The back-channel logouts to send to apps when tokens of an account end: one for each app and
+/// session in which the user logged in to it.
+pub(crate) fn backchannel_logouts<V: StateView>(
     view: &V,
     now: Time,
     account: &ObjectId,
@@ -330,10 +333,10 @@ pub(crate) fn logout_notices<V: StateView>(
         else {
             continue;
         };
-        if !takes_logout_notices(view, &grant.app)? {
+        if !takes_backchannel_logouts(view, &grant.app)? {
             continue;
         }
-        let mut notice = LogoutNotice {
+        let mut notice = BackchannelLogout {
             session: grant.session,
             app: grant.app,
             account: *account,
@@ -346,7 +349,7 @@ pub(crate) fn logout_notices<V: StateView>(
                 NoticeSubject::Known(grant.subject.unwrap_or_else(|| account.to_string()));
             let replaced = notices
                 .remove(&key)
-                .or(view.logout_notice(&grant.session, &grant.app)?);
+                .or(view.backchannel_logout(&grant.session, &grant.app)?);
             if replaced.is_some_and(|replaced| replaced.subject != notice.subject) {
                 notice.subject = NoticeSubject::Several;
             }
@@ -355,12 +358,12 @@ pub(crate) fn logout_notices<V: StateView>(
     }
     Ok(notices
         .into_values()
-        .map(StateChangeEvent::LogoutNoticeStored)
+        .map(StateChangeEvent::BackchannelLogoutStored)
         .collect())
 }
 
-/// Whether an app has an address for logout notices.
-pub(crate) fn takes_logout_notices<O: ObjectView>(
+/// Whether an app has an address for back-channel logouts.
+pub(crate) fn takes_backchannel_logouts<O: ObjectView>(
     objects: &O,
     app: &ObjectId,
 ) -> Result<bool, O::Error> {

@@ -3,7 +3,7 @@
 //! sign-on prove their identity with a token, and get one for each login of a user.
 //!
 //! The secret has 256 random bits. The directory stores only its digest. A fast hash is enough for the digest, because
-//! the secret cannot be guessed. A client with a token has the rights of the token's account, as far as the token's
+//! the secret cannot be guessed. A client with a token has the permissions of the token's account, as far as the token's
 //! scope allows.
 
 mod origin;

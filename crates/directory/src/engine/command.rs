@@ -104,7 +104,7 @@ pub enum Operation {
     /// Lets the leader ask apps whether a user is out. Only servers propose this operation; clients cannot.
     AskTargets(Question),
     /// States that a user who has left is out of an app, or takes that back.
-    TickOff(Tick),
+    MarkDone(Tick),
     /// Stores accounts that a group will get and lose when their staged change is committed.
     StageMembers {
         /// The staged change that gets the members. Its first step begins it.
@@ -195,9 +195,9 @@ pub enum Operation {
         /// Id of the account.
         account: ObjectId,
     },
-    /// Warns or disables a dormant account, or removes a warning that no longer applies. Only servers propose this operation;
+    /// Warns or disables an inactive account, or removes a warning that no longer applies. Only servers propose this operation;
     /// clients cannot.
-    FollowDormancy {
+    FollowInactivity {
         /// Id of the account.
         account: ObjectId,
     },
@@ -241,9 +241,9 @@ pub enum Operation {
     ConfigureCertificates(Box<Certificates>),
     /// Changes a source of users, or records its sync.
     Source(Box<crate::SourceStep>),
-    /// Removes stored logout notices for apps, each identified by its session id and app id. Only
-    /// servers propose this operation; clients cannot.
-    ForgetLogoutNotices(Vec<(TokenId, ObjectId)>),
+    /// Removes stored back-channel logouts for apps, each identified by its session id and app id.
+    /// Only servers propose this operation; clients cannot.
+    ForgetBackchannelLogouts(Vec<(TokenId, ObjectId)>),
     /// Begins a session with a second factor that a server has verified.
     LogIn(Box<SecondFactorLogin>),
     /// Counts a wrong one-time code, which may lock the account's codes. Only servers propose this operation; clients
@@ -486,7 +486,7 @@ pub enum TokenSelector {
     AllOfAccount(ObjectSelector),
 }
 
-/// The identity that a client has proved, and the proof. The state machine looks up its rights when it applies the
+/// The identity that a client has proved, and the proof. The state machine looks up its permissions when it applies the
 /// command, so a right that was revoked earlier has no effect.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Principal {

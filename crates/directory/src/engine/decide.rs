@@ -334,13 +334,13 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         | Operation::ControlTarget(_)
         | Operation::ReportDeliveries(_)
         | Operation::AskTargets(_)
-        | Operation::TickOff(_)
+        | Operation::MarkDone(_)
         | Operation::RevokeTokens { .. }
         | Operation::NoteTokenUse { .. }
         | Operation::NoteLogin { .. }
         | Operation::ListAddress(_)
         | Operation::DeleteUnusedInvitation { .. }
-        | Operation::FollowDormancy { .. }
+        | Operation::FollowInactivity { .. }
         | Operation::ReplaceRefreshToken { .. }
         | Operation::RedeemGrant { .. }
         | Operation::ReleaseGrant { .. }
@@ -349,7 +349,7 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         | Operation::UseAssertion(_)
         | Operation::ConfigureSso(_)
         | Operation::ConfigureCertificates(_)
-        | Operation::ForgetLogoutNotices(_)
+        | Operation::ForgetBackchannelLogouts(_)
         | Operation::RaiseLevel { .. } => Ok(false),
     }
 }

@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use crate::{
-    AccountInvitation, AccountToken, Assertion, ChangeRecord, Command, CommandOutcome, Deadline,
-    DirectoryHistoryReader, DirectoryObject, DirectorySetting, DueTask, Expiry, FeatureLevel,
-    GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary, HolderName, LazyRules,
-    LogoutNotice, ObjectId, ObjectKind, ObjectView, Operation, Rejection, RequestId, Revision,
-    RuleSet, Schema, SearchKey, SsoConfiguration, StagedChange, StagedChangeId, StateChangeEvent,
-    StateView, StoredHash, SweepCursor, Time, TokenId, Tombstone, UniqueValueKey,
+    AccountInvitation, AccountToken, Assertion, BackchannelLogout, ChangeRecord, Command,
+    CommandOutcome, Deadline, DirectoryHistoryReader, DirectoryObject, DirectorySetting, DueTask,
+    Expiry, FeatureLevel, GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary,
+    HolderName, LazyRules, ObjectId, ObjectKind, ObjectView, Operation, Rejection, RequestId,
+    Revision, RuleSet, Schema, SearchKey, SsoConfiguration, StagedChange, StagedChangeId,
+    StateChangeEvent, StateView, StoredHash, SweepCursor, Time, TokenId, Tombstone, UniqueValueKey,
     UsernameReservation,
     engine::{decide::decide, view::forward},
     groups::delegation,
@@ -343,7 +343,7 @@ impl<V: StateView> StateView for Draft<'_, V> {
         certificates() -> crate::Certificates;
         source(name: &str) -> Option<crate::SyncSource>;
         sources() -> Vec<crate::SyncSource>;
-        logout_notice(session: &TokenId, app: &ObjectId) -> Option<LogoutNotice>;
+        backchannel_logout(session: &TokenId, app: &ObjectId) -> Option<BackchannelLogout>;
         assertion(id: &TokenId) -> Option<Assertion>;
         assertions_after(id: &TokenId, limit: usize) -> Vec<Assertion>;
         outcome(request: &RequestId) -> Option<CommandOutcome>;

@@ -5,7 +5,7 @@ use crate::{
     apps::{
         assertion::Assertion,
         grant::SweepCursor,
-        sso::{LogoutNotice, SsoConfiguration},
+        sso::{BackchannelLogout, SsoConfiguration},
     },
     authentication::{
         revocation::HolderRevocation,
@@ -341,13 +341,13 @@ pub enum StateChangeEvent {
     LoginEpochBegun(Revision),
     /// Stores the progress of the search for stale logins.
     SweepCursorStored(SweepCursor),
-    /// Stores a logout notice, which tells an app that a user's session has ended.
-    LogoutNoticeStored(LogoutNotice),
-    /// Removes a logout notice that was delivered to its app or cannot be delivered.
-    LogoutNoticeRemoved {
-        /// Id of the ended session that the logout notice reports.
+    /// Stores a back-channel logout, which tells an app that a user's session has ended.
+    BackchannelLogoutStored(BackchannelLogout),
+    /// Removes a back-channel logout that was delivered to its app or cannot be delivered.
+    BackchannelLogoutRemoved {
+        /// Id of the ended session that the back-channel logout reports.
         session: TokenId,
-        /// Id of the app to which the logout notice is addressed.
+        /// Id of the app to which the back-channel logout is addressed.
         app: ObjectId,
     },
     /// Stores a client assertion that was used.

@@ -13,7 +13,7 @@ use crate::{
         claim::check_former_subject,
         client,
         grant::check_new_grant,
-        sso::logout_notices,
+        sso::backchannel_logouts,
     },
     authentication::{
         factor::has_second_factor,
@@ -61,7 +61,7 @@ use crate::{
         spelling::{respell_removals, stored_spellings},
         value::AttributeValue,
     },
-    permissions::{Action, check_rights, vouched_after},
+    permissions::{Action, check_permissions, vouched_after},
     providers,
     site::settings::{DirectorySetting, SettingChange},
     sources::{check_local_password, hash_for_link},
@@ -138,14 +138,14 @@ pub(crate) struct OperationExecution<'a, V> {
 pub(crate) type RuleResult<V> = Result<Execution, ExecutionError<<V as ObjectView>::Error>>;
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Checks the client's rights and computes what the operation changes. The state itself stays unchanged.
+    /// Checks the client's permissions and computes what the operation changes. The state itself stays unchanged.
     pub(crate) fn execute(self, operation: &Operation) -> RuleResult<V> {
         let view = self.view;
         let may = |action: Action<'_>| {
             if is_planted(PlantedBug::RightOutlives) {
                 Ok(())
             } else {
-                self.check_rights(action)
+                self.check_permissions(action)
             }
         };
         match operation {
@@ -207,12 +207,13 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::ControlTarget(request) => self.control_receiver(request),
             Operation::ReportDeliveries(report) => self.report_deliveries(report),
             Operation::AskTargets(question) => self.ask_targets(question),
-            Operation::TickOff(tick) => self.tick_off(tick),
+            Operation::MarkDone(tick) => self.tick_off(tick),
             Operation::StageMembers { step, members } => self.stage_members(step, members),
             Operation::CommitStaged(commit) => self.commit_staged(commit),
-            // Finishing a staged change needs no rights: they were checked when it was committed.
+            // Finishing a staged change needs no permissions: they were checked when it was
+            // committed.
             Operation::FinishStaged { change } => self.finish_staged(*change),
-            // Locking an account needs no rights: the lock follows from wrong passwords, not from a request of the
+            // Locking an account needs no permissions: the lock follows from wrong passwords, not from a request of the
             // client.
             Operation::Lock { account, until } => {
                 let before = find(view, &ObjectSelector::AccountId(*account))?;
@@ -283,17 +284,17 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
                 self.revoke_tokens(account, &tokens)
             }
-            // Storing the use of a token needs no rights: they were checked for the request that used the token.
+            // Storing the use of a token needs no permissions: they were checked for the request that used the token.
             Operation::NoteTokenUse { token } => self.store_token_use(token),
-            // Storing a login needs no rights: the server has verified the password.
+            // Storing a login needs no permissions: the server has verified the password.
             Operation::NoteLogin { account } => self.store_login(*account),
-            // Listing an address needs no rights: it opens nothing.
+            // Listing an address needs no permissions: it opens nothing.
             Operation::ListAddress(tried) => self.list_address(tried),
-            Operation::FollowDormancy { account } => self.follow_dormancy(*account),
+            Operation::FollowInactivity { account } => self.follow_inactivity(*account),
             Operation::DeleteUnusedInvitation { account } => {
                 self.delete_unused_invitation(*account)
             }
-            // Rotating a refresh token needs no check of rights: presenting the token is the
+            // Rotating a refresh token needs no check of permissions: presenting the token is the
             // authorization.
             Operation::ReplaceRefreshToken {
                 grant,
@@ -311,7 +312,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::ConfigureSso(sso) => self.configure_sso(sso),
             Operation::ConfigureCertificates(all) => self.configure_certificates(all),
             Operation::Source(step) => self.source_step(step),
-            Operation::ForgetLogoutNotices(notices) => self.forget_logout_notices(notices),
+            Operation::ForgetBackchannelLogouts(notices) => {
+                self.forget_backchannel_logouts(notices)
+            }
             Operation::LogIn(login) => self.log_in(login),
             Operation::CountWrongCode { factor } => self.count_wrong_code(factor),
             Operation::AddFactors(factors) => self.add_factors(factors),
@@ -380,7 +383,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 .map(|_| StateChangeEvent::LastLoginRemoved { account: id }),
         );
         let tokens = view.tokens_of(&id)?;
-        events.extend(logout_notices(view, stamp.time, &id, &tokens)?);
+        events.extend(backchannel_logouts(view, stamp.time, &id, &tokens)?);
         let tokens = tokens.into_iter();
         events.extend(tokens.map(|token| StateChangeEvent::TokenRemoved { id: token.id }));
         let mut record = ChangeRecord::of_deletion(self.stamp, &object, left.groups);
@@ -506,8 +509,11 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 
     /// Rejects the operation unless the client has the right to do `action`.
-    pub(crate) fn check_rights(&self, action: Action<'_>) -> Result<(), ExecutionError<V::Error>> {
-        check_rights(self.view, self.stamp.time, self.principal, action)
+    pub(crate) fn check_permissions(
+        &self,
+        action: Action<'_>,
+    ) -> Result<(), ExecutionError<V::Error>> {
+        check_permissions(self.view, self.stamp.time, self.principal, action)
     }
 
     /// The result of an operation on the directory as a whole. `change` is `None` if the history gets no record.
@@ -842,7 +848,7 @@ pub(crate) fn find<V: StateView>(
     found.map_err(ExecutionError::Rejected)
 }
 
-/// Rejects a request that expects another version of the object. Call this only after the check of rights, because the
+/// Rejects a request that expects another version of the object. Call this only after the check of permissions, because the
 /// rejection reveals the version.
 pub(crate) fn check_version<E>(
     object: &DirectoryObject,

@@ -53,7 +53,7 @@ fn may_be_login(operation: &Operation) -> bool {
             | Operation::NoteTokenUse { .. }
             | Operation::NoteLogin { .. }
             | Operation::NoteSweep(_)
-            | Operation::ForgetLogoutNotices(_)
+            | Operation::ForgetBackchannelLogouts(_)
             | Operation::ReportDeliveries(_)
     )
 }
@@ -82,8 +82,8 @@ fn ends_nothing<V: StateView>(
         | StateChangeEvent::ChecklistSet { .. }
         | StateChangeEvent::DeadlineStored(_)
         | StateChangeEvent::DeadlineRemoved(_)
-        | StateChangeEvent::LogoutNoticeStored(_)
-        | StateChangeEvent::LogoutNoticeRemoved { .. }
+        | StateChangeEvent::BackchannelLogoutStored(_)
+        | StateChangeEvent::BackchannelLogoutRemoved { .. }
         | StateChangeEvent::SweepCursorStored(_)
         | StateChangeEvent::TargetStored(_)
         | StateChangeEvent::CopySet { .. }

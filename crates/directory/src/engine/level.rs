@@ -105,7 +105,8 @@ impl FeatureLevel {
     pub const BOUNDED_WORK: Self = Self(14);
     /// An invitation fails after several emails with an unknown outcome.
     pub(crate) const LIMITED_UNKNOWN_EMAILS: Self = Self(14);
-    /// Receipts need evidence, leavers have checklists, and targets have more options.
+    /// Deprovisioning statuses need evidence, leavers have checklists, and targets have more
+    /// options.
     pub(crate) const EVIDENCE: Self = Self(14);
     /// Owners of groups, requests for membership, and reviews.
     pub(crate) const DELEGATION: Self = Self(14);
@@ -113,7 +114,7 @@ impl FeatureLevel {
     pub(crate) const APP_OPTIONS: Self = Self(14);
     /// Tokens in Keycloak's format, tried addresses, the state of migrated groups and clients, and further hashes.
     pub(crate) const MIGRATIONS: Self = Self(14);
-    /// Groups by rule, and dormant accounts.
+    /// Groups by rule, and inactive accounts.
     pub(crate) const LIFECYCLE: Self = Self(14);
     /// Holds on disabled users.
     pub(crate) const HOLDS: Self = Self(15);
@@ -179,7 +180,7 @@ impl Operation {
             | Self::ControlTarget(_)
             | Self::ReportDeliveries(_)
             | Self::AskTargets(_)
-            | Self::TickOff(_)
+            | Self::MarkDone(_)
             | Self::Revoke(_)
             | Self::RaiseLevel { .. }
             | Self::UseAssertion(_)
@@ -194,11 +195,11 @@ impl Operation {
             | Self::AddFactors(_)
             | Self::RemoveFactors { .. }
             | Self::ReplaceRefreshToken { .. }
-            | Self::ForgetLogoutNotices(_)
+            | Self::ForgetBackchannelLogouts(_)
             | Self::ConfigureSso(_)
             | Self::ConfigureCertificates(_)
             | Self::DeleteUnusedInvitation { .. }
-            | Self::FollowDormancy { .. }
+            | Self::FollowInactivity { .. }
             | Self::ListAddress(_)
             | Self::NoteLogin { .. }
             | Self::RevokeTokens { .. }

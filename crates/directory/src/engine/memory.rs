@@ -13,7 +13,7 @@ use crate::{
     apps::{
         assertion::Assertion,
         grant::SweepCursor,
-        sso::{LogoutNotice, SsoConfiguration},
+        sso::{BackchannelLogout, SsoConfiguration},
     },
     authentication::{
         revocation::HolderName,
@@ -89,7 +89,7 @@ pub struct MemoryState {
     invitations: BTreeMap<ObjectId, AccountInvitation>,
     login_epoch: Revision,
     sweep_cursor: Option<SweepCursor>,
-    logout_notices: BTreeMap<(TokenId, ObjectId), LogoutNotice>,
+    backchannel_logouts: BTreeMap<(TokenId, ObjectId), BackchannelLogout>,
     assertions: BTreeMap<TokenId, Assertion>,
     level: FeatureLevel,
     clock: Time,
@@ -328,12 +328,12 @@ impl MemoryState {
                     "no assertion {id} to remove"
                 );
             }
-            StateChangeEvent::LogoutNoticeStored(notice) => {
+            StateChangeEvent::BackchannelLogoutStored(notice) => {
                 let key = (notice.session, notice.app);
-                self.logout_notices.insert(key, notice.clone());
+                self.backchannel_logouts.insert(key, notice.clone());
             }
-            StateChangeEvent::LogoutNoticeRemoved { session, app } => {
-                let before = self.logout_notices.remove(&(*session, *app));
+            StateChangeEvent::BackchannelLogoutRemoved { session, app } => {
+                let before = self.backchannel_logouts.remove(&(*session, *app));
                 assert!(before.is_some(), "no notice for {app} to remove");
             }
             StateChangeEvent::LevelRaised { to } => {
@@ -420,9 +420,9 @@ impl MemoryState {
         self.assertions.values()
     }
 
-    /// All stored logout notices, which tell apps that a user's session has ended.
-    pub fn logout_notices(&self) -> impl Iterator<Item = &LogoutNotice> {
-        self.logout_notices.values()
+    /// All stored back-channel logouts, which tell apps that a user's session has ended.
+    pub fn backchannel_logouts(&self) -> impl Iterator<Item = &BackchannelLogout> {
+        self.backchannel_logouts.values()
     }
 
     /// All existing accounts and groups, by id.
@@ -824,12 +824,12 @@ impl StateView for MemoryState {
         Ok(self.sso.clone())
     }
 
-    fn logout_notice(
+    fn backchannel_logout(
         &self,
         session: &TokenId,
         app: &ObjectId,
-    ) -> Result<Option<LogoutNotice>, Infallible> {
-        Ok(self.logout_notices.get(&(*session, *app)).cloned())
+    ) -> Result<Option<BackchannelLogout>, Infallible> {
+        Ok(self.backchannel_logouts.get(&(*session, *app)).cloned())
     }
 
     fn assertion(&self, id: &TokenId) -> Result<Option<Assertion>, Infallible> {

@@ -41,7 +41,7 @@ pub enum PlantedBug {
     TombstoneFreesName,
     /// Deliberate bug: a disabled account can log in.
     DisabledLogsIn,
-    /// Deliberate bug: rights are checked only before a command is proposed, not when it is applied.
+    /// Deliberate bug: permissions are checked only before a command is proposed, not when it is applied.
     RightOutlives,
     /// Deliberate bug: the request id in an OAuth authorization code is ignored, so an app can
     /// redeem the same code several times.

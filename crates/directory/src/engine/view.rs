@@ -7,7 +7,7 @@ use crate::{
     apps::{
         assertion::Assertion,
         grant::SweepCursor,
-        sso::{LogoutNotice, SsoConfiguration},
+        sso::{BackchannelLogout, SsoConfiguration},
     },
     authentication::{
         revocation::HolderName,
@@ -266,12 +266,12 @@ pub trait StateView: DirectoryHistoryReader {
     /// The cluster's certificates.
     fn certificates(&self) -> Result<crate::Certificates, Self::Error>;
 
-    /// The logout notice that is stored for this session and this app.
-    fn logout_notice(
+    /// The back-channel logout that is stored for this session and this app.
+    fn backchannel_logout(
         &self,
         session: &TokenId,
         app: &ObjectId,
-    ) -> Result<Option<LogoutNotice>, Self::Error>;
+    ) -> Result<Option<BackchannelLogout>, Self::Error>;
 
     /// The used client assertion with this id. It may have expired.
     fn assertion(&self, id: &TokenId) -> Result<Option<Assertion>, Self::Error>;

@@ -93,7 +93,7 @@ pub struct SourceMembers {
 impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn change_source_members(self, request: &SourceMembers) -> RuleResult<V> {
         let group = find(self.view, &request.group)?;
-        self.check_rights(Action::ChangeMembers(&group))?;
+        self.check_permissions(Action::ChangeMembers(&group))?;
         check_version(&group, request.expected_version)?;
         let changes = RequestedObjectChanges {
             members: Some(&request.members),

@@ -131,11 +131,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         let (view, change, group) = (self.view, step.change, step.group);
         match view.object(&group)? {
             Some(group) => {
-                self.check_rights(Action::ChangeMembers(&group))?;
+                self.check_permissions(Action::ChangeMembers(&group))?;
                 check_is_group(&group)?;
             }
             None => {
-                self.check_rights(Action::Create(ObjectKind::Group, &[]))?;
+                self.check_permissions(Action::Create(ObjectKind::Group, &[]))?;
                 // A deleted group seems to have no members, so their removal would be lost if it is restored.
                 if view.tombstone(&group)?.is_some() {
                     let object = ObjectSelector::GroupId(group);

@@ -193,7 +193,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             let term = timed.duration_ms.map_or(Term::Permanent, Term::For);
             return self.change_as_owner(group, &members, term, &timed.reason);
         }
-        self.check_rights(Action::ChangeMembers(&group))?;
+        self.check_permissions(Action::ChangeMembers(&group))?;
         check_version(&group, timed.expected_version)?;
         let end = timed.duration_ms.map(|ms| self.stamp.time.after(ms));
         let mut ends = BTreeMap::new();
@@ -211,7 +211,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let named = ObjectSelector::AccountId(*account);
         // Every valid session has this right on its own account.
-        self.check_rights(Action::RevokeTokens(&find(view, &named)?))?;
+        self.check_permissions(Action::RevokeTokens(&find(view, &named)?))?;
         let Some(session) = view
             .token(id)?
             .filter(|token| token.purpose == TokenPurpose::Session)

@@ -1,5 +1,5 @@
 //! Reverts one earlier change of an object, unless a later change touched the same values. The revert is a new change,
-//! and needs the rights for the opposite of the earlier one.
+//! and needs the permissions for the opposite of the earlier one.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -77,7 +77,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let record = match view.recorded(of)? {
             Some(HistoryRecord::Object(record)) => record,
             Some(HistoryRecord::Directory(_)) => {
-                self.check_rights(Action::Operate)?;
+                self.check_permissions(Action::Operate)?;
                 return Err(irreversible(of, Irreversible::Directory));
             }
             None => {
@@ -88,17 +88,17 @@ impl<V: StateView> OperationExecution<'_, V> {
             && let Some(tombstone) = view.tombstone(&record.id)?
             && tombstone.revision == of
         {
-            self.check_rights(Action::Restore(&tombstone.object))?;
+            self.check_permissions(Action::Restore(&tombstone.object))?;
             return Ok(reverting(of, self.restore(tombstone)?));
         }
         let Some(object) = view.object(&record.id)? else {
             // Without the right to read the history, a client must not learn what happened to a deleted object.
-            self.check_rights(Action::ReadHistory(None))?;
+            self.check_permissions(Action::ReadHistory(None))?;
             return Err(irreversible_or_gone(view, of, &record)?);
         };
         let executed = match record.done {
             ObjectChangeKind::Created | ObjectChangeKind::Restored => {
-                self.check_rights(Action::Delete(&object))?;
+                self.check_permissions(Action::Delete(&object))?;
                 check_untouched(view, of, &object)?;
                 self.delete(object)?
             }
@@ -106,7 +106,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 let mut edits = edits_back(&record);
                 // A change of second factors is refused below, with a better reason than its read-only attribute.
                 edits.retain(|edit| edit.attribute != SECOND_FACTORS);
-                // A dormant account that is enabled again gets a new warning.
+                // An inactive account that is enabled again gets a new warning.
                 if record.attributes.contains_key(&DISABLED) {
                     edits.retain(|edit| edit.attribute != DORMANCY_DEADLINE);
                 }
@@ -126,12 +126,12 @@ impl<V: StateView> OperationExecution<'_, V> {
                 undone.retain(|change| !is_over(change.member));
                 let members = (!record.members.is_empty()).then(|| opposite(&undone));
                 if members.is_none() || !edits.is_empty() {
-                    self.check_rights(Action::Change(&object, &edits, PasswordAction::Keep))?;
+                    self.check_permissions(Action::Change(&object, &edits, PasswordAction::Keep))?;
                     check_reversible(of, &record)?;
                     check_attributes(view, of, &object, &record)?;
                 }
                 if members.is_some() {
-                    self.check_rights(Action::ChangeMembers(&object))?;
+                    self.check_permissions(Action::ChangeMembers(&object))?;
                     if undone.is_empty() && edits.is_empty() || !record.with_other_end().is_empty()
                     {
                         return Err(irreversible(of, Irreversible::Timed));
@@ -147,7 +147,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 change(view, self.revision, self.stamp, object, &changes)?
             }
             ObjectChangeKind::Deleted => {
-                self.check_rights(Action::Delete(&object))?;
+                self.check_permissions(Action::Delete(&object))?;
                 let later = Some(object.version);
                 return Err(since(of, object.id, object.kind, None, later));
             }

@@ -1,4 +1,4 @@
-//! Restrictions of what a client can do with a token, in addition to the rights of the token's account.
+//! Restrictions of what a client can do with a token, in addition to the permissions of the token's account.
 
 use super::{Action, PasswordAction, Role, is_privileged, roles_of};
 use crate::{
@@ -109,7 +109,7 @@ fn is_creator_still_authorized<O: ObjectView>(
     })
 }
 
-/// Whether the scope of a token allows this operation. The rights of the token's account are checked separately.
+/// Whether the scope of a token allows this operation. The permissions of the token's account are checked separately.
 fn check_scope<E>(token: &AccountToken, action: Action<'_>) -> Result<(), ExecutionError<E>> {
     let needed = match action {
         Action::ReadHistory(_) | Action::ExplainAccess | Action::ReadInvitations => {

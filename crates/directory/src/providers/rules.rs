@@ -75,7 +75,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 
     fn set_provider_secret(self, provider: ObjectId, id: TokenId, secret: &[u8]) -> RuleResult<V> {
-        self.check_rights(Action::Operate)?;
+        self.check_permissions(Action::Operate)?;
         let provider = find(self.view, &ObjectSelector::AccountId(provider))?;
         require(is_provider(&provider), Refusal::NotAllowed)?;
         let is_secret = |token: &AccountToken| token.purpose == TokenPurpose::ProviderSecret;
@@ -119,12 +119,12 @@ impl<V: StateView> OperationExecution<'_, V> {
             .token(id)?
             .is_some_and(|token| token.purpose == TokenPurpose::PasswordLink);
         if is_invited {
-            self.check_rights(Action::Change(&account, &[], PasswordAction::Set))?;
+            self.check_permissions(Action::Change(&account, &[], PasswordAction::Set))?;
             require(!has_credential(&account), Refusal::NotAllowed)?;
         } else {
             check_own_change(view, now, self.principal, &account)?;
             // That check lets a session pass that still lacks a required factor.
-            self.check_rights(Action::Change(&account, &[], PasswordAction::Keep))?;
+            self.check_permissions(Action::Change(&account, &[], PasswordAction::Keep))?;
         }
         let provider = link
             .active_provider(view, now)?
@@ -265,7 +265,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 Refusal::LastWayIn,
             )?;
         } else {
-            self.check_rights(Action::ChangeFactors(&account))?;
+            self.check_permissions(Action::ChangeFactors(&account))?;
         }
         if removed.is_empty() {
             return Ok(Execution::unchanged(account));

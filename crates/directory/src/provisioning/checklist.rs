@@ -1,4 +1,4 @@
-//! The apps in which a user may have an account or a session. When she leaves, each must confirm, or be ticked off.
+//! The apps in which a user may have an account or a session. When she leaves, each must confirm, or be marked as done.
 //!
 //! The list is stored, because what it follows from does not last: logins expire, and leavers are taken out of their groups.
 
@@ -235,12 +235,12 @@ impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn tick_off(self, tick: &Tick) -> RuleResult<V> {
         let is_out = match self.view.tombstone(&tick.account)? {
             Some(tombstone) => {
-                self.check_rights(Action::Restore(&tombstone.object))?;
+                self.check_permissions(Action::Restore(&tombstone.object))?;
                 tombstone.object.kind == ObjectKind::User
             }
             None => {
                 let account = find(self.view, &ObjectSelector::AccountId(tick.account))?;
-                self.check_rights(Action::Delete(&account))?;
+                self.check_permissions(Action::Delete(&account))?;
                 has_left(&account, self.stamp.time)
             }
         };

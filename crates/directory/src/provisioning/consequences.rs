@@ -1,4 +1,4 @@
-//! Finds the objects that a change concerns at a SCIM target, and those that the brake must not hold.
+//! Finds the objects that a change concerns at a SCIM target, and those that the threshold must not hold.
 
 use std::collections::BTreeSet;
 
@@ -25,18 +25,20 @@ const FEW: usize = 10;
 pub struct Consequences {
     /// Objects that may differ now.
     pub changed: Vec<ObjectId>,
-    /// Users who may have come or gone, and pass the brake: they are few, or their time is over.
+    /// Users who may have come or gone, and bypass the threshold: they are few, or their time is
+    /// over.
     pub exempt: Vec<ObjectId>,
-    /// Groups whose membership has ended. The users in them, at any depth, pass the brake too.
+    /// Groups whose membership has ended. The users in them, at any depth, bypass the threshold
+    /// too.
     pub ended_groups: Vec<ObjectId>,
     /// Whether any number of other objects may differ.
     pub needs_comparison: bool,
-    /// Whether members have changed, so that the brake may hold other users now.
+    /// Whether members have changed, so that the threshold may hold other users now.
     pub has_members: bool,
 }
 
 /// Whether so many deactivations or creations wait for an admin: more than ten, and a fifth of all accounts.
-pub fn brakes(count: u64, accounts: u64) -> bool {
+pub fn exceeds_threshold(count: u64, accounts: u64) -> bool {
     count > FEW as u64 && count * 5 > accounts
 }
 
@@ -53,7 +55,7 @@ pub fn is_urgent(record: &ChangeRecord) -> bool {
 pub(super) fn may_bar(record: &ChangeRecord) -> bool {
     match record.done {
         ObjectChangeKind::Deleted => true,
-        // Only the passing of time, dormancy, or the refusal of a provider, gives the change of an account a reason.
+        // Only the passing of time, inactivity, or the refusal of a provider, gives the change of an account a reason.
         ObjectChangeKind::Changed => {
             let bars = [DISABLED, EXPIRES, VALID_FROM];
             !record.reason.is_empty() || bars.iter().any(|bar| record.attributes.contains_key(bar))

@@ -20,8 +20,8 @@ pub struct Options {
     pub adopts: bool,
     /// Whether what is purged here is deleted there.
     pub deletes: bool,
-    /// Whether the brake holds mass creation too.
-    pub brakes_creation: bool,
+    /// Whether the threshold holds mass creation too.
+    pub limits_creation: bool,
     /// The source of `userName`.
     pub user_name: UserName,
     /// Features that are never tried.
@@ -119,7 +119,7 @@ impl Options {
         Self {
             adopts: app.is_set(SCIM_ADOPTS),
             deletes: app.is_set(SCIM_DELETES),
-            brakes_creation: app.is_set(SCIM_BRAKES_CREATION),
+            limits_creation: app.is_set(SCIM_BRAKES_CREATION),
             user_name: app.text(SCIM_USER_NAME).parse().unwrap_or(usual_name),
             lacks: app.texts(SCIM_LACKS).flat_map(str::parse).collect(),
             oauth,

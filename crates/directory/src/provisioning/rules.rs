@@ -122,7 +122,7 @@ impl ProvisioningTarget {
 
 impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn control_receiver(self, request: &ControlRequest) -> RuleResult<V> {
-        self.check_rights(Action::Operate)?;
+        self.check_permissions(Action::Operate)?;
         let (app, protocol) = (find(self.view, &request.app)?.id, request.protocol);
         let Some(mut target) = self.view.provisioning_target(&TargetId { app, protocol })? else {
             return Ok(self.directory_result(None, Vec::new()));
@@ -221,7 +221,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 continue;
             };
             let mut copy = step.copy.clone().unwrap_or_else(RemoteCopy::absent);
-            // A due copy would pass the brake.
+            // A due copy would bypass the threshold.
             if matches!(copy.state, CopyState::Active(_)) {
                 continue;
             }

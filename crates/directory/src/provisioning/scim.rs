@@ -86,7 +86,7 @@ pub struct Plan {
     pub steps: Vec<Step>,
     /// Whether the object is a user who can log in, but not to this app. One mistake can do that to many.
     pub is_outside: bool,
-    /// Whether the object is a user who has left, and whom the target never got. Only her receipt needs the step.
+    /// Whether the object is a user who has left, and whom the target never got. Only her deprovisioning status needs the step.
     pub is_for_receipt: bool,
     /// Revision after which the target must have shown that a user is out; `None` if nothing has to be shown.
     pub evidence_after: Option<Revision>,

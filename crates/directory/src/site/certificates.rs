@@ -201,7 +201,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let mut change = None;
         if new.needs_admin(&stored) {
-            self.check_rights(Action::Operate)?;
+            self.check_permissions(Action::Operate)?;
             let sso = self.view.sso_configuration()?;
             change = sso.map(|sso| DirectoryWideChange::SsoConfigured {
                 issuer: sso.issuer,

@@ -93,7 +93,7 @@ settings! {
     /// Time without a login after which a user is warned, in ms; 0 warns and disables nobody.
     DormantAfter: "dormant_after", "time without a login before a user is warned; the user is disabled 14 days later",
         unit: Milliseconds, default: 0, range: 0..=3_650 * DAY_MS, level: LIFECYCLE;
-    /// Number of dormant accounts above which none is warned or disabled.
+    /// Number of inactive accounts above which none is warned or disabled.
     DormantLimit: "dormant_limit", "if the number of inactive users exceeds this limit, no users \
         are warned or disabled",
         unit: Count, default: 20, range: 0..=10_000_000, level: LIFECYCLE;

@@ -216,7 +216,7 @@ fn accounts_that_can_log_in_are_disabled_or_have_no_address_are_left_out() {
 }
 
 #[test]
-fn rights_are_checked_again_when_the_link_is_issued() {
+fn permissions_are_checked_again_when_the_link_is_issued() {
     let role = members("help_desk", vec![by_login("ana")], vec![]);
     let revocation = Operation::Revoke(HolderRevocation {
         holder: HolderName::Admin(quorid_directory::CommonName::of_certificate("olga")),

@@ -19,7 +19,7 @@ fn checklist(log: &Log) -> Option<Checklist> {
     checklist
 }
 
-/// For Gitea's line: whether a login is known, and whether it is ticked off.
+/// For Gitea's line: whether a login is known, and whether it is marked as done.
 fn line(log: &Log) -> Option<(bool, bool)> {
     let line = checklist(log)?.line(&account_id(GITEA))?.clone();
     Some((line.has_login, line.tick.is_some()))
@@ -30,7 +30,7 @@ fn set_disabled(value: &str) -> Operation {
 }
 
 fn tick(is_done: bool) -> Operation {
-    Operation::TickOff(Tick {
+    Operation::MarkDone(Tick {
         account: account_id(ANA),
         app: account_id(GITEA),
         is_done,
@@ -107,7 +107,7 @@ fn a_tick_lasts_until_she_returns_or_is_purged() {
 }
 
 #[test]
-fn only_those_who_may_delete_her_tick_off_her_lines() {
+fn only_those_who_may_delete_her_mark_done_her_lines() {
     let mut log = log();
     operate(&mut log, [create_with_password(3, "ben", "x")]);
     let ben = logged_in(3, log.revision);

@@ -1,4 +1,4 @@
-//! Tests of dormant accounts.
+//! Tests of inactive accounts.
 
 use quorid_directory::{DISABLED, DirectorySetting, Operation, Revision, SettingChange};
 
@@ -18,7 +18,7 @@ enum State {
     Disabled,
 }
 
-/// A directory in which Ana and Ben were created on day 0, and are dormant after 5 days.
+/// A directory in which Ana and Ben were created on day 0, and are inactive after 5 days.
 struct Site(CommandExecutingTestDirectory);
 
 impl Site {
@@ -37,14 +37,14 @@ impl Site {
 
     /// The state of Ana's account after the leader's step on this day.
     fn ana_on(&mut self, day: u64) -> State {
-        let step = Operation::FollowDormancy {
+        let step = Operation::FollowInactivity {
             account: account_id(ANA),
         };
         self.run(day, step);
         let ana = &self.0.directory.objects()[&account_id(ANA)];
         if ana.text(DISABLED) == "true" {
             State::Disabled
-        } else if ana.dormancy_deadline().is_some() {
+        } else if ana.inactivity_deadline().is_some() {
             State::Warned
         } else {
             State::Active

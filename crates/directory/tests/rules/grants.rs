@@ -21,7 +21,7 @@ const USERS: [u8; 2] = [1, 2];
 /// Only members of the group `staff` may open this app.
 const WIKI: u8 = 3;
 const CLOUD: u8 = 4;
-/// This app takes no logout notices.
+/// This app takes no back-channel logouts.
 const GITEA: u8 = 5;
 
 const SECOND: u64 = 1_000;
@@ -514,7 +514,7 @@ impl World {
         };
         let outcome = self.log.execute(&command);
         for event in &self.log.events {
-            if let StateChangeEvent::LogoutNoticeStored(notice) = event {
+            if let StateChangeEvent::BackchannelLogoutStored(notice) = event {
                 let session = self
                     .sessions
                     .iter()

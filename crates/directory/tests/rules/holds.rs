@@ -55,8 +55,8 @@ impl Site {
         let created = site.run(OKTA, create_with_password(ANA, "ana", "x"));
         assert_eq!(created, Ok(()));
         site.operate(create_with_password(BEN, "ben", "x"));
-        let dormant = SettingChange::new(DirectorySetting::DormantAfter, Some(5 * DAY_MS));
-        site.operate(Operation::Configure(vec![dormant.expect("within bounds")]));
+        let inactive = SettingChange::new(DirectorySetting::DormantAfter, Some(5 * DAY_MS));
+        site.operate(Operation::Configure(vec![inactive.expect("within bounds")]));
         site
     }
 
@@ -96,7 +96,7 @@ impl Site {
     fn wait_until_inactive(&mut self) {
         for _ in 0..2 {
             self.day += 15;
-            self.operate(Operation::FollowDormancy {
+            self.operate(Operation::FollowInactivity {
                 account: account_id(ANA),
             });
         }

@@ -340,8 +340,8 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
         | StateChangeEvent::SourceSet { .. }
         | StateChangeEvent::LoginEpochBegun(_)
         | StateChangeEvent::SweepCursorStored(_)
-        | StateChangeEvent::LogoutNoticeStored(_)
-        | StateChangeEvent::LogoutNoticeRemoved { .. }
+        | StateChangeEvent::BackchannelLogoutStored(_)
+        | StateChangeEvent::BackchannelLogoutRemoved { .. }
         | StateChangeEvent::AssertionStored(_)
         | StateChangeEvent::AssertionRemoved { .. }
         | StateChangeEvent::ClockSet { .. } => None,

@@ -34,7 +34,7 @@ const STEP_MS: u64 = 1_000;
 
 type Point = (Revision, Time);
 /// Roles and scopes, by account and resource.
-type Rights = BTreeMap<(ObjectId, ResourceKind, String), BTreeSet<String>>;
+type Permissions = BTreeMap<(ObjectId, ResourceKind, String), BTreeSet<String>>;
 
 struct Site {
     log: Log,
@@ -210,8 +210,8 @@ fn holders(entries: &[Entry]) -> Vec<&str> {
         .collect()
 }
 
-fn rights(entries: &[Entry]) -> Rights {
-    let rights = |entry: &Entry| {
+fn permissions(entries: &[Entry]) -> Permissions {
+    let permissions = |entry: &Entry| {
         let admission = entry.decision.clone().ok()?;
         let key = (
             entry.holder.id,
@@ -227,17 +227,17 @@ fn rights(entries: &[Entry]) -> Rights {
                 .collect(),
         ))
     };
-    entries.iter().filter_map(rights).collect()
+    entries.iter().filter_map(permissions).collect()
 }
 
-fn replay(mut rights: Rights, changes: &[Change]) -> Rights {
+fn replay(mut permissions: Permissions, changes: &[Change]) -> Permissions {
     for change in changes {
         let key = (
             change.holder.id,
             change.resource.kind,
             change.resource.name.clone(),
         );
-        let before = rights.remove(&key);
+        let before = permissions.remove(&key);
         assert_eq!(
             before.is_none(),
             change.direction == Direction::Gained,
@@ -255,9 +255,9 @@ fn replay(mut rights: Rights, changes: &[Change]) -> Rights {
                 .all(|right| after.insert(right.clone())),
             "{change:?}"
         );
-        rights.extend((change.direction != Direction::Lost).then_some((key, after)));
+        permissions.extend((change.direction != Direction::Lost).then_some((key, after)));
     }
-    rights
+    permissions
 }
 
 fn timed(group: &str, member: ObjectSelector, steps: Option<u64>) -> Operation {
@@ -346,7 +346,7 @@ fn check_steps(operations: Vec<Operation>, suspends: bool, restorable_steps: u64
         about(by_login("billing")),
         about(by_group_name("staff")),
     ];
-    let all = |site: &Site| rights(&site.listed(&queries[0], site.now()));
+    let all = |site: &Site| permissions(&site.listed(&queries[0], site.now()));
     let mut recorded = Vec::new();
     for operation in operations {
         recorded.push((
@@ -386,8 +386,8 @@ fn check_steps(operations: Vec<Operation>, suspends: bool, restorable_steps: u64
             if number % 6 == 0 {
                 let changes = site.changes(query, [*point, *end]);
                 assert_eq!(
-                    replay(rights(entries), &changes),
-                    rights(later),
+                    replay(permissions(entries), &changes),
+                    permissions(later),
                     "{query:?} since {point:?}"
                 );
             }
@@ -441,11 +441,11 @@ fn a_shared_role_is_listed_at_the_apps_that_learn_it() {
         vec![set("shared_role", "/clerk")],
     )]);
 
-    let mut rights = rights(&site.listed(&Query::default(), site.now()));
+    let mut permissions = permissions(&site.listed(&Query::default(), site.now()));
 
-    rights.retain(|_, roles| roles.contains("/clerk"));
+    permissions.retain(|_, roles| roles.contains("/clerk"));
     assert_eq!(
-        rights.into_keys().collect::<Vec<_>>(),
+        permissions.into_keys().collect::<Vec<_>>(),
         [(account_id(1), ResourceKind::App, "crm".to_owned())]
     );
 }
@@ -525,7 +525,7 @@ fn at_level_15_reports_outlast_the_purge_and_the_tombstone_of_a_group() {
                 site.forget_history();
             }
             let then = site.now();
-            let expected = rights(&site.listed(&Query::default(), then));
+            let expected = permissions(&site.listed(&Query::default(), then));
 
             site.run([delete(by_group_name(group))]);
             site.run(is_purged.then(|| purge(by_group_name(group))));
@@ -544,7 +544,7 @@ fn at_level_15_reports_outlast_the_purge_and_the_tombstone_of_a_group() {
             );
             let entries = site.listed(&Query::default(), then);
             assert_eq!(
-                rights(&entries),
+                permissions(&entries),
                 expected,
                 "{group} {is_purged} {is_older_than_history}"
             );

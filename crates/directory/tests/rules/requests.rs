@@ -35,7 +35,7 @@ fn delete_ana(principal: Principal) -> Command {
 }
 
 #[test]
-fn a_request_refused_for_missing_rights_can_be_repeated_by_an_entitled_client() {
+fn a_request_refused_for_missing_permissions_can_be_repeated_by_an_entitled_client() {
     let mut log = CommandExecutingTestDirectory::new();
     log.run(create_with_password(9, "ana", "x")).expect("done");
     for principal in [Principal::Unauthenticated, logged_in(9, 0)] {

@@ -177,7 +177,7 @@ fn a_value_that_somebody_else_took_meanwhile_stays_theirs() {
 }
 
 #[test]
-fn a_revert_needs_the_rights_of_the_opposite_change() {
+fn a_revert_needs_the_permissions_of_the_opposite_change() {
     let mut log = log();
     log.run(change(by_login("ana"), vec![set("title", "Head")]))
         .expect("5");

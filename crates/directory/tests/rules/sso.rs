@@ -402,7 +402,7 @@ fn an_app_is_told_once_that_a_session_has_ended_in_which_it_was_opened() {
         )
         .expect("open");
         run(&mut log, &admin(), operation.clone()).expect("ended");
-        let notices: Vec<_> = log.directory.logout_notices().cloned().collect();
+        let notices: Vec<_> = log.directory.backchannel_logouts().cloned().collect();
         let [notice] = &notices[..] else {
             panic!("{notices:?} after {operation:?}");
         };
@@ -412,9 +412,9 @@ fn an_app_is_told_once_that_a_session_has_ended_in_which_it_was_opened() {
             ((token_id(SESSION), account_id(GITEA)), account_id(ANA))
         );
 
-        let forget = Operation::ForgetLogoutNotices(vec![key, key]);
+        let forget = Operation::ForgetBackchannelLogouts(vec![key, key]);
         run(&mut log, &Principal::Unauthenticated, forget.clone()).expect("told");
-        assert_eq!(log.directory.logout_notices().count(), 0);
+        assert_eq!(log.directory.backchannel_logouts().count(), 0);
         run(&mut log, &Principal::Unauthenticated, forget).expect("nothing left to do");
     }
 }

@@ -99,7 +99,7 @@ impl Frontend {
         servers: &ClusterStatusReport,
     ) -> Result<Vec<Expiring>, ServiceError> {
         let mut all = self.service.certificates().expiring().await?;
-        let authority = self.expiry.now().authority;
+        let ca = self.expiry.now().authority;
         let mut add = |item: String, expires_ms: u64, fix: &str| {
             all.push(Expiring {
                 item,
@@ -110,7 +110,7 @@ impl Frontend {
         };
         add(
             "the cluster's CA".to_owned(),
-            authority.0,
+            ca.0,
             "replace it; see docs/operations/certificates.md",
         );
         for member in &servers.members {
@@ -120,7 +120,7 @@ impl Frontend {
             let name = &member.member.server.name;
             let own = report.site.certificates.first();
             let expires_ms = own.map_or(report.status.certificate_expires_ms, |own| own.expires_ms);
-            if expires_ms < authority.0 {
+            if expires_ms < ca.0 {
                 add(
                     format!("the certificate of server {name}"),
                     expires_ms,

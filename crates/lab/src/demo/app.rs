@@ -207,14 +207,14 @@ impl DemoSsoWebApp {
     }
 
     async fn post(&self, path: &str, form: String) -> io::Result<Json> {
-        let authority = self.issuer.trim_start_matches("https://");
-        let stream = TcpStream::connect(authority).await?;
+        let ca = self.issuer.trim_start_matches("https://");
+        let stream = TcpStream::connect(ca).await?;
         let stream = self.tls.connect(Ipv4Addr::LOCALHOST.into(), stream).await?;
         let connected = client::conn::http1::handshake(TokioIo::new(stream)).await;
         let (mut sender, connection) = connected.map_err(io::Error::other)?;
         tokio::spawn(connection);
         let request = Request::post(path)
-            .header(header::HOST, authority)
+            .header(header::HOST, ca)
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(Full::new(Bytes::from(form)))
             .expect("a path and two headers without control characters");
@@ -250,7 +250,7 @@ async fn forward(listener: TcpListener, servers: Vec<String>) {
     }
 }
 
-/// Creates a TLS client that trusts the authority of the cluster.
+/// Creates a TLS client that trusts the CA of the cluster.
 fn trusting(cluster: &Testbed) -> LabResult<TlsConnector> {
     let roots = pem::trusted(&cluster.authority());
     let roots = roots.map_err(|error| LabError::fault(error.to_string()))?;

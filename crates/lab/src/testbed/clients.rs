@@ -99,7 +99,7 @@ pub(super) fn config(
 
 impl Testbed {
     /// Configuration for unauthenticated clients, with the addresses of all servers and the
-    /// certificate of the cluster's authority.
+    /// certificate of the cluster's CA.
     pub fn client_config(&self) -> TestbedResult<ClientConfig> {
         config(&self.machines, None)
     }

@@ -2,7 +2,7 @@
 //!
 //! | path | content |
 //! | --- | --- |
-//! | `certs/` | certificates of the authority, the servers and the admin |
+//! | `certs/` | certificates of the CA, the servers and the admin |
 //! | `s1.toml` | configuration of server `s1` |
 //! | `s1.log` | log of the server, in JSON lines |
 //! | `s1/` | data directory of the server |
@@ -13,7 +13,7 @@ use std::{
 };
 
 use quorid_net::{
-    certs::{AUTHORITY_DAYS, CertOptions, CertPaths, make_admin, make_ca, make_server},
+    certs::{CA_DAYS, CertOptions, CertPaths, make_admin, make_ca, make_server},
     named_server::NamedServer,
 };
 use tempfile::TempDir;
@@ -157,7 +157,7 @@ impl TestbedFolderLayout {
 
     fn make_certificates(&self) -> TestbedResult {
         let certs = self.certs();
-        make_ca(&certs, AUTHORITY_DAYS)?;
+        make_ca(&certs, CA_DAYS)?;
         let options = CertOptions::in_dir(&certs);
         let hosts = [HOST.to_owned(), "localhost".to_owned()];
         for place in &self.places {

@@ -53,12 +53,12 @@ pub enum CertError {
     NoHost(String),
     /// The certificate of the cluster's certificate authority has expired.
     #[error("the CA `{0}` has expired: create a new one in another directory")]
-    AuthorityExpired(PathBuf),
+    CaExpired(PathBuf),
     /// The private key does not belong to the certificate of the certificate authority.
     #[error(
         "`{key}` isn't the private key of `{certificate}`: both must come from the same `cert ca` run"
     )]
-    AuthorityMismatch {
+    CaMismatch {
         /// Path of the certificate authority's certificate.
         certificate: PathBuf,
         /// Path of the private key that does not match the certificate.
@@ -70,7 +70,7 @@ pub enum CertError {
     /// The certificate or the private key of the certificate authority cannot be used.
     #[error("{error}")]
     Authority {
-        /// Error in the authority's certificate or key file, with the path of the file.
+        /// Error in the CA's certificate or key file, with the path of the file.
         error: PemError,
     },
     /// A certificate or key file could not be written.

@@ -23,7 +23,7 @@ pub enum CertificatePurpose {
     Server,
     /// Certificate of an admin.
     Operator,
-    /// Certificate that is not marked as that of an authority, a server or an admin.
+    /// Certificate that is not marked as that of a CA, a server or an admin.
     Other,
 }
 
@@ -39,11 +39,11 @@ impl CertificatePurpose {
 pub struct CertificateDetails {
     /// Common name of the certificate's subject, such as the name of a server or admin.
     pub name: String,
-    /// Purpose of the certificate: authority, server or admin.
+    /// Purpose of the certificate: CA, server or admin.
     pub purpose: CertificatePurpose,
     /// Host names and addresses for which the certificate is valid.
     pub hosts: Vec<String>,
-    /// Common name of the authority that signed the certificate.
+    /// Common name of the CA that signed the certificate.
     pub issuer: String,
     /// Start of the certificate's validity, in seconds since 1970.
     pub not_before: i64,

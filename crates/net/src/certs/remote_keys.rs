@@ -7,7 +7,8 @@ use quorid_api::pem;
 use rcgen::{CertificateParams, KeyPair, PublicKeyData as _, SubjectPublicKeyInfo};
 
 use super::{
-    Authority, CertError, CertPaths, ISSUED, admin, expiry, server, to_pem, write_file, write_pair,
+    CertError, CertPaths, CertificateAuthority, ISSUED, admin, expiry, server, to_pem, write_file,
+    write_pair,
 };
 
 /// Server or admin for which a new certificate is signed.
@@ -39,7 +40,7 @@ pub fn check_applicant(applicant: &NewCertificateSubject<'_>) -> Result<(), Cert
     applicant.params().map(drop)
 }
 
-impl Authority {
+impl CertificateAuthority {
     /// Signs a certificate for this public key (`SubjectPublicKeyInfo`, DER). Returns it in PEM.
     pub fn sign_for(
         &self,
@@ -50,7 +51,7 @@ impl Authority {
         let key = SubjectPublicKeyInfo::from_der(public_key)?;
         let certificate = to_pem(&self.sign(applicant.params()?, &key, expiry(days))?);
         if let (NewCertificateSubject::Server { name, .. }, Some(dir)) = (applicant, &self.dir) {
-            // The copy only spares a renewal the hosts, so an authority in a read-only place still signs.
+            // The copy only spares a renewal the hosts, so a CA in a read-only place still signs.
             let copy = CertPaths::named(&dir.join(ISSUED), name).certificate;
             let _ = write_file(&copy, &certificate, 0o644, true);
         }

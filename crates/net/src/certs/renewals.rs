@@ -10,7 +10,7 @@ use rustls_pki_types::CertificateDer;
 use sha2::{Digest as _, Sha256};
 use x509_parser::prelude::{FromDer as _, X509Certificate, X509Name};
 
-use super::{Authority, CertError, CertificatePurpose, LEAF_DAYS, date, facts, server};
+use super::{CertError, CertificateAuthority, CertificatePurpose, LEAF_DAYS, date, facts, server};
 use crate::tls::{issued, peer_server_name};
 
 const DAY: u64 = 86_400;
@@ -21,7 +21,7 @@ const RENEWALS_MAX: usize = 8;
 /// OID of the attribute `description`.
 const DESCRIPTION: [u64; 4] = [2, 5, 4, 13];
 
-impl Authority {
+impl CertificateAuthority {
     /// Signs the successors of a server's certificate, until the CA expires. Fails unless this CA
     /// issued `original` to `name`: a server reports it, and could ask for any name.
     pub fn sign_renewals(
@@ -32,8 +32,8 @@ impl Authority {
     ) -> Result<Vec<CertificateDer<'static>>, CertError> {
         let foreign = || CertError::NotIssued(name.to_owned());
         let (_, parsed) = X509Certificate::from_der(original).map_err(|_| foreign())?;
-        let (_, authority) = X509Certificate::from_der(&self.certificate).map_err(|_| foreign())?;
-        let verified = parsed.verify_signature(Some(authority.public_key()));
+        let (_, ca) = X509Certificate::from_der(&self.certificate).map_err(|_| foreign())?;
+        let verified = parsed.verify_signature(Some(ca.public_key()));
         let mut facts = facts(original).map_err(|_| foreign())?;
         if verified.is_err() || facts.purpose != CertificatePurpose::Server || facts.name != name {
             return Err(foreign());

@@ -3,7 +3,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use super::*;
 
 fn made(dir: &Path) -> CertPaths {
-    make_ca(dir, AUTHORITY_DAYS).unwrap();
+    make_ca(dir, CA_DAYS).unwrap();
     make_server(
         "s1",
         &[
@@ -28,9 +28,9 @@ fn server_certificate_carries_name_role_and_hosts() {
         facts[0].hosts,
         ["127.0.0.1", "host.example", "::1", "s1.server.quorid"]
     );
-    let authority = inspect(&dir.path().join("ca.crt")).unwrap();
-    assert_eq!(authority[0].purpose, CertificatePurpose::Authority);
-    assert_eq!(facts[0].issuer, authority[0].name);
+    let ca = inspect(&dir.path().join("ca.crt")).unwrap();
+    assert_eq!(ca[0].purpose, CertificatePurpose::Authority);
+    assert_eq!(facts[0].issuer, ca[0].name);
 }
 
 #[test]
@@ -44,13 +44,13 @@ fn admin_certificate_has_the_admin_role_and_no_hosts() {
 }
 
 #[test]
-fn certificates_are_valid_from_an_hour_ago_and_not_longer_than_their_authority() {
+fn certificates_are_valid_from_an_hour_ago_and_not_longer_than_their_ca() {
     let dir = tempfile::tempdir().unwrap();
     make_ca(dir.path(), 10).unwrap();
     let files = make_admin("admin", &CertOptions::in_dir(dir.path())).unwrap();
     let leaf = &inspect(&files.certificate).unwrap()[0];
-    let authority = &inspect(&dir.path().join("ca.crt")).unwrap()[0];
-    assert_eq!(leaf.not_after, authority.not_after);
+    let ca = &inspect(&dir.path().join("ca.crt")).unwrap()[0];
+    assert_eq!(leaf.not_after, ca.not_after);
     let age = now() - u64::try_from(leaf.not_before).unwrap();
     assert!((3_600..3_700).contains(&age), "{age}");
 }
@@ -113,10 +113,7 @@ fn another_authoritys_key_is_refused() {
     made(two.path());
     fs::copy(two.path().join("ca.key"), one.path().join("ca.key")).unwrap();
     let error = make_admin("admin", &CertOptions::in_dir(one.path())).unwrap_err();
-    assert!(
-        matches!(error, CertError::AuthorityMismatch { .. }),
-        "{error}"
-    );
+    assert!(matches!(error, CertError::CaMismatch { .. }), "{error}");
 }
 
 #[test]
@@ -154,14 +151,14 @@ fn a_host_may_have_underscores_as_in_names_of_containers() {
 }
 
 #[test]
-fn missing_authority_says_how_to_make_one() {
+fn missing_ca_says_how_to_make_one() {
     let dir = tempfile::tempdir().unwrap();
     let error = make_admin("admin", &CertOptions::in_dir(dir.path())).unwrap_err();
     assert!(error.to_string().contains("ca.crt"), "{error}");
 }
 
 #[test]
-fn an_unusable_authority_is_named_in_the_error() {
+fn an_unusable_ca_is_named_in_the_error() {
     for broken in ["ca.crt", "ca.key"] {
         let dir = tempfile::tempdir().unwrap();
         make_ca(dir.path(), 1).unwrap();

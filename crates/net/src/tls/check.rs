@@ -128,12 +128,12 @@ impl LoadedCertificates {
             }
         }
         let hosts: String = hosts.iter().map(|host| format!(" --host {host}")).collect();
-        let authority = &self.authority_dir;
+        let ca = &self.ca_dir;
         let command = format!(
             "quorid cert server {name}{hosts} --ca {} --force",
-            authority.display()
+            ca.display()
         );
-        let made = CertPaths::named(authority, name);
+        let made = CertPaths::named(ca, name);
         let files = &self.files;
         if (&made.certificate, &made.key) == (&files.cert, &files.key) {
             return command;

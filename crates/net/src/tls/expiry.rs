@@ -21,9 +21,9 @@ pub struct CertificateExpiryTimes {
     pub certificate: Time,
     /// Expiry of the last renewal of that certificate, or else its own.
     pub renewed_until: Time,
-    /// Expiry of the certificate of the cluster's authority.
+    /// Expiry of the certificate of the cluster's CA.
     pub authority: Time,
-    /// True if the certificate of the server or of the authority has expired or will expire soon.
+    /// True if the certificate of the server or of the CA has expired or will expire soon.
     pub is_soon: bool,
     /// Expiry of the publicly trusted certificate, if the server has one.
     pub public: Option<PublicCertExpiry>,
@@ -42,14 +42,14 @@ pub struct PublicCertExpiry {
 }
 
 impl CertificateExpiryTimes {
-    /// Returns the expiry time of the server's certificate or its authority's, whichever is
+    /// Returns the expiry time of the server's certificate or its CA's, whichever is
     /// earlier. After that time, no client can connect to the server.
     #[must_use]
     pub fn first(&self) -> Time {
         self.certificate.min(self.authority)
     }
 
-    /// Returns the expiry time of the server's certificate or its authority's, whichever is
+    /// Returns the expiry time of the server's certificate or its CA's, whichever is
     /// earlier, as text, such as `2026-12-18T10:31:07Z`.
     #[must_use]
     pub fn first_in_words(&self) -> String {
@@ -89,7 +89,7 @@ impl CertificateExpiryMonitor {
         let now = self.clock.now().0;
         let soon = now.saturating_add(self.warning_ms);
         let loaded = self.loaded.borrow();
-        let (certificate, authority) = loaded.ends();
+        let (certificate, ca) = loaded.ends();
         let of_file = loaded.public.as_ref();
         let of_file = of_file.map(|public| (public.begins, public.expires));
         let of_acme = loaded.replicated.acme();
@@ -104,9 +104,9 @@ impl CertificateExpiryMonitor {
         let renewed_until = loaded.renewed_until().unwrap_or(certificate);
         CertificateExpiryTimes {
             certificate,
-            authority,
+            authority: ca,
             renewed_until,
-            is_soon: renewed_until.min(authority).0 <= soon,
+            is_soon: renewed_until.min(ca).0 <= soon,
             public,
         }
     }
@@ -116,7 +116,7 @@ impl CertificateExpiryMonitor {
     pub fn trusts(&self, ca_fingerprint: &[u8]) -> bool {
         let loaded = self.loaded.borrow();
         let mut authorities = loaded.authorities.iter();
-        authorities.any(|authority| *Sha256::digest(authority) == *ca_fingerprint)
+        authorities.any(|ca| *Sha256::digest(ca) == *ca_fingerprint)
     }
 
     /// Returns the certificate in the server's file, as DER.
@@ -145,7 +145,7 @@ impl CertificateExpiryMonitor {
     }
 
     /// Returns a warning with instructions for the admin if a certificate from the cluster's
-    /// authority expires soon.
+    /// CA expires soon.
     #[must_use]
     pub fn warning(&self, own: &NamedServer) -> Option<String> {
         let expires = self.now();
@@ -168,7 +168,7 @@ impl CertificateExpiryMonitor {
 }
 
 impl LoadedCertificates {
-    /// Returns the expiry times of the server's certificate chain and of its authority.
+    /// Returns the expiry times of the server's certificate chain and of its CA.
     fn ends(&self) -> (Time, Time) {
         let end = |certificate: &X509Certificate<'_>| {
             time_of(certificate.validity().not_after.timestamp())
@@ -178,7 +178,7 @@ impl LoadedCertificates {
         let authorities = self.authorities.iter().filter_map(parse);
         let authorities = authorities.filter(|ca| shown.iter().any(|shown| has_issued(ca, shown)));
         // After a renewal of the certificate authority, the list may have two certificates of
-        // authorities with the same name.
+        // CAs with the same name.
         let authority = authorities.map(|ca| end(&ca)).max();
         (certificate, authority.unwrap_or(certificate))
     }

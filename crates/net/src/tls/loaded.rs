@@ -44,7 +44,7 @@ pub(super) struct LoadedCertificates {
     pub(super) key_mode: u32,
     /// Directory that has the private key of the certificate authority, for the commands in error
     /// messages.
-    pub(super) authority_dir: PathBuf,
+    pub(super) ca_dir: PathBuf,
 }
 
 /// Compares the certificates and the private key, not the paths of their files.
@@ -81,7 +81,7 @@ impl LoadedCertificates {
                 .transpose()?,
             provider,
             key_mode: mode_of(&files.key),
-            authority_dir: authority_dir(&files.ca),
+            ca_dir: ca_dir(&files.ca),
         };
         if let Some(renewal) = loaded.current_renewal(revoked, UnixTime::now()) {
             loaded.chain[0] = renewal;
@@ -149,7 +149,7 @@ impl LoadedCertificates {
         clients: Clients,
         verifier: Arc<dyn ClientCertVerifier>,
     ) -> Result<Arc<ServerConfig>, TlsSetupError> {
-        let chain = self.chain_with_authority();
+        let chain = self.chain_with_ca();
         let config = self.server_config(verifier, chain, &[ALPN_H2, ALPN_HTTP1])?;
         let mut config = Arc::unwrap_or_clone(config);
         config.cert_resolver = Arc::new(SniCertificateResolver {
@@ -168,7 +168,7 @@ impl LoadedCertificates {
     ) -> Result<Arc<dyn ClientCertVerifier>, TlsSetupError> {
         let optional = self.client_verifier_builder().allow_unauthenticated();
         Ok(Arc::new(ClientCertificateVerifier {
-            of_authority: optional.build().map_err(refused)?,
+            of_ca: optional.build().map_err(refused)?,
             servers_only: false,
             revoked: revoked.clone(),
         }))
@@ -179,7 +179,7 @@ impl LoadedCertificates {
         revoked: &RevocationList,
     ) -> Result<Arc<ServerConfig>, TlsSetupError> {
         let verifier = ClientCertificateVerifier {
-            of_authority: self.client_verifier()?,
+            of_ca: self.client_verifier()?,
             servers_only: true,
             revoked: revoked.clone(),
         };
@@ -190,10 +190,10 @@ impl LoadedCertificates {
         Ok(Arc::new(config))
     }
 
-    /// Returns the certificate chain that clients receive. The chain includes the authority's
+    /// Returns the certificate chain that clients receive. The chain includes the CA's
     /// certificate: an invited machine knows only the fingerprint of that certificate, and needs
     /// the certificate itself to compare it.
-    fn chain_with_authority(&self) -> Vec<CertificateDer<'static>> {
+    fn chain_with_ca(&self) -> Vec<CertificateDer<'static>> {
         let mut chain = self.chain.clone();
         let last = &self.chain[self.chain.len() - 1];
         let issued_last = |ca: &&CertificateDer<'_>| is_issuer(ca, last);
@@ -202,7 +202,7 @@ impl LoadedCertificates {
         chain
     }
 
-    /// Creates a verifier that requires a client certificate of the cluster's authority.
+    /// Creates a verifier that requires a client certificate of the cluster's CA.
     pub(super) fn client_verifier(&self) -> Result<Arc<dyn ClientCertVerifier>, TlsSetupError> {
         self.client_verifier_builder().build().map_err(refused)
     }
@@ -212,7 +212,7 @@ impl LoadedCertificates {
         WebPkiClientVerifier::builder_with_provider(roots, provider)
     }
 
-    /// Begins the TLS configuration of a client that trusts these authorities.
+    /// Begins the TLS configuration of a client that trusts these CAs.
     pub(super) fn client_trusting(
         &self,
         roots: Arc<RootCertStore>,
@@ -284,15 +284,15 @@ pub(super) fn mode_of(file: &Path) -> u32 {
     std::fs::metadata(file).map_or(0, |found| found.permissions().mode())
 }
 
-fn is_issuer(authority: &CertificateDer<'_>, of: &CertificateDer<'_>) -> bool {
-    let both = parse(authority).zip(parse(of));
-    both.is_some_and(|(authority, issued)| has_issued(&authority, &issued))
+fn is_issuer(ca: &CertificateDer<'_>, of: &CertificateDer<'_>) -> bool {
+    let both = parse(ca).zip(parse(of));
+    both.is_some_and(|(ca, issued)| has_issued(&ca, &issued))
 }
 
-/// Returns the directory of the authority's certificate if the authority's private key is there
+/// Returns the directory of the CA's certificate if the CA's private key is there
 /// too. Most servers do not have that key; the result is then `certs`, the directory that the
 /// documentation uses.
-fn authority_dir(ca: &Path) -> PathBuf {
+fn ca_dir(ca: &Path) -> PathBuf {
     let beside = ca.parent().unwrap_or(Path::new(""));
     if CertPaths::authority(beside).key.exists() {
         beside.to_owned()

@@ -131,10 +131,10 @@ pub(super) enum Clients {
 /// Selects the certificate for a client by the host name that it connects to (SNI).
 pub(super) struct SniCertificateResolver {
     pub(super) clients: Clients,
-    /// Certificate that the cluster's authority issued to this server.
+    /// Certificate that the cluster's CA issued to this server.
     pub(super) own: CertificateDer<'static>,
     /// Certificate resolver for clients that do not get a publicly trusted certificate. It
-    /// returns the one from the cluster's authority.
+    /// returns the one from the cluster's CA.
     pub(super) otherwise: Arc<dyn ResolvesServerCert>,
     /// The certificate in `tls.public_cert`.
     pub(super) public: Option<Arc<CertifiedKey>>,
@@ -145,7 +145,7 @@ impl SniCertificateResolver {
     /// Returns the publicly trusted certificate for a client, if it gets one.
     ///
     /// A client that offers only HTTP/2 counts as a gRPC client. Those and LDAP clients may trust
-    /// only the cluster's authority, so they get the certificate from that if it has the name.
+    /// only the cluster's CA, so they get the certificate from that if it has the name.
     fn public_for(&self, hello: &ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         let acme = self.replicated.acme();
         let acme = acme.map(|acme| Arc::clone(&acme.certified));

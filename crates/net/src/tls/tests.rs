@@ -190,7 +190,7 @@ fn the_peer_port_accepts_only_servers() {
     let tls = ServerTls::load(&server).expect("loaded");
     let any = tls.loaded().client_verifier().expect("verifier");
     let port = ClientCertificateVerifier {
-        of_authority: any,
+        of_ca: any,
         servers_only: true,
         revoked: tls.revoked().clone(),
     };

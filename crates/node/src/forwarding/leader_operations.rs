@@ -1,6 +1,6 @@
 //! Operations that only the leader can do, for clients of any server: proposing commands and linearizable reads.
 //!
-//! A follower authenticates its client, checks its rights and answers from its own state. It asks the leader only to
+//! A follower authenticates its client, checks its permissions and answers from its own state. It asks the leader only to
 //! append a command to the log, and for the revision that a linearizable read needs (`leader_channel`). If the leader
 //! is lost meanwhile, the follower asks the next leader. A command has a request id, so it is executed only once. A
 //! server never forwards the request of another server.

@@ -182,7 +182,7 @@ impl PeerService {
 
     /// Checks that a call about cluster secrets comes from a known member, and returns the node
     /// that executes it. The general check of callers is too weak here: a server that is still
-    /// being added accepts any server certificate of the cluster's authority.
+    /// being added accepts any server certificate of the cluster's CA.
     fn node_for_secrets<T>(&self, request: &Request<T>) -> Result<RaftNode, Status> {
         let (running, from) = self.engine(request)?;
         let members = current_members(&running.raft);

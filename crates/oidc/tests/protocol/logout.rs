@@ -38,7 +38,7 @@ fn a_browser_returns_to_registered_addresses_only() {
 }
 
 #[test]
-fn a_logout_notice_names_the_session_and_has_no_nonce() {
+fn a_backchannel_logout_names_the_session_and_has_no_nonce() {
     let claims = logout_token_claims(&issuer(), "grafana", Some("0198"), "session", "1", NOW_MS);
     let expected = json!({
         "iss": "https://id.example.org",

@@ -44,7 +44,7 @@ const IDLE: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Task {
     id: ObjectId,
-    /// Whether a user may be deactivated or created although the brake would hold that. Otherwise a comparison decides.
+    /// Whether a user may be deactivated or created although the threshold would hold that. Otherwise a comparison decides.
     is_exempt: bool,
 }
 
@@ -74,7 +74,7 @@ struct Schedule<'a> {
     /// Objects of the changes after the cursor, up to the revision `read_until`.
     changes: Queue,
     read_until: Revision,
-    /// Whether those changes may alter the number of users whom the brake holds.
+    /// Whether those changes may alter the number of users whom the threshold holds.
     has_members: bool,
 }
 

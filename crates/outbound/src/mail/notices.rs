@@ -1,4 +1,4 @@
-//! Emails that tell users that their password, a second factor or an email address has changed, or that their account is dormant.
+//! Emails that tell users that their password, a second factor or an email address has changed, or that their account is inactive.
 //!
 //! The leader finds these changes in the history. So no interface can forget one, a client cannot prevent an email by
 //! closing its connection, and the changes of a large import wait on disk.
@@ -119,7 +119,7 @@ fn subject_id(change: CredentialChange) -> &'static str {
         CredentialChange::Linked => "providers-notice-linked",
         CredentialChange::Unlinked => "providers-notice-unlinked",
         CredentialChange::Address => "notice-address",
-        CredentialChange::Dormant(_) => "notice-dormant",
+        CredentialChange::Inactive(_) => "notice-dormant",
     }
 }
 
@@ -133,7 +133,7 @@ fn compose(language: Language, brand: &Brand, notice: &OwnerNotice, login_url: &
             language.text("email-username"),
             &notice.recipient.login_name,
         );
-    if let CredentialChange::Dormant(deadline) = notice.change {
+    if let CredentialChange::Inactive(deadline) = notice.change {
         return email
             .paragraph(&language.format("notice-dormant-lead", &site))
             .fact(

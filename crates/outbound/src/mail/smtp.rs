@@ -102,7 +102,7 @@ struct Kept {
 }
 
 impl Transport {
-    /// Reads the file of authorities. `http` fetches tokens, and `domain` is this side's name in `EHLO`.
+    /// Reads the file of CAs. `http` fetches tokens, and `domain` is this side's name in `EHLO`.
     pub(super) fn new(
         settings: &EmailSettings,
         secret: &str,

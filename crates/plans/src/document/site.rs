@@ -21,8 +21,7 @@ use super::{
     plan::Progress,
 };
 use crate::{
-    Change, Error, Result, entry::Values, public_name::Stranded, requirement::Warnings, schema,
-    settings,
+    Change, Error, Result, domain::Stranded, entry::Values, requirement::Warnings, schema, settings,
 };
 
 /// A change of the whole directory.

@@ -288,7 +288,7 @@ pub struct VerifiedBackupSummary {
     pub is_encrypted: bool,
     /// Whether single sign-on is set up in the backup's directory, and the backup has no cluster secret.
     pub lacks_secret: bool,
-    /// The public name; `None` without single sign-on.
+    /// The domain; `None` without single sign-on.
     pub issuer: Option<String>,
     /// Whether email is a setting of the site. No backup has the settings of a configuration file.
     pub has_mail: bool,

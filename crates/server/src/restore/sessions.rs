@@ -11,7 +11,7 @@ use quorid_storage::Fault;
 /// Number of tokens whose accounts share a transaction.
 const PAGE_TOKENS: usize = 1024;
 
-/// Ends the sessions, grants, remembered devices and password links of all accounts, and stores logout notices.
+/// Ends the sessions, grants, remembered devices and password links of all accounts, and stores back-channel logouts.
 pub(crate) fn end_all(state: &DirectoryStore, now: Time) -> Result<(), Fault> {
     let applied = state.read()?.position()?.applied.unwrap_or_default();
     let mut cursor = None;

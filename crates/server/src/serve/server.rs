@@ -21,7 +21,7 @@ use quorid_net::{
 use quorid_node::{ClusterNodeConfig, ObservedCluster, RaftNode, StartingClusterNode, peer_port};
 use quorid_outbound::{
     deliveries::Dispatcher,
-    logout_notices::LogoutNoticeSender,
+    logout_notices::BackchannelLogoutSender,
     mail::{self, Mailer, invitations::InvitationSender},
 };
 use quorid_passwords::HashPool;
@@ -255,7 +255,7 @@ impl RunningServer {
             repeat_after: config.delivery_repeat,
         };
         let deliveries = threads.spawn(dispatcher.run());
-        let notices = LogoutNoticeSender {
+        let notices = BackchannelLogoutSender {
             service: Arc::downgrade(&service),
             client: apps.clone(),
         };

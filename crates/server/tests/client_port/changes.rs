@@ -19,7 +19,7 @@ use quorid_service::{ChangePageLimits, ChangeSearch};
 use tonic::{Code, Streaming, transport::Channel};
 
 use crate::{
-    rights::{group, join},
+    permissions::{group, join},
     support::{TestServer, accounts, admin_caller, basic, refusal, revision, with_login},
 };
 

@@ -9,7 +9,7 @@ mod links;
 mod lists;
 pub(crate) mod mail;
 mod passwords;
-mod rights;
+mod permissions;
 pub(crate) mod sources;
 
 use std::time::Duration;
@@ -22,7 +22,7 @@ use tokio::{
 };
 
 use crate::{
-    rights::{group, join},
+    permissions::{group, join},
     support::{TestServer, accounts},
 };
 

@@ -7,7 +7,7 @@ use tonic::transport::Channel;
 use crate::{
     console::log_in_as,
     ldap::client::LdapTestClient,
-    rights::fill,
+    permissions::fill,
     support::{LDAP_BASE, TestServer, accounts, wait_until, with_login},
 };
 

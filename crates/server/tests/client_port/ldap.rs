@@ -9,8 +9,8 @@ mod controls;
 mod large_changes;
 mod long_lists;
 mod modifications;
+mod permissions;
 mod programs;
-mod rights;
 mod strangers;
 
 use ldap3_proto::{

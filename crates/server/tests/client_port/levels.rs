@@ -8,7 +8,7 @@ use quorid_server::config::ServerSettings;
 use tokio::time::{sleep, timeout};
 
 use crate::{
-    rights::new_user,
+    permissions::new_user,
     support::{TestServer, accounts, start_servers},
 };
 

@@ -40,7 +40,7 @@ async fn rules_dashboard_and_documentation_name_metrics_that_a_server_has() {
     let asked = asking.get_cluster(GetClusterRequest {}).await;
     asked.expect("answered");
     // Among its accounts is a provisioning target.
-    crate::rights::fill(&server.connect_as_admin().await).await;
+    crate::permissions::fill(&server.connect_as_admin().await).await;
     crate::console::sources::record_failed_sync(&server).await;
     let text = server.get("/metrics").await;
     let samples = text.lines().filter(|line| !line.starts_with('#'));

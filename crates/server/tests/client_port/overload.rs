@@ -132,7 +132,7 @@ async fn a_flood_of_logins_is_shed_and_stops_no_lookup() {
 }
 
 #[tokio::test]
-async fn a_refused_bind_ends_the_rights_of_the_bind_before() {
+async fn a_refused_bind_ends_the_permissions_of_the_bind_before() {
     let server = TestServer::start(AccessMode::Closed).await;
     let mut ldap = LdapTestClient::admin(&server).await;
     let overload = jam(&server, Resource::Thread, Class::Admin).await;

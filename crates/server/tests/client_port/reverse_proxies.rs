@@ -18,7 +18,7 @@ use tokio::{
 
 use crate::{
     console::{OWN, create_ana, header, status},
-    public_name::{PROXY, connect, shake_hands, written},
+    domain::{PROXY, connect, shake_hands, written},
     support::TestServer,
 };
 

@@ -3,8 +3,8 @@
 mod changes;
 mod holds;
 mod pages;
+mod permissions;
 mod providers;
-mod rights;
 
 use std::collections::HashMap;
 
@@ -18,7 +18,7 @@ use quorid_runtime::access::AccessMode;
 use serde_json::{Value as Json, json};
 
 use crate::{
-    rights::{group, join},
+    permissions::{group, join},
     support::{TestServer, accounts, basic},
 };
 

@@ -12,7 +12,7 @@ use tonic::transport::Channel;
 use crate::{
     changes::set,
     ldap::client::{LdapTestClient, search, values},
-    rights::new_user,
+    permissions::new_user,
     scim::{ScimTestClient, filtered},
     support::{LDAP_BASE, TestServer, accounts, cluster},
 };

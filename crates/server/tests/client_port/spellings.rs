@@ -6,7 +6,7 @@ use quorid_directory::FeatureLevel;
 use quorid_runtime::access::AccessMode;
 
 use crate::{
-    guessing::{check, create},
+    brute_force::{check, create},
     ldap::client::LdapTestClient,
     support::{TestServer, accounts, admin_caller, change_setting, cluster, refusal, with_login},
 };

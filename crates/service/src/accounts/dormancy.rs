@@ -1,8 +1,8 @@
-//! Finds dormant accounts: for a report, and for the leader, which warns and disables them.
+//! Finds inactive accounts: for a report, and for the leader, which warns and disables them.
 
 use futures_util::future::join_all;
 use quorid_directory::{
-    Action, DORMANCY_DEADLINE, DirectorySetting, Dormancy, MAIL, ObjectId, ObjectView as _,
+    Action, DORMANCY_DEADLINE, DirectorySetting, InactivityState, MAIL, ObjectId, ObjectView as _,
     Operation, StateView as _, Time,
 };
 use quorid_runtime::turns::{SEARCHES, turn};
@@ -21,7 +21,7 @@ const ROUND: usize = 64;
 
 /// A user who has not logged in for long.
 #[derive(Debug)]
-pub struct DormantAccount {
+pub struct InactiveAccount {
     /// Id of the account.
     pub id: ObjectId,
     /// Its username.
@@ -34,23 +34,23 @@ pub struct DormantAccount {
     pub has_mail: bool,
 }
 
-/// The dormant accounts for one value of `dormant_after`.
+/// The inactive accounts for one value of `dormant_after`.
 #[derive(Debug, Default)]
-pub struct DormancyReport {
+pub struct InactivityReport {
     /// That value.
     pub after_ms: u64,
     /// The setting `dormant_limit`.
     pub limit: u64,
-    /// Number of dormant accounts.
+    /// Number of inactive accounts.
     pub total: u64,
     /// Up to 10,000 of them, by username.
-    pub accounts: Vec<DormantAccount>,
+    pub accounts: Vec<InactiveAccount>,
     /// Accounts that need a step now.
     steps: Vec<ObjectId>,
 }
 
-impl DormancyReport {
-    /// Whether so many accounts are dormant that none is warned or disabled.
+impl InactivityReport {
+    /// Whether so many accounts are inactive that none is warned or disabled.
     #[must_use]
     pub fn is_held(&self) -> bool {
         self.total > self.limit
@@ -67,12 +67,12 @@ pub(crate) struct Sweep {
 }
 
 impl Accounts<'_> {
-    /// Lists the accounts that are dormant, or would be with `after_ms` as the setting.
-    pub async fn dormant_accounts(
+    /// Lists the accounts that are inactive, or would be with `after_ms` as the setting.
+    pub async fn inactive_accounts(
         self,
         caller: &Caller,
         after_ms: Option<u64>,
-    ) -> Result<AtRevision<DormancyReport>, ServiceError> {
+    ) -> Result<AtRevision<InactivityReport>, ServiceError> {
         self.service.refresh_permissions(caller).await?;
         self.service
             .permissions()
@@ -81,18 +81,18 @@ impl Accounts<'_> {
         let setting = self.service.setting(DirectorySetting::DormantAfter)?;
         let revision = self.service.revision();
         let value = self
-            .find_dormant(Some(caller), after_ms.unwrap_or(setting))
+            .find_inactive(Some(caller), after_ms.unwrap_or(setting))
             .await?;
         Ok(AtRevision { value, revision })
     }
 
     /// Takes the next steps. The rules judge each account again.
-    pub(crate) async fn follow_dormancy(self, sweep: &mut Sweep) -> Result<(), ServiceError> {
+    pub(crate) async fn follow_inactivity(self, sweep: &mut Sweep) -> Result<(), ServiceError> {
         let hour = self.service.clock.now().0 / HOUR_MS;
         let after_ms = self.service.setting(DirectorySetting::DormantAfter)?;
         let limit = self.service.setting(DirectorySetting::DormantLimit)?;
         if sweep.hour != hour || sweep.after_ms != after_ms || sweep.limit != limit {
-            let report = self.find_dormant(None, after_ms).await?;
+            let report = self.find_inactive(None, after_ms).await?;
             if report.is_held() {
                 let total = report.total;
                 warn!(
@@ -114,15 +114,15 @@ impl Accounts<'_> {
             .split_off(sweep.steps.len().saturating_sub(ROUND));
         let steps: Vec<_> = round
             .into_iter()
-            .map(|account| self.propose_dormancy(account))
+            .map(|account| self.propose_inactivity(account))
             .collect();
         join_all(steps).await.into_iter().collect()
     }
 
-    async fn propose_dormancy(self, account: ObjectId) -> Result<(), ServiceError> {
+    async fn propose_inactivity(self, account: ObjectId) -> Result<(), ServiceError> {
         let command = self
             .service
-            .own_command(Operation::FollowDormancy { account });
+            .own_command(Operation::FollowInactivity { account });
         let line = self.service.audit().command_line(&command);
         let step = self.service.propose_command(IfNotLeader::Refuse, command);
         self.service
@@ -132,16 +132,16 @@ impl Accounts<'_> {
             .map(drop)
     }
 
-    async fn find_dormant(
+    async fn find_inactive(
         self,
         caller: Option<&Caller>,
         after_ms: u64,
-    ) -> Result<DormancyReport, ServiceError> {
+    ) -> Result<InactivityReport, ServiceError> {
         let limit = self.service.setting(DirectorySetting::DormantLimit)?;
-        let mut report = DormancyReport {
+        let mut report = InactivityReport {
             after_ms,
             limit,
-            ..DormancyReport::default()
+            ..InactivityReport::default()
         };
         if after_ms == 0
             && self
@@ -162,22 +162,24 @@ impl Accounts<'_> {
             let objects = view.objects_after(&after, PAGE)?;
             next = objects.last().map(|last| last.id);
             for account in objects {
-                match Dormancy::judge(&view, &account, after_ms, now)? {
-                    Dormancy::Unaffected => continue,
-                    Dormancy::Reprieved => {
+                match InactivityState::judge(&view, &account, after_ms, now)? {
+                    InactivityState::Unaffected => continue,
+                    InactivityState::Reprieved => {
                         reprieved.push(account.id);
                         continue;
                     }
-                    Dormancy::Unwarned | Dormancy::Due => report.steps.push(account.id),
-                    Dormancy::Warned => {}
+                    InactivityState::Unwarned | InactivityState::Due => {
+                        report.steps.push(account.id)
+                    }
+                    InactivityState::Warned => {}
                 }
                 report.total += 1;
                 if report.accounts.len() < LISTED_MAX {
-                    report.accounts.push(DormantAccount {
+                    report.accounts.push(InactiveAccount {
                         id: account.id,
                         login_name: account.username().to_owned(),
                         last_login: view.last_login(&account.id)?,
-                        deadline: account.dormancy_deadline(),
+                        deadline: account.inactivity_deadline(),
                         has_mail: !account.values(MAIL).is_empty(),
                     });
                 }

@@ -31,7 +31,7 @@ pub enum CredentialChange {
     /// The email address has changed.
     Address,
     /// The account is disabled at this time, unless its owner logs in.
-    Dormant(Time),
+    Inactive(Time),
 }
 
 /// Notice of one change, for one email address.
@@ -122,13 +122,13 @@ fn notices_of(
     addresses.sort_by_key(|address| address.to_ascii_lowercase());
     addresses.dedup_by(|a, b| a.eq_ignore_ascii_case(b));
     let deadline = if is_warning {
-        account.dormancy_deadline()
+        account.inactivity_deadline()
     } else {
         None
     };
     let changes = change
         .into_iter()
-        .chain(deadline.map(CredentialChange::Dormant))
+        .chain(deadline.map(CredentialChange::Inactive))
         .chain(email.map(|_| CredentialChange::Address));
     let owner = &Recipient::new(&account);
     let notices = changes.flat_map(|change| {

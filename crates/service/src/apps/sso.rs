@@ -51,7 +51,7 @@ pub use self::{
         saml::{SamlError, logout::SamlLogout},
     },
     issuer::{CurrentIssuer, Issuer, SsoAvailability},
-    logout_notices::SignedLogoutNotice,
+    logout_notices::SignedBackchannelLogout,
     preview::{Preview, PreviewRequest},
     site::SiteUpdate,
     tokens::Redeemed,

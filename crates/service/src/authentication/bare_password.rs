@@ -44,7 +44,7 @@ pub(crate) fn check_action(
     Ok(())
 }
 
-/// Like [`check_action`], for a command. Some commands are proposed without an earlier check of rights.
+/// Like [`check_action`], for a command. Some commands are proposed without an earlier check of permissions.
 #[allow(clippy::wildcard_enum_match_arm, reason = "new operations are refused")]
 pub(crate) fn check_command(
     caller: &Caller,

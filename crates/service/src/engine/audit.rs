@@ -1,5 +1,5 @@
 //! Writes requests to the [audit log](quorid_runtime::audit): each proposed command, each checked password,
-//! each change of the cluster, and each request that is refused for lack of rights.
+//! each change of the cluster, and each request that is refused for lack of permissions.
 //!
 //! The service writes the audit log, because the requests of all interfaces pass through the
 //! service. So no interface can omit the audit lines.
@@ -152,8 +152,8 @@ impl Audit<'_> {
         done
     }
 
-    /// Writes a request that was refused for lack of rights to the audit log. `line` creates the
-    /// audit line that describes the request.
+    /// Writes a request that was refused for lack of permissions to the audit log. `line` creates
+    /// the audit line that describes the request.
     pub(crate) fn record_refusal<T>(
         self,
         caller: &Caller,
@@ -166,7 +166,7 @@ impl Audit<'_> {
         let Err(error) = &answer else {
             return answer;
         };
-        if !is_by_rights(error) {
+        if !is_by_permissions(error) {
             return answer;
         }
         if let Some(left_out) = self.admit_refusal() {
@@ -426,7 +426,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         }
         Operation::ReportDeliveries(_) => ("deliver", AuditLine::default()),
         Operation::AskTargets(question) => ("ask_receivers", account_id_line(question.account)),
-        Operation::TickOff(tick) => {
+        Operation::MarkDone(tick) => {
             let mut line = account_id_line(tick.account);
             let app = named_first([&ObjectSelector::AccountId(tick.app)].into_iter());
             if tick.is_done {
@@ -478,7 +478,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         Operation::NoteTokenUse { token } => ("use_token", named(&token.to_string())),
         Operation::ListAddress(tried) => ("list_address", account_id_line(tried.app)),
         Operation::NoteLogin { account } => ("note_login", account_id_line(*account)),
-        Operation::FollowDormancy { account } => ("follow_dormancy", account_id_line(*account)),
+        Operation::FollowInactivity { account } => ("follow_dormancy", account_id_line(*account)),
         Operation::DeleteUnusedInvitation { account } => ("delete", account_id_line(*account)),
         Operation::ReplaceRefreshToken { grant, .. } => {
             ("refresh_grant", named(&grant.to_string()))
@@ -501,7 +501,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             (action, named(step.name()))
         }
         Operation::ConfigureCertificates(_) => ("configure_certificates", AuditLine::default()),
-        Operation::ForgetLogoutNotices(_) => ("tell_apps", AuditLine::default()),
+        Operation::ForgetBackchannelLogouts(_) => ("tell_apps", AuditLine::default()),
         Operation::LogIn(login) => {
             let mut line = account_id_line(login.account);
             let tokens = [&login.session].into_iter().chain(&login.device);
@@ -677,7 +677,7 @@ fn outcome(error: &ServiceError) -> AuditedRequestOutcome {
         ServiceError::Denied(_) | ServiceError::TooManyFailures { .. } => {
             AuditedRequestOutcome::Refused
         }
-        ServiceError::Rejected { .. } if is_by_rights(error) => AuditedRequestOutcome::Refused,
+        ServiceError::Rejected { .. } if is_by_permissions(error) => AuditedRequestOutcome::Refused,
         ServiceError::Unavailable(_)
         | ServiceError::Membership(MembershipError::Unavailable(_))
         | ServiceError::Fault(_) => AuditedRequestOutcome::Unknown,
@@ -696,7 +696,7 @@ fn outcome(error: &ServiceError) -> AuditedRequestOutcome {
 }
 
 /// Whether the request failed because an authenticated client lacks a right.
-fn is_by_rights(error: &ServiceError) -> bool {
+fn is_by_permissions(error: &ServiceError) -> bool {
     matches!(
         error,
         ServiceError::Denied(

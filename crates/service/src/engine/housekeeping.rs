@@ -11,7 +11,7 @@ use crate::{DirectoryService, accounts::dormancy::Sweep};
 const INTERVAL: Duration = Duration::from_secs(10);
 
 impl DirectoryService {
-    /// Finishes interrupted changes of members, deletes unused invitations and disables dormant accounts, whenever this server is
+    /// Finishes interrupted changes of members, deletes unused invitations and disables inactive accounts, whenever this server is
     /// the Raft leader. Every server forgets its old logins. Returns when the server stops.
     pub fn housekeeping(self: &Arc<Self>) -> impl Future<Output = ()> + use<> {
         let service = Arc::downgrade(self);
@@ -29,7 +29,7 @@ impl DirectoryService {
                 if let Err(error) = service.groups().finish_interrupted_changes().await {
                     debug!("interrupted changes of members are finished later: {error}");
                 }
-                if let Err(error) = service.accounts().follow_dormancy(&mut sweep).await {
+                if let Err(error) = service.accounts().follow_inactivity(&mut sweep).await {
                     debug!("dormant accounts are warned or disabled later: {error}");
                 }
                 if let Err(error) = service.accounts().delete_unused_invitations().await {

@@ -115,8 +115,8 @@ impl DirectoryService {
     ) -> Result<AcceptedCommand, ServiceError> {
         let _permit = self.admit(caller, &operation).await?;
         if caller.certificate.is_some() && self.node.check_leader().is_err() {
-            // The state machine checks the rights of accounts again when it applies a command, but
-            // it cannot check admins' certificates. So a follower must know all certificate
+            // The state machine checks the permissions of accounts again when it applies a command,
+            // but it cannot check admins' certificates. So a follower must know all certificate
             // revocations before it forwards an admin's command.
             self.barrier(caller, caller.if_not_leader, Freshness::Leased)
                 .await?;

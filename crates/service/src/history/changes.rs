@@ -247,8 +247,8 @@ impl History<'_> {
         Ok((record, principal))
     }
 
-    /// Undoes a change of the directory by making the opposite change. The client needs the rights
-    /// to read the old change and to make the new one. Returns the new change.
+    /// Undoes a change of the directory by making the opposite change. The client needs the
+    /// permissions to read the old change and to make the new one. Returns the new change.
     pub async fn revert(
         self,
         caller: &Caller,

@@ -37,7 +37,7 @@ pub struct AllowedObjectActions {
 
 impl Permissions<'_> {
     /// Returns the actions that a web console user may execute on an object. The state machine
-    /// checks the rights again when an action is executed.
+    /// checks the permissions again when an action is executed.
     pub async fn allowed_actions(
         self,
         caller: &Caller,

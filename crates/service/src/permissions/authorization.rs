@@ -1,4 +1,4 @@
-//! Determines the principal of a requesting client, and checks its rights. No other module does this.
+//! Determines the principal of a requesting client, and checks its permissions. No other module does this.
 
 use quorid_directory::{
     Action, Command, DirectoryHistoryReader as _, ObjectChangeKind, ObjectId, ObjectView as _,

@@ -12,7 +12,7 @@ use quorid_runtime::turns::{SEARCHES, turn};
 use tokio::sync::Mutex;
 
 use super::{
-    Answer, Deliveries, Receipt,
+    Answer, Deliveries, DeprovisioningStatus,
     receipt::{apps, apps_open_to_everybody},
 };
 use crate::{Caller, ServiceError};
@@ -31,7 +31,7 @@ pub type OffboardingCursor = (Time, ObjectId);
 #[derive(Debug, Default)]
 pub struct Offboardings {
     /// The users and their status, the latest departure first.
-    pub open: Vec<(ObjectId, Receipt)>,
+    pub open: Vec<(ObjectId, DeprovisioningStatus)>,
     /// The position after this page; `None` if no earlier offboarding has open tasks.
     pub next: Option<OffboardingCursor>,
 }
@@ -122,12 +122,13 @@ impl Deliveries<'_> {
         self,
         user: ObjectId,
         open_apps: &[DirectoryObject],
-    ) -> Result<Option<Receipt>, ServiceError> {
-        let (_, receipt, checklist) = match self.read_receipt(&ObjectSelector::AccountId(user)) {
-            // The user was purged.
-            Err(ServiceError::Rejected { .. }) => return Ok(None),
-            read => read?,
-        };
+    ) -> Result<Option<DeprovisioningStatus>, ServiceError> {
+        let (_, receipt, checklist) =
+            match self.read_deprovisioning_status(&ObjectSelector::AccountId(user)) {
+                // The user was purged.
+                Err(ServiceError::Rejected { .. }) => return Ok(None),
+                read => read?,
+            };
         let mut receipt = receipt.value;
         // Otherwise a new SCIM target would reopen the offboarding of everyone who ever left.
         let unrelated = Answer::Unasked { is_unrelated: true };

@@ -1,6 +1,6 @@
-//! Receipts: which apps have confirmed the present state of an account, and what is left to do by hand.
+//! Deprovisioning statuses: which apps have confirmed the present state of an account, and what is left to do by hand.
 //!
-//! A receipt follows from the replicated state alone, so a client that waits for one can go on at any server.
+//! A deprovisioning status follows from the replicated state alone, so a client that waits for one can go on at any server.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -35,12 +35,12 @@ const NOT_FOUND: &str = "the user had access, but searches find no account; some
 
 /// The state of an account in all apps that it concerns.
 #[derive(Debug)]
-pub struct Receipt {
+pub struct DeprovisioningStatus {
     /// Username of the account.
     pub login_name: String,
     /// Revision of the last change of the account or of its memberships.
     pub revision: Revision,
-    /// Whether the account is a user who is disabled, expired or deleted. Only then can lines be ticked off.
+    /// Whether the account is a user who is disabled, expired or deleted. Only then can lines be marked as done.
     pub has_left: bool,
     /// A line for each target, in the order of the apps' names.
     pub confirmations: Vec<Confirmation>,
@@ -48,19 +48,19 @@ pub struct Receipt {
     pub by_hand: Vec<Confirmation>,
 }
 
-/// One line of a receipt.
+/// One line of a deprovisioning status.
 #[derive(Debug)]
 pub struct Confirmation {
     /// Id of the app.
     pub app_id: ObjectId,
     /// Username of the app.
     pub app: String,
-    /// Protocol of the target; `None` in [`Receipt::by_hand`].
+    /// Protocol of the target; `None` in [`DeprovisioningStatus::by_hand`].
     pub protocol: Option<Protocol>,
     /// The app's answer.
     pub answer: Answer,
     /// Somebody's statement that the user is out, where the app has not confirmed it.
-    pub tick: Option<TickedOff>,
+    pub tick: Option<MarkedDone>,
 }
 
 /// An app's answer, with a text for people.
@@ -88,7 +88,7 @@ pub enum Answer {
 
 /// The tick of a line.
 #[derive(Debug)]
-pub struct TickedOff {
+pub struct MarkedDone {
     /// The author, for people.
     pub by: String,
     /// Its time.
@@ -108,7 +108,7 @@ impl Answer {
     }
 }
 
-impl Receipt {
+impl DeprovisioningStatus {
     /// Number of apps that have not confirmed that a user who has left is out, and that nobody has marked as done.
     #[must_use]
     pub fn open_tasks(&self) -> usize {
@@ -144,7 +144,7 @@ impl Deliveries<'_> {
         permissions.authorize(caller, action, what).await.map(drop)
     }
 
-    /// Returns the receipt of an account, which may be deleted. Waits up to `wait` while an answer is pending. With `asks_anew`,
+    /// Returns the deprovisioning status of an account, which may be deleted. Waits up to `wait` while an answer is pending. With `asks_anew`,
     /// no earlier answer counts as evidence that a user is out.
     pub async fn receipt(
         self,
@@ -152,12 +152,12 @@ impl Deliveries<'_> {
         account: &ObjectSelector,
         wait: Duration,
         mut asks_anew: bool,
-    ) -> Result<AtRevision<Receipt>, ServiceError> {
+    ) -> Result<AtRevision<DeprovisioningStatus>, ServiceError> {
         self.service.read_barrier_if_leader_answers(caller).await?;
         self.authorize_status(caller).await?;
         let until = Instant::now() + wait.min(WAIT_MAX);
         let (mut receipt, checklist) = loop {
-            let (account, receipt, checklist) = self.read_receipt(account)?;
+            let (account, receipt, checklist) = self.read_deprovisioning_status(account)?;
             let lines = receipt.value.confirmations.iter();
             let unasked = lines.filter(|line| {
                 line.protocol == Some(Protocol::Scim)
@@ -197,7 +197,7 @@ impl Deliveries<'_> {
         (account, app): (&ObjectSelector, &ObjectSelector),
         is_done: bool,
         request: Option<RequestId>,
-    ) -> Result<AtRevision<Receipt>, Error> {
+    ) -> Result<AtRevision<DeprovisioningStatus>, Error> {
         self.service.read_barrier(caller).await?;
         let principal = self
             .service
@@ -238,7 +238,7 @@ impl Deliveries<'_> {
             is_done,
         };
         self.service
-            .propose_any(caller, principal, request, Operation::TickOff(tick))
+            .propose_any(caller, principal, request, Operation::MarkDone(tick))
             .await?;
         Ok(self.receipt(caller, account, Duration::ZERO, false).await?)
     }
@@ -255,10 +255,10 @@ impl Deliveries<'_> {
         Ok(())
     }
 
-    pub(super) fn read_receipt(
+    pub(super) fn read_deprovisioning_status(
         self,
         account: &ObjectSelector,
-    ) -> Result<(DirectoryObject, AtRevision<Receipt>, Checklist), ServiceError> {
+    ) -> Result<(DirectoryObject, AtRevision<DeprovisioningStatus>, Checklist), ServiceError> {
         let view = self.service.node.read()?;
         let (account, deleted) = find_account(&view, account)?;
         let of_groups = view.mentions(&account.id, None, 1)?;
@@ -298,7 +298,7 @@ impl Deliveries<'_> {
             }
         }
         confirmations.sort_by(|a, b| a.app.cmp(&b.app));
-        let receipt = Receipt {
+        let receipt = DeprovisioningStatus {
             login_name: account.username().to_owned(),
             revision,
             has_left,
@@ -426,7 +426,7 @@ fn confirmation(
             ChangeAuthor::Account(id) => view.text_of(id, LOGIN_NAME)?,
             ChangeAuthor::Unauthenticated | ChangeAuthor::Admin(_) => None,
         };
-        tick = Some(TickedOff {
+        tick = Some(MarkedDone {
             by: name.unwrap_or_else(|| stamp.author()),
             time: stamp.time,
         });

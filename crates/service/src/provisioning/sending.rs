@@ -77,7 +77,7 @@ pub struct Outlook {
     pub changes: usize,
     /// Those that overtake others.
     pub urgent: Vec<(Revision, ChangeRecord)>,
-    /// Revision of the last question for a receipt.
+    /// Revision of the last question for a deprovisioning status.
     pub asked: Revision,
 }
 

@@ -38,7 +38,7 @@ pub struct Status {
     pub state: State,
     /// Age of the oldest change that waits, or the time since requests fail, in ms.
     pub lag_ms: u64,
-    /// Cursor, brake and last error.
+    /// Cursor, threshold and last error.
     pub progress: Progress,
     /// Number of active accounts there.
     pub accounts: u64,

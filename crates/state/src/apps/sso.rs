@@ -1,8 +1,8 @@
-//! Tables of single sign-on: its configuration, and pending back-channel logout notices.
+//! Tables of single sign-on: its configuration, and pending back-channel back-channel logouts.
 
 use prost::Message as _;
 use quorid_directory::{
-    BackupSchedule, Bucket, BucketRole, FormerHost, LoginPageAppearance, LogoutNotice,
+    BackchannelLogout, BackupSchedule, Bucket, BucketRole, FormerHost, LoginPageAppearance,
     NoticeSubject, ObjectId, Revision, Site, SiteEmail, SiteText, SsoConfiguration, SsoSigningKey,
     Time, TokenId,
 };
@@ -25,8 +25,8 @@ pub(crate) const TABLE: StateTable = StateTable {
     ..table(19, "sso", check_configuration)
 };
 
-/// Pending back-channel logout notices, which tell apps that a session has ended. Key: session
-/// (token id, 8 bytes) and app (16 bytes). Value: `LogoutNotice`.
+/// Pending back-channel back-channel logouts, which tell apps that a session has ended. Key:
+/// session (token id, 8 bytes) and app (16 bytes). Value: `LogoutNotice`.
 pub(crate) const NOTICES: StateTable = table(20, "logout_notices", |_, key, value| {
     notice(key, value).map(drop)
 });
@@ -66,12 +66,13 @@ pub(crate) fn put(batch: &mut TableWriteBatch<'_>, sso: &SsoConfiguration) -> Re
     batch.insert(&TABLE, KEY, &encode_as::<proto::SsoConfiguration>(sso))
 }
 
-/// Table key of the back-channel logout notice for this session and app.
+/// Table key of the back-channel back-channel logout for this session and app.
 pub(crate) fn notice_key(session: &TokenId, app: &ObjectId) -> Vec<u8> {
     [session.as_bytes().as_slice(), app.as_bytes()].concat()
 }
 
-/// Splits the table key of a back-channel logout notice into the ids of the session and the app.
+/// Splits the table key of a back-channel back-channel logout into the ids of the session and the
+/// app.
 fn session_and_app(key: &[u8]) -> Result<(TokenId, ObjectId), Fault> {
     let (session, app) = key.split_at_checked(8).unwrap_or_default();
     Ok((token::token_id(session)?, object_id(app)?))
@@ -81,15 +82,15 @@ pub(crate) fn find_notice(
     rows: &impl StateTableReader,
     session: &TokenId,
     app: &ObjectId,
-) -> Result<Option<LogoutNotice>, Fault> {
+) -> Result<Option<BackchannelLogout>, Fault> {
     let key = notice_key(session, app);
     rows.get(&NOTICES, &key, |value| notice(&key, value))
 }
 
-fn notice(key: &[u8], value: &[u8]) -> Result<LogoutNotice, Fault> {
+fn notice(key: &[u8], value: &[u8]) -> Result<BackchannelLogout, Fault> {
     let (session, app) = session_and_app(key)?;
     let message = proto::LogoutNotice::decode(value).or_fault(READING)?;
-    Ok(LogoutNotice {
+    Ok(BackchannelLogout {
         session,
         app,
         account: object_id(&message.account)?,
@@ -104,7 +105,7 @@ fn notice(key: &[u8], value: &[u8]) -> Result<LogoutNotice, Fault> {
 
 pub(crate) fn put_notice(
     batch: &mut TableWriteBatch<'_>,
-    notice: &LogoutNotice,
+    notice: &BackchannelLogout,
 ) -> Result<(), Fault> {
     let value = proto::LogoutNotice {
         account: notice.account.as_bytes().to_vec(),
@@ -119,12 +120,12 @@ pub(crate) fn put_notice(
     batch.insert(&NOTICES, &key, &value.encode_to_vec())
 }
 
-/// Up to `limit` back-channel logout notices that were not delivered to their apps yet.
+/// Up to `limit` back-channel back-channel logouts that were not delivered to their apps yet.
 pub(crate) fn notices(
     rows: &impl StateTableReader,
     after: Option<(TokenId, ObjectId)>,
     limit: usize,
-) -> Result<Vec<LogoutNotice>, Fault> {
+) -> Result<Vec<BackchannelLogout>, Fault> {
     let after = after.map(|(session, app)| notice_key(&session, &app));
     first_rows(rows, &NOTICES, after.as_deref(), limit, notice)
 }

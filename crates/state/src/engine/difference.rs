@@ -131,9 +131,9 @@ impl ReadView {
             return Ok(Some("the single sign-on configuration differs"));
         }
         if !self
-            .logout_notices(None, usize::MAX)?
+            .backchannel_logouts(None, usize::MAX)?
             .iter()
-            .eq(model.logout_notices())
+            .eq(model.backchannel_logouts())
         {
             return Ok(Some("the back-channel logout notifications differ"));
         }

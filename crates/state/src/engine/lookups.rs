@@ -200,8 +200,8 @@ macro_rules! uncached_lookups {
             sources() -> Vec<quorid_directory::SyncSource> = $crate::sources::all;
             certificates() -> quorid_directory::Certificates = $crate::site::certificates;
             sso_configuration() -> Option<SsoConfiguration> = sso::configuration;
-            logout_notice(session: &TokenId, app: &ObjectId)
-                -> Option<quorid_directory::LogoutNotice> = sso::find_notice;
+            backchannel_logout(session: &TokenId, app: &ObjectId)
+                -> Option<quorid_directory::BackchannelLogout> = sso::find_notice;
             assertion(id: &TokenId) -> Option<quorid_directory::Assertion>
                 = $crate::apps::assertion::find;
             outcome(request: &RequestId) -> Option<CommandOutcome> = outcome::find;

@@ -8,12 +8,12 @@ use std::{
 
 use data_encoding::HEXLOWER;
 use quorid_directory::{
-    AccountToken, AttributeNumber, AttributeValue, ChangeRecord, DirectoryHistoryReader as _,
-    DirectoryObject, DirectorySetting, FeatureLevel, GROUP_NAME, GroupMembership, HistoryRecord,
-    HolderName, LOGIN_NAME, LogoutNotice, ObjectChangeSummary, ObjectId, ObjectKind,
-    ObjectSelector, ObjectView as _, Rejection, Restore, Revision, Schema, SearchKey, Time,
-    TokenId, Tombstone, UniqueValueKey, UsernameReservation, all_groups_of, last_record_of_deleted,
-    object_in_first_answer,
+    AccountToken, AttributeNumber, AttributeValue, BackchannelLogout, ChangeRecord,
+    DirectoryHistoryReader as _, DirectoryObject, DirectorySetting, FeatureLevel, GROUP_NAME,
+    GroupMembership, HistoryRecord, HolderName, LOGIN_NAME, ObjectChangeSummary, ObjectId,
+    ObjectKind, ObjectSelector, ObjectView as _, Rejection, Restore, Revision, Schema, SearchKey,
+    Time, TokenId, Tombstone, UniqueValueKey, UsernameReservation, all_groups_of,
+    last_record_of_deleted, object_in_first_answer,
 };
 use quorid_storage::{Fault, StatePosition, StateReadView, StateTableReader};
 
@@ -458,12 +458,13 @@ impl ReadView {
         sso::version(&*self.rows)
     }
 
-    /// Up to `limit` pending back-channel logout notices that follow the session and app `after`.
-    pub fn logout_notices(
+    /// Up to `limit` pending back-channel back-channel logouts that follow the session and app
+    /// `after`.
+    pub fn backchannel_logouts(
         &self,
         after: Option<(TokenId, ObjectId)>,
         limit: usize,
-    ) -> Result<Vec<LogoutNotice>, Fault> {
+    ) -> Result<Vec<BackchannelLogout>, Fault> {
         sso::notices(&*self.rows, after, limit)
     }
 

@@ -448,8 +448,10 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             StateChangeEvent::LoginEpochBegun(epoch) => self
                 .batch
                 .set_value(single_values::LOGIN_EPOCH, &epoch.0.to_be_bytes()),
-            StateChangeEvent::LogoutNoticeStored(notice) => sso::put_notice(self.batch, notice),
-            StateChangeEvent::LogoutNoticeRemoved { session, app } => self
+            StateChangeEvent::BackchannelLogoutStored(notice) => {
+                sso::put_notice(self.batch, notice)
+            }
+            StateChangeEvent::BackchannelLogoutRemoved { session, app } => self
                 .batch
                 .remove(&sso::NOTICES, &sso::notice_key(session, app)),
             StateChangeEvent::AssertionStored(assertion) => assertion::put(self.batch, assertion),

@@ -1,4 +1,4 @@
-//! Requests, reviews, rules and dormancy in random order, on disk and in the model.
+//! Requests, reviews, rules and inactivity in random order, on disk and in the model.
 
 use std::collections::BTreeSet;
 
@@ -84,7 +84,7 @@ fn action() -> impl Strategy<Value = Action> {
             ("move", admin(), set(account(number), "department", department)),
             ("restore", admin(), Operation::Restore { target: account(number) }),
             ("restore", admin(), Operation::Restore { target: group(either) }),
-            ("dormancy", server.clone(), Operation::FollowDormancy { account: object_id(number) }),
+            ("dormancy", server.clone(), Operation::FollowInactivity { account: object_id(number) }),
         ];
         prop_oneof![1 => select(rare), 12 => select(usual), 3 => Just(("deadline", server, Operation::PassDeadline))]
     })

@@ -144,7 +144,7 @@ fn shared_areas(visit: &Visit) -> Vec<Area> {
             Url::ServiceAccounts,
             helps || audits,
         ),
-        (text("frame-inactive"), Url::Dormant, manages),
+        (text("frame-inactive"), Url::Inactive, manages),
         (text("frame-offboarding"), Url::Offboardings, manages),
         (text("frame-deleted"), Url::Deleted, audits),
     ];

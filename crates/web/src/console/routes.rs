@@ -8,7 +8,7 @@ use quorid_service::ServiceError;
 
 use super::{
     Reply,
-    accounts::{account, dormant, importing, invitations},
+    accounts::{account, importing, inactive, invitations},
     apps::{self, reports},
     authentication::{
         confirmation, factor_reset,
@@ -29,7 +29,7 @@ use super::{
     navigation::{self, Home},
     not_found_page, overview, permissions, providers, provisioning, search,
     self_service::{own, own_apps, own_links, profile},
-    site::{appearance, backups, mail, public_name, sources},
+    site::{appearance, backups, domain, mail, sources},
     visit::Visit,
 };
 use crate::{
@@ -164,7 +164,7 @@ routes! {
     Search for Admitted { GET: search::page(visit).await? }
     Suggestions for Admitted { GET: suggestions::list(visit).await? }
     Import for Admitted { GET | POST: importing::route(visit).await? }
-    Dormant for Admitted { GET | POST: dormant::answer(visit).await? }
+    Inactive for Admitted { GET | POST: inactive::answer(visit).await? }
     Offboardings for Admitted { GET: provisioning::offboardings::page(visit).await? }
     Invitations for Admitted { GET | POST: invitations::route(visit).await? }
     Deleted for Admitted { GET: deleted::list(visit).await? }
@@ -221,7 +221,7 @@ routes! {
     SmtpServer for Admins { GET | POST: mail::settings(visit).await? }
     Backups for Admins { GET | POST: backups::answer(visit).await? }
     BackupSettings for Admins { GET | POST: backups::settings(visit).await? }
-    PublicName for Admins { GET | POST: public_name::answer(visit).await? }
+    Domain for Admins { GET | POST: domain::answer(visit).await? }
 
     Cluster for Admitted { GET: cluster::show(visit).await? }
     Elections for Admitted { GET: cluster::elections(visit) }

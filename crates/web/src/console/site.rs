@@ -3,8 +3,8 @@
 
 pub(crate) mod appearance;
 pub(crate) mod backups;
+pub(crate) mod domain;
 pub(crate) mod mail;
-pub(crate) mod public_name;
 pub(crate) mod sources;
 
 use http::StatusCode;

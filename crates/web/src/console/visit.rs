@@ -116,7 +116,7 @@ impl Visit {
         &self.web.service
     }
 
-    /// Returns the target for plans, with the rights of `caller`.
+    /// Returns the target for plans, with the permissions of `caller`.
     pub(super) fn client(&self, caller: Caller) -> Client {
         (self.web.local_client)(caller)
     }

@@ -189,7 +189,7 @@ impl DirectoryModelFromCommittedLog {
                 checked.violations.push(format!("entry {index}: {why}"));
             }
             for event in &decision.events {
-                if let StateChangeEvent::LogoutNoticeRemoved { session, .. } = event {
+                if let StateChangeEvent::BackchannelLogoutRemoved { session, .. } = event {
                     checked.forgotten_notices.push(session.to_string());
                 } else if let StateChangeEvent::MembershipsSuspended { .. } = event {
                     checked.suspensions += 1;
@@ -288,8 +288,8 @@ impl DirectoryModelFromCommittedLog {
             | StateChangeEvent::SourceSet { .. }
             | StateChangeEvent::LoginEpochBegun(_)
             | StateChangeEvent::SweepCursorStored(_)
-            | StateChangeEvent::LogoutNoticeStored(_)
-            | StateChangeEvent::LogoutNoticeRemoved { .. }
+            | StateChangeEvent::BackchannelLogoutStored(_)
+            | StateChangeEvent::BackchannelLogoutRemoved { .. }
             | StateChangeEvent::AssertionStored(_)
             | StateChangeEvent::AssertionRemoved { .. }
             | StateChangeEvent::LastLoginStored { .. }

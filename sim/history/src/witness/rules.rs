@@ -51,8 +51,8 @@ impl<'e> EventForInvariantCheck<'e> {
             | StateChangeEvent::SourceSet { .. }
             | StateChangeEvent::LoginEpochBegun(_)
             | StateChangeEvent::SweepCursorStored(_)
-            | StateChangeEvent::LogoutNoticeStored(_)
-            | StateChangeEvent::LogoutNoticeRemoved { .. }
+            | StateChangeEvent::BackchannelLogoutStored(_)
+            | StateChangeEvent::BackchannelLogoutRemoved { .. }
             | StateChangeEvent::AssertionStored(_)
             | StateChangeEvent::AssertionRemoved { .. }
             | StateChangeEvent::LastLoginStored { .. }

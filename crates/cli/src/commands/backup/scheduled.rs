@@ -216,7 +216,7 @@ async fn add_ca_recipients(
             cert manage");
         return Ok(Vec::new());
     }
-    let authority = ca.trusted_authority(context).await;
+    let authority = ca.trusted_ca(context).await;
     let authority = authority.map_err(|failure| {
         failure.hint("--old-key-lost, if the old backup key is lost for good")
     })?;

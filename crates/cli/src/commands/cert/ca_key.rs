@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use quorid_api::{pem, proto::SealedCaKey};
 use quorid_formats::backup_key::BackupPublicKey;
-use quorid_net::certs::{Authority, CertPaths};
+use quorid_net::certs::{CertPaths, CertificateAuthority};
 use quorid_server::backup::{BackupDecryptionKeys, seal};
 use sha2::{Digest as _, Sha256};
 
@@ -29,27 +29,30 @@ pub(crate) struct CaKeyOptions {
 
 impl CaKeyOptions {
     pub(crate) fn dir<'a>(&'a self, context: &'a Context) -> &'a Path {
-        self.authority.as_deref().unwrap_or(context.authority_dir())
+        self.authority.as_deref().unwrap_or(context.ca_dir())
     }
 
     /// Like [`authority`](Self::authority), but fails unless this client trusts that CA.
-    pub(crate) async fn trusted_authority(&self, context: &Context) -> CommandResult<Authority> {
-        let authority = self.authority(context).await?;
-        if !is_in(&context.ca, &authority)? {
+    pub(crate) async fn trusted_ca(
+        &self,
+        context: &Context,
+    ) -> CommandResult<CertificateAuthority> {
+        let ca = self.authority(context).await?;
+        if !is_in(&context.ca, &ca)? {
             let why = format!(
                 "the CA key in {} does not belong to the cluster's CA",
                 self.dir(context).display()
             );
             return Err(CommandFailure::usage(why));
         }
-        Ok(authority)
+        Ok(ca)
     }
 
     /// Returns the CA. Without `ca.key`, it asks for the backup key, unless one is given.
-    pub(crate) async fn authority(&self, context: &Context) -> CommandResult<Authority> {
+    pub(crate) async fn authority(&self, context: &Context) -> CommandResult<CertificateAuthority> {
         let dir = self.dir(context);
-        let error = match Authority::read(dir) {
-            Ok(authority) => return Ok(authority),
+        let error = match CertificateAuthority::read(dir) {
+            Ok(ca) => return Ok(ca),
             Err(error) => error,
         };
         if !CertPaths::authority(dir).key.exists()
@@ -72,17 +75,17 @@ pub(crate) fn recover<'a>(
     sealed: impl Iterator<Item = &'a [u8]>,
     keys: &BackupDecryptionOptions,
     trusted: &Path,
-) -> CommandResult<Authority> {
+) -> CommandResult<CertificateAuthority> {
     let keys = keys.keys_or_ask()?.ok_or_else(|| {
         CommandFailure::usage("this command needs the backup key to decrypt the CA key")
             .hint("--identity FILE")
     })?;
-    let authority = open(sealed, &keys)?.ok_or_else(|| {
+    let ca = open(sealed, &keys)?.ok_or_else(|| {
         CommandFailure::input("this backup key does not decrypt the CA key").hint(
             "the cluster's current backup key, or the previous one if the key was changed in the console",
         )
     })?;
-    if !is_in(trusted, &authority)? {
+    if !is_in(trusted, &ca)? {
         let why = format!(
             "the CA key stored in the cluster does not belong to the CA in {}",
             trusted.display()
@@ -90,37 +93,39 @@ pub(crate) fn recover<'a>(
         return Err(CommandFailure::input(why)
             .hint("quorid cert manage, on the host that has the current ca.key"));
     }
-    Ok(authority)
+    Ok(ca)
 }
 
-fn is_in(file: &Path, authority: &Authority) -> CommandResult<bool> {
+fn is_in(file: &Path, ca: &CertificateAuthority) -> CommandResult<bool> {
     let roots = pem::authorities(file).or_failure(CommandFailure::input, "cannot verify the CA")?;
-    Ok(roots.contains(authority.certificate()))
+    Ok(roots.contains(ca.certificate()))
 }
 
 /// Decrypts the CA. `None` if it is encrypted to other keys.
 pub(crate) fn open<'a>(
     mut sealed: impl Iterator<Item = &'a [u8]>,
     keys: &BackupDecryptionKeys,
-) -> CommandResult<Option<Authority>> {
+) -> CommandResult<Option<CertificateAuthority>> {
     let pem = sealed.find_map(|ciphertext| keys.open(ciphertext));
-    Ok(pem.map(|pem| Authority::from_pem(&pem)).transpose()?)
+    Ok(pem
+        .map(|pem| CertificateAuthority::from_pem(&pem))
+        .transpose()?)
 }
 
 /// Encrypts the CA once for each backup key.
 pub(crate) fn seal_to(
-    authority: &Authority,
+    ca: &CertificateAuthority,
     recipients: &[String],
 ) -> CommandResult<Vec<SealedCaKey>> {
     const SEALING: &str = "cannot encrypt the CA key";
-    let pem = authority.to_pem();
+    let pem = ca.to_pem();
     let sealed = recipients.iter().map(|recipient| {
         let key: BackupPublicKey = recipient
             .parse()
             .or_failure(CommandFailure::input, SEALING)?;
         Ok(SealedCaKey {
             recipient: key.to_string(),
-            ca_fingerprint: Sha256::digest(authority.certificate()).to_vec(),
+            ca_fingerprint: Sha256::digest(ca.certificate()).to_vec(),
             ciphertext: seal(&key, pem.as_bytes()).or_failure(CommandFailure::io, SEALING)?,
         })
     });

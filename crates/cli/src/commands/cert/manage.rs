@@ -8,7 +8,7 @@ use quorid_api::{
     proto::{CertificateStatus, ChangeCertificatesRequest, ServerRenewals},
 };
 use quorid_directory::Time;
-use quorid_net::certs::{Authority, CertPaths};
+use quorid_net::certs::{CertPaths, CertificateAuthority};
 use serde_json::json;
 
 use super::ca_key::{self, CaKeyOptions};
@@ -44,7 +44,7 @@ pub(crate) struct ManageArgs {
 pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
     let client = &context.client;
     let status = client.certificates().await?;
-    let authority = args.ca.trusted_authority(context).await?;
+    let ca = args.ca.trusted_ca(context).await?;
     // A compromised server could report a key of its own.
     if !status.backup_recipients.is_empty() && !args.confirmation.yes && can_ask() {
         let question = format!(
@@ -53,7 +53,7 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
         );
         require_confirmation(ask_interruptibly(question).await?, "nothing was changed")?;
     }
-    let sealed = ca_key::seal_to(&authority, &status.backup_recipients)?;
+    let sealed = ca_key::seal_to(&ca, &status.backup_recipients)?;
     let key_file = CertPaths::authority(args.ca.dir(context)).key;
     let removes_file = args.remove_ca_key && key_file.exists();
     if removes_file {
@@ -66,7 +66,7 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
         ..ChangeCertificatesRequest::default()
     };
     let status = client.change_certificates(change).await?;
-    let status = renew_all(client, &authority, status).await?;
+    let status = renew_all(client, &ca, status).await?;
     if removes_file {
         fs::remove_file(&key_file).or_failure(CommandFailure::io, key_file.display())?;
     }
@@ -77,7 +77,7 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
         .map(|server| server.server.as_str())
         .collect();
     let recipients = &status.backup_recipients;
-    let until = time_of_ms(authority.expires().0);
+    let until = time_of_ms(ca.expires().0);
     let mut text = format!(
         "the certificates of {} renew automatically; the CA expires at {until}",
         escape(&servers.join(", "))
@@ -113,35 +113,28 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
 /// Gives the cluster the CA key, encrypted to `recipients`, and the renewals of its servers.
 pub(crate) async fn hand_over(
     client: &Client,
-    authority: &Authority,
+    ca: &CertificateAuthority,
     recipients: &[String],
     is_only_copy: bool,
 ) -> CommandResult {
     let change = ChangeCertificatesRequest {
-        ca_key: ca_key::seal_to(authority, recipients)?,
+        ca_key: ca_key::seal_to(ca, recipients)?,
         is_only_ca_key: Some(is_only_copy),
         ..ChangeCertificatesRequest::default()
     };
     let status = client.change_certificates(change).await?;
-    renew_all(client, authority, status).await.map(drop)
+    renew_all(client, ca, status).await.map(drop)
 }
 
 /// Stores renewals for each answering server that has none. Returns the new status.
 pub(crate) async fn renew_all(
     client: &Client,
-    authority: &Authority,
+    ca: &CertificateAuthority,
     mut status: CertificateStatus,
 ) -> CommandResult<CertificateStatus> {
     for server in status.servers.clone() {
         if !server.has_renewals {
-            status = renew(
-                client,
-                authority,
-                status,
-                &server.server,
-                &server.certificate,
-            )
-            .await?;
+            status = renew(client, ca, status, &server.server, &server.certificate).await?;
         }
     }
     Ok(status)
@@ -150,14 +143,14 @@ pub(crate) async fn renew_all(
 /// Stores renewals of one server's certificate, which is DER. Returns the new status.
 pub(crate) async fn renew(
     client: &Client,
-    authority: &Authority,
+    ca: &CertificateAuthority,
     status: CertificateStatus,
     name: &str,
     certificate: &[u8],
 ) -> CommandResult<CertificateStatus> {
     let known = status.servers.iter().find(|server| server.server == name);
     let signed = now_ms().max(known.map_or(0, |server| server.renewals_signed_ms + 1));
-    let renewals = authority.sign_renewals(name, &certificate.into(), Time(signed))?;
+    let renewals = ca.sign_renewals(name, &certificate.into(), Time(signed))?;
     if renewals.is_empty() {
         return Ok(status);
     }

@@ -77,7 +77,7 @@ pub(super) async fn run(args: ClusterStatusArgs, context: &Context) -> CommandRe
     } else {
         None
     };
-    let mut text = to_text(&view, &members, context.authority_dir());
+    let mut text = to_text(&view, &members, context.ca_dir());
     text.extend(
         digests
             .iter()
@@ -217,12 +217,12 @@ fn committed(members: &[ClusterMemberStatus]) -> u64 {
     indexes.max().unwrap_or(0)
 }
 
-/// Formats the output of `quorid cluster status`: a table of the servers, then warnings. `authority_dir` is the
+/// Formats the output of `quorid cluster status`: a table of the servers, then warnings. `ca_dir` is the
 /// directory where the private key of the cluster's certificate authority is expected.
 pub(crate) fn to_text(
     view: &ClusterView,
     members: &[ClusterMemberStatus],
-    authority_dir: &Path,
+    ca_dir: &Path,
 ) -> String {
     let committed = committed(members);
     let versions: BTreeSet<_> = answers(members)
@@ -295,7 +295,7 @@ pub(crate) fn to_text(
     lines.extend(lease_line(members));
     lines.extend(timing_warning(members));
     lines.extend(disk_warnings(members));
-    lines.extend(expiry_warnings(members, authority_dir));
+    lines.extend(expiry_warnings(members, ca_dir));
     lines.extend(levels.and_then(|levels| levels.to_text(members)));
     lines.join("\n")
 }
@@ -366,9 +366,9 @@ fn disk_warnings(members: &[ClusterMemberStatus]) -> Vec<String> {
 
 /// Warnings about server certificates that expire soon, with the commands that make new ones. Empty if no certificate
 /// expires soon.
-fn expiry_warnings(members: &[ClusterMemberStatus], authority_dir: &Path) -> Vec<String> {
+fn expiry_warnings(members: &[ClusterMemberStatus], ca_dir: &Path) -> Vec<String> {
     let mut warnings = Vec::new();
-    let mut authority_ends = None;
+    let mut ca_ends = None;
     for (server, status) in answers(members) {
         let name = escape(&server.name);
         if status.public_certificate_expires_soon {
@@ -378,20 +378,20 @@ fn expiry_warnings(members: &[ClusterMemberStatus], authority_dir: &Path) -> Vec
                  with its issuer, and copy it to the server"
             ));
         }
-        let (own, authority) = (status.certificate_expires_ms, status.authority_expires_ms);
+        let (own, ca) = (status.certificate_expires_ms, status.authority_expires_ms);
         if !status.certificate_expires_soon {
             continue;
         }
-        if authority <= own {
-            authority_ends = Some(authority);
+        if ca <= own {
+            ca_ends = Some(ca);
             continue;
         }
         let at = time_of_ms(own);
         // `quorid cert server --force` takes the host names from the existing certificate. If that file is missing, the
         // suggested command must name the hosts.
-        let made = CertPaths::named(authority_dir, &server.name);
-        let authority = CertPaths::authority(authority_dir);
-        let is_first = authority.key.exists() && !made.certificate.exists();
+        let made = CertPaths::named(ca_dir, &server.name);
+        let ca = CertPaths::authority(ca_dir);
+        let is_first = ca.key.exists() && !made.certificate.exists();
         let (hosts, others) = if is_first {
             (
                 format!(" --host {}", escape(&host_of(&server.client_address))),
@@ -404,10 +404,10 @@ fn expiry_warnings(members: &[ClusterMemberStatus], authority_dir: &Path) -> Vec
             "the certificate of {name} expires at {at}, after which nobody can connect to {name}; \
              create a new certificate on the host that has the CA key, and copy it to {name}: \
              quorid cert server {name}{hosts} --ca {} --force{others}",
-            escape(&authority_dir.display().to_string())
+            escape(&ca_dir.display().to_string())
         ));
     }
-    if let Some(at) = authority_ends.map(time_of_ms) {
+    if let Some(at) = ca_ends.map(time_of_ms) {
         warnings.push(format!(
             "the cluster's CA expires at {at}, and no certificate that it signs is valid after that; to replace it, \
              start with: quorid cert ca --out new-certs"

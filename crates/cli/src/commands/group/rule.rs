@@ -39,7 +39,7 @@ pub(super) async fn run(args: RuleArgs, context: &Context) -> CommandResult {
     let group = GroupName::meant_by(&args.group_name);
     let plan = Plan::new(&context.client, group, args.rule.as_deref()).await?;
     context.out.warn_all(plan.warning);
-    let brake = plan.check_brake(args.approve.unwrap_or(0));
+    let threshold_check = plan.check_threshold(args.approve.unwrap_or(0));
     let mut summary = format!(
         "{} join, {} leave, {} stay",
         plan.joining.len(),
@@ -50,7 +50,7 @@ pub(super) async fn run(args: RuleArgs, context: &Context) -> CommandResult {
         plan.draft(&context.client, &context.draft).await?;
         summary = format!("dry run: {summary}; nothing was changed");
     } else {
-        brake.clone()?;
+        threshold_check.clone()?;
         plan.run(&context.client).await?;
     }
     let joining = plan
@@ -69,5 +69,5 @@ pub(super) async fn run(args: RuleArgs, context: &Context) -> CommandResult {
         "dry_run": args.dry_run,
     });
     context.show(&json, lines.join("\n"))?;
-    Ok(brake?)
+    Ok(threshold_check?)
 }

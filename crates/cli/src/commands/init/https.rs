@@ -17,7 +17,7 @@ use crate::{
     commands::acme::AcmeOptions,
     shared::{
         errors::{CommandFailure, CommandResult},
-        installation::{PUBLIC_NAME_HEADING, keepalived::FloatingIp},
+        installation::{DOMAIN_HEADING, keepalived::FloatingIp},
         terminal::CliOutputWriter,
     },
 };
@@ -26,7 +26,7 @@ use crate::{
 const FLOATING_IP_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Args, Debug)]
-#[command(next_help_heading = PUBLIC_NAME_HEADING)]
+#[command(next_help_heading = DOMAIN_HEADING)]
 pub(super) struct HttpsOptions {
     /// Get a certificate for --url from Let's Encrypt, serve HTTPS on port 443, and redirect port
     /// 80 to HTTPS

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use crate::shared::terminal::STRONG;
 
-/// Lines with which each proxy serves the public name.
+/// Lines with which each proxy serves the domain.
 #[derive(Debug, Serialize)]
 pub(super) struct ProxyLines {
     caddy: String,

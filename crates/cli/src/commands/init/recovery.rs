@@ -6,7 +6,7 @@ use clap::Args;
 use quorid_api::proto::AcmeSettings;
 use quorid_directory::Time;
 use quorid_formats::backup_key::BackupPublicKey;
-use quorid_net::{certs::Authority, named_server::NamedServer};
+use quorid_net::{certs::CertificateAuthority, named_server::NamedServer};
 use quorid_node::secrets::ADVICE;
 use quorid_oidc::OidcIssuerUrl;
 use quorid_runtime::seams::{Clock as _, SystemClock};
@@ -216,7 +216,7 @@ impl Source<'_> {
     }
 
     /// Decrypts the CA in the backup. `None` if the new cluster needs another one.
-    pub(super) fn authority(&self, out: CliOutputWriter) -> Option<Authority> {
+    pub(super) fn authority(&self, out: CliOutputWriter) -> Option<CertificateAuthority> {
         let sealed = &self.summary.certificates.ca_key;
         if self.wants_new_ca || sealed.is_empty() {
             return None;
@@ -225,7 +225,7 @@ impl Source<'_> {
             sealed.iter().map(|key| key.ciphertext.as_slice()),
             &self.keys,
         ) {
-            Ok(Some(authority)) => return Some(authority),
+            Ok(Some(ca)) => return Some(ca),
             Ok(None) => "no --identity key can decrypt it".to_owned(),
             Err(failure) => failure.message,
         };
@@ -259,7 +259,7 @@ impl Source<'_> {
     }
 
     /// Says what is not back, and what to do about the other servers and the old certificates.
-    pub(super) fn advise(&self, has_email: bool, keeps_authority: bool, out: CliOutputWriter) {
+    pub(super) fn advise(&self, has_email: bool, keeps_ca: bool, out: CliOutputWriter) {
         if self.summary.lacks_secret {
             out.warn(&format!("the backup does not contain the cluster secret, so users cannot log in to apps or use \
                 MFA; {ADVICE}"));
@@ -273,7 +273,7 @@ impl Source<'_> {
         advise(out);
         out.note("this is a new cluster: permanently stop the old cluster's servers, and add new ones with `quorid \
             cluster invite`");
-        out.note(if keeps_authority {
+        out.note(if keeps_ca {
             "the CA is the same: the old server certificates are revoked, but admin certificates \
              still work; if one was stolen, revoke it with `quorid cluster revoke`"
         } else {

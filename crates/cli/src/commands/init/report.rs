@@ -51,7 +51,7 @@ pub(super) struct Report<'a> {
 
 impl Report<'_> {
     pub(super) fn print(&self, out: CliOutputWriter) -> CommandResult {
-        let authority_key = self
+        let ca_key = self
             .has_ca_file
             .then(|| CertPaths::authority(self.admin_dir).key);
         let is_drill = self.source.is_some_and(|source| source.is_drill);
@@ -64,7 +64,7 @@ impl Report<'_> {
                 "server": self.server.name,
                 "client_address": self.server.client_address,
                 "config": self.installed.config(),
-                "authority_key": authority_key,
+                "authority_key": ca_key,
                 "process": self.started.as_ref().and_then(LaunchMethod::process),
                 "operator_link": self.link.as_ref().map(|link| &link.url),
                 "url": self.url.map(ToString::to_string),
@@ -90,7 +90,7 @@ impl Report<'_> {
             shown(&self.admin_dir.join("client.toml"))
         ));
         lines.push(format!("browser    {}", self.browser()));
-        lines.push(match authority_key {
+        lines.push(match ca_key {
             Some(path) => format!("CA key     {}: anyone with this file can issue server and admin certificates", shown(&path)),
             None => "CA key     stored in the cluster; decrypt it with the backup key to add a server or recover \
                 admin access".to_owned(),

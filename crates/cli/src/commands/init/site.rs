@@ -1,4 +1,4 @@
-//! Options of `quorid init` for a server that users use: its public name, and email.
+//! Options of `quorid init` for a server that users use: its domain, and email.
 
 use clap::{ArgGroup, Args};
 use quorid_api::{
@@ -12,24 +12,24 @@ use quorid_server::config::MailConfigSection;
 
 use crate::shared::{
     errors::{CommandFailure, CommandResult},
-    installation::{EMAIL_HEADING, PUBLIC_NAME_HEADING, ServerInstallOptions},
+    installation::{DOMAIN_HEADING, EMAIL_HEADING, ServerInstallOptions},
 };
 
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("way_in").args(["acme", "behind_proxy", "public_cert"]).requires("source_of_name")))]
 #[command(group(ArgGroup::new("source_of_name").args(["url", "from_backup"])))]
-pub(super) struct PublicNameOptions {
+pub(super) struct DomainOptions {
     /// Public URL for browsers and apps, such as https://id.example.org; sets up single sign-on at
     /// this URL. Requires --acme, --behind-proxy or --public-cert
-    #[arg(long, value_parser = url, requires = "way_in", help_heading = PUBLIC_NAME_HEADING)]
+    #[arg(long, value_parser = url, requires = "way_in", help_heading = DOMAIN_HEADING)]
     url: Option<GivenUrl>,
     /// Run behind a reverse proxy on this host, and print the configuration for Caddy and nginx.
     /// The proxy must have the certificate for --url
-    #[arg(long, help_heading = PUBLIC_NAME_HEADING)]
+    #[arg(long, help_heading = DOMAIN_HEADING)]
     pub(super) behind_proxy: bool,
     /// Name of your organization, for the login page and emails
     #[arg(long, value_name = "TEXT", value_parser = site_name, requires = "url", conflicts_with = "no_start",
-        help_heading = PUBLIC_NAME_HEADING)]
+        help_heading = DOMAIN_HEADING)]
     site_name: Option<String>,
 }
 
@@ -43,7 +43,7 @@ fn url(text: &str) -> Result<GivenUrl, String> {
     url.transpose().map(GivenUrl).map_err(|why| why.to_string())
 }
 
-impl PublicNameOptions {
+impl DomainOptions {
     pub(super) fn url(&self) -> CommandResult<Option<&OidcIssuerUrl>> {
         let empty = || CommandFailure::usage("--url is empty").hint("--url https://id.example.org");
         let url = self.url.as_ref();
@@ -51,7 +51,7 @@ impl PublicNameOptions {
             .transpose()
     }
 
-    /// Request that sets up single sign-on; none without a public name.
+    /// Request that sets up single sign-on; none without a domain.
     pub(super) fn sso(&self) -> CommandResult<Option<ChangeSsoRequest>> {
         Ok(self.url()?.map(|url| ChangeSsoRequest {
             issuer: url.to_string(),

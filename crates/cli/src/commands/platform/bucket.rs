@@ -181,7 +181,7 @@ async fn create(
 }
 
 pub(super) async fn configure(args: ConfigureArgs, context: &Context) -> CommandResult {
-    let dir = context.authority_dir();
+    let dir = context.ca_dir();
     let store = Store::open(&args.bucket, dir)?;
     for note in setup::run(&context.client, &args.site, dir, &store, context.out).await? {
         context.out.note(&note);

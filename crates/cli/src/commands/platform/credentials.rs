@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, fs, path::Path};
 
-use quorid_net::certs::{self, AUTHORITY_DAYS, CertOptions, CertPaths, DAYS_MAX};
+use quorid_net::certs::{self, CA_DAYS, CertOptions, CertPaths, DAYS_MAX};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 
 use crate::{
@@ -23,7 +23,7 @@ pub(super) const CA_KEY: &str = "ca.key";
 pub(super) fn issue_admin(dir: &Path) -> CommandResult<Files> {
     let ca = CertPaths::authority(dir);
     if !ca.key.exists() {
-        certs::make_ca(dir, AUTHORITY_DAYS)?;
+        certs::make_ca(dir, CA_DAYS)?;
     }
     let admin = CertPaths::named(dir, ADMIN);
     if !read(&admin.certificate).is_ok_and(|pem| is_current(&pem, dir, &[])) {

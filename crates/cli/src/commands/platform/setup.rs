@@ -8,7 +8,7 @@ use quorid_api::{
     proto::{BackupSettings, ChangeSiteRequest},
 };
 use quorid_formats::backup_key::BackupPublicKey;
-use quorid_net::certs::{Authority, CertPaths};
+use quorid_net::certs::{CertPaths, CertificateAuthority};
 use quorid_oidc::OidcIssuerUrl;
 use quorid_server::backup::BackupDecryptionKeys;
 use sha2::{Digest as _, Sha256};
@@ -90,7 +90,7 @@ pub(super) async fn run(
         notes.push(format!("{note}; see: quorid backup show"));
     }
     if is_known && CertPaths::authority(dir).key.exists() {
-        seal_ca(client, &Authority::read(dir)?, recipients).await?;
+        seal_ca(client, &CertificateAuthority::read(dir)?, recipients).await?;
     }
     // This comes last, because `wait` looks for it.
     if current.is_empty() {
@@ -125,8 +125,12 @@ async fn known_recipients(
     Ok(all.map(ToString::to_string).collect())
 }
 
-async fn seal_ca(client: &Client, authority: &Authority, recipients: &[String]) -> CommandResult {
-    let fingerprint = Sha256::digest(authority.certificate());
+async fn seal_ca(
+    client: &Client,
+    ca: &CertificateAuthority,
+    recipients: &[String],
+) -> CommandResult {
+    let fingerprint = Sha256::digest(ca.certificate());
     let sealed = client.certificates().await?.ca_key;
     let is_sealed_to = |recipient: &String| {
         let mut copies = sealed.iter();
@@ -135,5 +139,5 @@ async fn seal_ca(client: &Client, authority: &Authority, recipients: &[String]) 
     if recipients.iter().all(is_sealed_to) {
         return Ok(());
     }
-    manage::hand_over(client, authority, recipients, false).await
+    manage::hand_over(client, ca, recipients, false).await
 }

@@ -33,7 +33,7 @@ pub(crate) fn snippet(
         notes.insert(0, lead.to_owned());
     }
     let mut curl = "curl".to_owned();
-    if let Some(ca) = &issuer.private_authority {
+    if let Some(ca) = &issuer.private_ca {
         curl += &format!(" --cacert {}", quoted(ca));
     }
     let mut form = "-d grant_type=client_credentials".to_owned();

@@ -18,8 +18,8 @@ use crate::shared::{
 /// The issuer, as apps reach it.
 pub(crate) struct Issuer {
     pub(crate) url: String,
-    /// File of the cluster's authority, if that most likely verifies the issuer's certificate.
-    pub(crate) private_authority: Option<String>,
+    /// File of the cluster's CA, if that most likely verifies the issuer's certificate.
+    pub(crate) private_ca: Option<String>,
 }
 
 impl Issuer {
@@ -37,7 +37,7 @@ impl Issuer {
             None
         };
         Ok(Self {
-            private_authority: ca.map(|ca| ca.to_string_lossy().into_owned()),
+            private_ca: ca.map(|ca| ca.to_string_lossy().into_owned()),
             url,
         })
     }
@@ -60,12 +60,9 @@ impl Issuer {
             url,
             secret: Some(secret).filter(|secret| !secret.is_empty()),
             id_token_lifetime: values(app, ID_TOKEN_LIFETIME).first().map(String::as_str),
-            takes_logout_notices: !values(app, LOGOUT_NOTICE_ADDRESS).is_empty(),
+            takes_backchannel_logouts: !values(app, LOGOUT_NOTICE_ADDRESS).is_empty(),
             issuer: &self.url,
-            authorities: self
-                .private_authority
-                .as_deref()
-                .unwrap_or(PUBLIC_AUTHORITIES),
+            authorities: self.private_ca.as_deref().unwrap_or(PUBLIC_AUTHORITIES),
         };
         Snippet::new(preset, &values)
     }

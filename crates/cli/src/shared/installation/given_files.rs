@@ -7,7 +7,7 @@ use std::{fs, path::PathBuf};
 use clap::Args;
 use quorid_net::{certs::write_file, tls::PublicCertPaths};
 
-use super::{EMAIL_HEADING, LocalServerInstallation, PUBLIC_NAME_HEADING};
+use super::{DOMAIN_HEADING, EMAIL_HEADING, LocalServerInstallation};
 use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
 
 /// Paths of the copies, relative to the configuration file.
@@ -19,10 +19,10 @@ pub(super) const EMAIL_PASSWORD: &str = "mail.password";
 pub(crate) struct GivenFiles {
     /// Publicly trusted certificate for the domain, including intermediate certificates (PEM); the
     /// file is copied
-    #[arg(long, value_name = "FILE", requires = "public_key", help_heading = PUBLIC_NAME_HEADING)]
+    #[arg(long, value_name = "FILE", requires = "public_key", help_heading = DOMAIN_HEADING)]
     pub(crate) public_cert: Option<PathBuf>,
     /// Private key for --public-cert (PEM); the file is copied
-    #[arg(long, value_name = "FILE", requires = "public_cert", help_heading = PUBLIC_NAME_HEADING)]
+    #[arg(long, value_name = "FILE", requires = "public_cert", help_heading = DOMAIN_HEADING)]
     public_key: Option<PathBuf>,
     /// File containing the SMTP password, or the client secret if the cluster uses XOAUTH2; the
     /// file is copied

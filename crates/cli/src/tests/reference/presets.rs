@@ -79,7 +79,7 @@ fn single_sign_on(preset: &SsoAppPreset) -> Section {
         url: &url,
         secret: None,
         id_token_lifetime: Some(preset.id_token_lifetime).filter(|lifetime| !lifetime.is_empty()),
-        takes_logout_notices: true,
+        takes_backchannel_logouts: true,
         issuer: ISSUER,
         authorities: PUBLIC_AUTHORITIES,
     };

@@ -34,7 +34,7 @@ async fn a_removed_line_revokes_only_in_a_whole_file_and_is_named_otherwise() {
         "groups = [\"staff\"]\nroles = { admin = [\"writers\"] }\ncalls = [\"orders\"]\n",
     );
     directory.apply_text(&more, &[]);
-    let has_rights = || {
+    let has_permissions = || {
         let role = directory
             .succeed(&["app", "preview", "wiki", "ben"])
             .contains("admin");
@@ -49,7 +49,7 @@ async fn a_removed_line_revokes_only_in_a_whole_file_and_is_named_otherwise() {
         "{errors}"
     );
     directory.apply_text(FILE, &[]);
-    assert_eq!(has_rights(), [true; 2]);
+    assert_eq!(has_permissions(), [true; 2]);
 
     let whole = whole(FILE);
     let plan = directory.succeed(&[
@@ -59,7 +59,7 @@ async fn a_removed_line_revokes_only_in_a_whole_file_and_is_named_otherwise() {
     ]);
     assert!(plan.contains("orders") && plan.contains("admin"), "{plan}");
     assert_eq!(directory.apply_text(&whole, &[]), ["change app wiki"]);
-    assert_eq!(has_rights(), [false; 2]);
+    assert_eq!(has_permissions(), [false; 2]);
 
     let (exit, errors) = directory.try_text(&whole.replace("groups = [\"staff\"]\n", ""), &[]);
     assert!(

@@ -9,7 +9,7 @@ use serde_json::Value;
 use tokio::time::{Duration, Instant, sleep};
 
 use super::{
-    JoiningTestServerFixture, PATIENCE, from_backup::operate, public_name::Started, quorid, told,
+    JoiningTestServerFixture, PATIENCE, domain::Started, from_backup::operate, quorid, told,
 };
 
 fn try_to(machine: &JoiningTestServerFixture, line: &str) -> Result<String, String> {

@@ -9,7 +9,7 @@ use quorid_test_support::smtp::{EMAIL_PASSWORD, SmtpServer};
 
 use super::{
     JoiningTestServerFixture,
-    public_name::{Started, connect, get, run},
+    domain::{Started, connect, get, run},
     quorid, told,
 };
 

@@ -64,7 +64,7 @@ pub(super) enum Flow {
     Admins,
 }
 
-/// The claims of an access token that give rights. A role of a client has that client's name.
+/// The claims of an access token that give permissions. A role of a client has that client's name.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Token {
     pub(super) subject: String,

@@ -301,7 +301,7 @@ impl Recorder {
 
     async fn deliveries(&mut self) {
         let receiver = Receiver::listen(scim_app()).await;
-        // The brake holds the removal of so many.
+        // The threshold holds the removal of so many.
         let users: Vec<_> = (0..14)
             .map(|number| format!("p{number},P,floor\n"))
             .collect();

@@ -276,7 +276,7 @@ pub(crate) fn scim_app() -> impl Fn(&Request) -> String + Clone + Send + Sync {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn saml_responses_and_logout_notices_stay() {
+async fn saml_responses_and_backchannel_logouts_stay() {
     let directory = start().await;
     directory.set_up_sso();
     let mut browser = log_in(&directory).await;

@@ -21,7 +21,7 @@ use crate::{PATIENCE, commands::AdminCliTestRunner};
 
 pub(super) struct Users {
     admin: AdminCliTestRunner,
-    /// App with a client secret, which takes logout notices.
+    /// App with a client secret, which takes back-channel logouts.
     notes: App,
     /// Public app on a device. Its refresh token is replaced at each use.
     cli: App,

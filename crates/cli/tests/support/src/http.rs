@@ -87,7 +87,7 @@ pub fn encode(fields: Fields<'_>) -> String {
         .finish()
 }
 
-/// Opens a TLS connection that trusts the cluster's authority.
+/// Opens a TLS connection that trusts the cluster's CA.
 pub async fn connect(cluster: &Testbed, address: &str) -> TlsStream<TcpStream> {
     let mut roots = RootCertStore::empty();
     let authority = CertificateDer::from_pem_file(cluster.authority()).expect("a certificate");

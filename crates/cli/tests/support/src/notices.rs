@@ -1,4 +1,4 @@
-//! The address at which an app takes logout notices.
+//! The address at which an app takes back-channel logouts.
 
 use crate::receiver::Receiver;
 

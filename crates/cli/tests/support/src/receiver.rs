@@ -1,4 +1,4 @@
-//! A program that servers call by HTTP: a webhook, an app with SCIM or logout notices, or a provider.
+//! A program that servers call by HTTP: a webhook, an app with SCIM or back-channel logouts, or a provider.
 
 use std::time::Duration;
 

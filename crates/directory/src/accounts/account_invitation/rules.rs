@@ -117,13 +117,13 @@ impl<V: StateView> OperationExecution<'_, V> {
         let mut events = Vec::new();
         match step {
             InvitationStep::Request { accounts, again } => {
-                self.check_rights(Action::Invite)?;
+                self.check_permissions(Action::Invite)?;
                 for account in self.find_each(accounts)? {
                     events.extend(self.request_invitation(&account, *again)?);
                 }
             }
             InvitationStep::Cancel(accounts) => {
-                self.check_rights(Action::Invite)?;
+                self.check_permissions(Action::Invite)?;
                 for account in self.find_each(accounts)? {
                     events.extend(self.cancel_invitation(&account)?);
                 }

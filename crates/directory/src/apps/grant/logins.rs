@@ -1,4 +1,4 @@
-//! The end of sessions and grants, and the logout notices for it.
+//! The end of sessions and grants, and the back-channel logouts for it.
 //!
 //! An app keeps a session of its own, which outlasts its grant. So an ended grant stays stored as the record that the app
 //! must be told, until another grant can stand for it. No session is removed without a notice to each app that has a
@@ -13,7 +13,7 @@ use super::{GrantState, InvalidGrant, OauthAppGrant, check_grant};
 use crate::{
     apps::{
         access::{self, Applicant, Target},
-        sso::{logout_notices, takes_logout_notices},
+        sso::{backchannel_logouts, takes_backchannel_logouts},
     },
     authentication::token::{AccountToken, TokenId, TokenPurpose},
     engine::{
@@ -177,7 +177,7 @@ impl<'a, V: StateView> Logins<'a, V> {
         };
         match token.grant.as_ref().map(|grant| grant.app) {
             None => self.end_session(id, GrantState::Revoked),
-            Some(app) if takes_logout_notices(self.view, &app)? => {
+            Some(app) if takes_backchannel_logouts(self.view, &app)? => {
                 self.announced.extend(self.tokens.remove(id));
             }
             Some(_) => self.end_grant(id, GrantState::Revoked),
@@ -288,10 +288,10 @@ impl<'a, V: StateView> Logins<'a, V> {
         Ok(user.is_stranger || !groups.is_empty() && user.among(&groups).next().is_none())
     }
 
-    /// The logout notices, and the events that store the changes.
+    /// The back-channel logouts, and the events that store the changes.
     pub(crate) fn into_events(mut self) -> Result<Vec<StateChangeEvent>, V::Error> {
         self.prune();
-        let mut events = logout_notices(self.view, self.now, &self.account, &self.announced)?;
+        let mut events = backchannel_logouts(self.view, self.now, &self.account, &self.announced)?;
         if self.view.level()? >= FeatureLevel::BOUNDED_WORK {
             let [before, after] = [&self.before, &self.tokens].map(|tokens| {
                 tokens

@@ -82,7 +82,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.directory_result(None, events))
     }
 
-    /// Revokes a grant at the request of its app. The app gets no logout notice now: that would end its newer logins in
+    /// Revokes a grant at the request of its app. The app gets no back-channel logout now: that would end its newer logins in
     /// the same session too.
     pub(crate) fn release_grant(self, id: &TokenId) -> RuleResult<V> {
         let Some(token) = self.view.token(id)? else {

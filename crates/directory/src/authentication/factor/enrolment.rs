@@ -25,7 +25,7 @@ use crate::{
         schema::SECOND_FACTORS,
         value::AttributeValue,
     },
-    permissions::{Action, check_rights},
+    permissions::{Action, check_permissions},
     providers::{has_usable_link, links},
 };
 
@@ -144,7 +144,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             check_own_change(view, self.stamp.time, self.principal, &account)?;
         } else {
             let action = Action::ChangeFactors(&account);
-            self.check_rights(action)?;
+            self.check_permissions(action)?;
         }
         let mut factors = view.tokens_of(&account.id)?;
         factors.retain(|token| token.second_factor().is_some());
@@ -219,7 +219,7 @@ pub(crate) fn check_own_change<V: StateView>(
     account: &DirectoryObject,
 ) -> Result<TokenId, ExecutionError<V::Error>> {
     let action = Action::ChangeFactors(account);
-    check_rights(view, now, principal, action)?;
+    check_permissions(view, now, principal, action)?;
     let session = match principal {
         Principal::Token { id, .. } => view.token(id)?,
         Principal::Unauthenticated | Principal::Admin(_) | Principal::Account { .. } => None,

@@ -76,7 +76,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             return reject(Rejection::OutOfScope { needed: None });
         };
         let account = find(view, &ObjectSelector::AccountId(*account))?;
-        self.check_rights(Action::Change(&account, &first.edits, PasswordAction::Set))?;
+        self.check_permissions(Action::Change(&account, &first.edits, PasswordAction::Set))?;
         let is_link = view
             .token(id)?
             .is_some_and(|token| token.purpose == TokenPurpose::PasswordLink);

@@ -77,7 +77,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             credentials,
         }: &Import,
     ) -> RuleResult<V> {
-        self.check_rights(Action::Operate)?;
+        self.check_permissions(Action::Operate)?;
         match account {
             ImportedAccount::New {
                 id,

@@ -59,7 +59,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
         } else if method != LoginMethod::Passkey {
             let action = Action::CreateToken(&account, TokenPurpose::Session);
-            self.check_rights(action)?;
+            self.check_permissions(action)?;
         }
         let mut events = Vec::new();
         if login.confirms && method.used_factor() {

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use crate::{
     accounts::last_login::login_event,
-    apps::{claim::changeable_subject, grant::Logins, sso::logout_notices},
+    apps::{claim::changeable_subject, grant::Logins, sso::backchannel_logouts},
     authentication::{
         factor::{LoginMethod, has_second_factor},
         token::{
@@ -377,7 +377,7 @@ pub(crate) fn find_tokens<V: StateView>(
     }
 }
 
-/// Whether a client revokes the grant, session or link with which it has authenticated. That needs no rights, and works
+/// Whether a client revokes the grant, session or link with which it has authenticated. That needs no permissions, and works
 /// after a time-out too, so that the session's apps are told.
 pub(crate) fn revokes_itself(
     level: FeatureLevel,
@@ -423,7 +423,7 @@ pub(crate) fn revocation_events<V: StateView>(
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     let has_logins = tokens.iter().any(|token| token.purpose.is_login());
     if !has_logins || view.level()? < FeatureLevel::GRANT_STATES {
-        let mut events = logout_notices(view, now, account, tokens)?;
+        let mut events = backchannel_logouts(view, now, account, tokens)?;
         events.extend(tokens.iter().map(|token| removed(token.id)));
         return Ok(events);
     }

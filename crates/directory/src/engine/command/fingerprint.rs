@@ -135,7 +135,7 @@ impl Command {
                 .bytes(tried.address.as_bytes()),
             Operation::NoteLogin { account } => hash.tag(25).bytes(account.as_bytes()),
             Operation::DeleteUnusedInvitation { account } => hash.tag(26).bytes(account.as_bytes()),
-            Operation::FollowDormancy { account } => hash.tag(54).bytes(account.as_bytes()),
+            Operation::FollowInactivity { account } => hash.tag(54).bytes(account.as_bytes()),
             Operation::ReplaceRefreshToken {
                 grant,
                 presented,
@@ -170,7 +170,7 @@ impl Command {
             }
             // Clients give this command no request id.
             Operation::ConfigureCertificates(all) => hash.tag(55).number(all.version.0),
-            Operation::ForgetLogoutNotices(notices) => {
+            Operation::ForgetBackchannelLogouts(notices) => {
                 hash.tag(20).each(notices, |hash, (session, app)| {
                     hash.bytes(session.as_bytes()).bytes(app.as_bytes())
                 })
@@ -240,7 +240,7 @@ impl Command {
             }
             Operation::ReportDeliveries(report) => hash.tag(45).number(report.after.0),
             Operation::AskTargets(question) => hash.tag(50).bytes(question.account.as_bytes()),
-            Operation::TickOff(tick) => hash
+            Operation::MarkDone(tick) => hash
                 .tag(51)
                 .bytes(tick.account.as_bytes())
                 .bytes(tick.app.as_bytes())

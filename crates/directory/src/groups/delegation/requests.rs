@@ -240,7 +240,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             Ok(group) => group,
             Err(missing) => {
                 // Others must not learn which groups exist.
-                self.check_rights(Action::Create(ObjectKind::Group, &[]))?;
+                self.check_permissions(Action::Create(ObjectKind::Group, &[]))?;
                 return reject(missing);
             }
         };
@@ -292,7 +292,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             return refuse(Refusal::NotRequestable);
         };
         let user = find(view, &ObjectSelector::AccountId(account))?;
-        self.check_rights(Action::Change(&user, &[], PasswordAction::Keep))?;
+        self.check_permissions(Action::Change(&user, &[], PasswordAction::Keep))?;
         match group.find_in(view, |id| view.object(id))? {
             Ok(group) if takes_requests(&group) && may_ask(view, self.stamp.time, &user)? => {
                 Ok(RequestKey {

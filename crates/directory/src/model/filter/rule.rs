@@ -15,7 +15,7 @@ use crate::model::{
     value::AttributeValue,
 };
 
-/// Attributes of managers that others influence: a provider, a renaming, wrong passwords, a counter, or dormancy.
+/// Attributes of managers that others influence: a provider, a renaming, wrong passwords, a counter, or inactivity.
 const INFLUENCED: [AttributeNumber; 7] = [
     DISABLED,
     GIVEN_NAME,

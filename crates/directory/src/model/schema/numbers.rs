@@ -57,7 +57,7 @@ pub const REDIRECT_URI: AttributeNumber = AttributeNumber(26);
 /// Number of the attribute for the addresses to which a browser may return after a logout from an
 /// app.
 pub const LOGOUT_URI: AttributeNumber = AttributeNumber(27);
-/// Number of the attribute for the address at which an app receives logout notices.
+/// Number of the attribute for the address at which an app receives back-channel logouts.
 pub const LOGOUT_NOTICE_ADDRESS: AttributeNumber = AttributeNumber(28);
 /// Number of the attribute for the start page of an app.
 pub const APP_ADDRESS: AttributeNumber = AttributeNumber(29);
@@ -169,7 +169,7 @@ pub(crate) const NEEDS_CONFIRMED_NAME: AttributeNumber = AttributeNumber(81);
 pub const SCIM_USER_NAME: AttributeNumber = AttributeNumber(82);
 /// Number of the attribute for the features that an app's SCIM server lacks.
 pub const SCIM_LACKS: AttributeNumber = AttributeNumber(83);
-/// Number of the attribute that lets the brake hold mass creation at an app.
+/// Number of the attribute that lets the threshold hold mass creation at an app.
 pub const SCIM_BRAKES_CREATION: AttributeNumber = AttributeNumber(84);
 /// Number of the attribute for the URL at which deliveries get access tokens for an app's SCIM server.
 pub const SCIM_TOKEN_ADDRESS: AttributeNumber = AttributeNumber(85);
@@ -247,9 +247,9 @@ pub(crate) const TAKES_REQUESTS: AttributeNumber = AttributeNumber(120);
 pub(crate) const REVIEW_PERIOD: AttributeNumber = AttributeNumber(121);
 /// Number of the attribute with the rule that decides which users are in a group.
 pub const MEMBER_RULE: AttributeNumber = AttributeNumber(122);
-/// Number of the attribute with the time at which a dormant account is disabled.
+/// Number of the attribute with the time at which an inactive account is disabled.
 pub const DORMANCY_DEADLINE: AttributeNumber = AttributeNumber(123);
-/// Number of the attribute that exempts a user from being disabled as dormant.
+/// Number of the attribute that exempts a user from being disabled as inactive.
 pub const NEVER_DORMANT: AttributeNumber = AttributeNumber(124);
 /// Number of the attribute that lists why a user is disabled.
 pub const HOLDS: AttributeNumber = AttributeNumber(125);

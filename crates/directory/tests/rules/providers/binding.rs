@@ -243,7 +243,7 @@ fn a_refusal_ends_logins_and_tokens_and_takes_the_keys_of_a_bound_account() {
         assert!(
             log.events
                 .iter()
-                .any(|event| matches!(event, StateChangeEvent::LogoutNoticeStored(_)))
+                .any(|event| matches!(event, StateChangeEvent::BackchannelLogoutStored(_)))
         );
         let Ok(tokens) = log.directory.tokens_of(&account_id(BEN));
         assert_eq!(tokens, []);

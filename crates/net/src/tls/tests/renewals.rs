@@ -5,7 +5,9 @@ use std::{collections::BTreeMap, time::Duration};
 use quorid_api::pem;
 
 use super::*;
-use crate::certs::{Authority, CertError, CertOptions, facts, make_admin, make_ca, make_server};
+use crate::certs::{
+    CertError, CertOptions, CertificateAuthority, facts, make_admin, make_ca, make_server,
+};
 
 const DAY: u64 = 86_400;
 const SIGNED: Time = Time(7);
@@ -13,7 +15,7 @@ const SIGNED: Time = Time(7);
 /// A CA, and a server `s1` with its renewals.
 struct Site {
     dir: TempDir,
-    authority: Authority,
+    authority: CertificateAuthority,
     files: ServerTlsFilePaths,
     original: CertificateDer<'static>,
     renewals: Vec<CertificateDer<'static>>,
@@ -35,7 +37,7 @@ impl Site {
             &CertOptions::in_dir(dir.path()),
         )
         .unwrap();
-        let authority = Authority::read(dir.path()).unwrap();
+        let authority = CertificateAuthority::read(dir.path()).unwrap();
         let original = read(&made.certificate);
         Self {
             renewals: authority.sign_renewals("s1", &original, SIGNED).unwrap(),

@@ -1,13 +1,13 @@
 //! Comparisons of all objects with their copies, after a change that may concern any number of them.
 //!
-//! One pass finds the users who lose access. Another finds everything else, and waits for the first. Each has a brake.
+//! One pass finds the users who lose access. Another finds everything else, and waits for the first. Each has a threshold.
 //! Once a day, the target's own lists are read before them.
 
 use std::time::Duration;
 
 use quorid_directory::{
     ObjectId, Time,
-    provisioning::{CopyState, Plan, Progress, Step, brakes},
+    provisioning::{CopyState, Plan, Progress, Step, exceeds_threshold},
 };
 use tracing::{info, warn};
 
@@ -22,10 +22,11 @@ const LISTS_PAUSE: Duration = Duration::from_secs(10 * 60);
 #[derive(Default)]
 pub(super) struct Comparison {
     leavers: Pass,
-    /// Users that the running pass has found outside. They wait for its end, and then for the brake.
+    /// Users that the running pass has found outside. They wait for its end, and then for the threshold.
     outside: Vec<ObjectId>,
     others: Pass,
-    /// Users that the other pass has found new. They wait for its end if the brake holds creations.
+    /// Users that the other pass has found new. They wait for its end if the threshold holds
+    /// creations.
     arrivals: Vec<ObjectId>,
     lists: Option<Lists>,
     no_lists_before: Time,
@@ -152,7 +153,7 @@ impl Comparison {
             &mut sender.worker.progress,
             &sender.worker.app,
         );
-        if brakes(count, accounts) && count > progress.allowed {
+        if exceeds_threshold(count, accounts) && count > progress.allowed {
             if std::mem::replace(&mut progress.held, count) != count {
                 warn!(
                     event = "deactivations_held",
@@ -195,7 +196,7 @@ impl Comparison {
                     .is_none_or(|copy| copy.state != CopyState::Unknown)
         };
         for (id, plan) in self.others.next(sender, true)? {
-            if plan.activates() && sender.brakes_creation() {
+            if plan.activates() && sender.limits_creation() {
                 self.arrivals.push(id);
             } else if !plan.is_for_receipt && plan.steps.iter().any(differs) {
                 self.others.queue.push_back(Task::changed(id));
@@ -212,7 +213,7 @@ impl Comparison {
         let count = arrivals.len() as u64;
         let accounts = sender.worker.view()?.target.accounts;
         let (progress, app) = (&mut sender.worker.progress, &sender.worker.app);
-        if brakes(count, accounts) && count > progress.allowed_creations {
+        if exceeds_threshold(count, accounts) && count > progress.allowed_creations {
             if std::mem::replace(&mut progress.held_creations, count) != count {
                 warn!(
                     event = "creations_held",

@@ -1,6 +1,6 @@
 //! The daily reading of a target's users and groups, for what somebody has changed or made there.
 //!
-//! It only marks copies as different, and notes namesakes. The comparison that follows repairs them, behind its brake.
+//! It only marks copies as different, and notes namesakes. The comparison that follows repairs them, behind its threshold.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -214,7 +214,7 @@ impl Lists {
         })
     }
 
-    /// A new namesake takes the evidence from a receipt.
+    /// A new namesake takes the evidence from a deprovisioning status.
     fn note_namesake(
         &mut self,
         id: ObjectId,

@@ -50,7 +50,7 @@ pub(super) struct Sender<'a> {
     /// Urgent changes. They end a round early.
     pub(super) overtaking: &'a mut mpsc::Receiver<Arc<ChangeRecord>>,
     pub(super) repeat_after: Duration,
-    /// Whether a comparison must follow: a group has got a new id, or a user waits for the brake's decision.
+    /// Whether a comparison must follow: a group has got a new id, or a user waits for the threshold's decision.
     pub(super) needs_comparison: bool,
     pub(super) creations: Creations,
     /// The objects that have begun to fail since the last success.
@@ -86,9 +86,9 @@ impl<'a> Sender<'a> {
         }
     }
 
-    /// Whether creations that no single change has caused wait for the brake.
-    pub(super) fn brakes_creation(&self) -> bool {
-        self.remote.options.brakes_creation && self.worker.progress.is_synchronized
+    /// Whether creations that no single change has caused wait for the threshold.
+    pub(super) fn limits_creation(&self) -> bool {
+        self.remote.options.limits_creation && self.worker.progress.is_synchronized
     }
 
     /// Whether the target must not get a request now, or more urgent work waits.
@@ -153,7 +153,7 @@ impl<'a> Sender<'a> {
         let plans = view.plans(&tasks.iter().map(|task| task.id).collect::<Vec<_>>())?;
         let mut needed = Vec::new();
         for (mut plan, task) in plans.into_iter().zip(tasks) {
-            let is_held_back = !task.is_exempt && plan.activates() && self.brakes_creation();
+            let is_held_back = !task.is_exempt && plan.activates() && self.limits_creation();
             if is_held_back && self.worker.progress.held_creations == 0 {
                 self.needs_comparison = true;
                 self.worker.progress.is_comparing = true;
@@ -170,7 +170,7 @@ impl<'a> Sender<'a> {
         Ok(needed)
     }
 
-    /// Stores the copies as unknown, and decides again. So a receipt that was read before has seen no older state than
+    /// Stores the copies as unknown, and decides again. So a deprovisioning status that was read before has seen no older state than
     /// the one that is sent.
     async fn announce(&mut self, tasks: &[Task], round: &mut Round) -> Result<(), Stop> {
         let due = Some(self.worker.now());

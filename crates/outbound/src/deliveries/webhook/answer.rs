@@ -1,4 +1,5 @@
-//! Keeps the secret part of a webhook's address out of errors, which reach receipts and the log.
+//! Keeps the secret part of a webhook's address out of errors, which reach deprovisioning statuses
+//! and the log.
 
 use http::{HeaderValue, header};
 use quorid_directory::secret_path;

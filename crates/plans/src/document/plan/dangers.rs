@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorid_api::{AccountName, Client, MemberName, Read};
-use quorid_directory::{AttributeNumber, DISABLED, ROLE, Role, provisioning::brakes};
+use quorid_directory::{AttributeNumber, DISABLED, ROLE, Role, provisioning::exceeds_threshold};
 
 use super::{Plan, Step};
 use crate::{
@@ -15,7 +15,7 @@ use crate::{
 };
 
 impl Plan<'_> {
-    /// A sentence for each danger. `caller` is the username by which the run has its rights, unless it has a certificate.
+    /// A sentence for each danger. `caller` is the username by which the run has its permissions, unless it has a certificate.
     pub async fn dangers(&self, caller: Option<&str>, client: &Client) -> Result<Vec<String>> {
         let mut dangers = self.losses();
         let before = self.admins(client, None).await?;
@@ -43,7 +43,7 @@ impl Plan<'_> {
             .filter(|stored| Some(self.directory.owner(stored)) == owner)
             .count();
         let deleted = self.pruned.len();
-        if brakes(deleted as u64, owned as u64) || deleted > 1 && deleted == owned {
+        if exceeds_threshold(deleted as u64, owned as u64) || deleted > 1 && deleted == owned {
             losses.push(format!(
                 "{deleted} of the file's {owned} objects would be deleted"
             ));
@@ -55,7 +55,7 @@ impl Plan<'_> {
             .map(|step| step.members.remove.len())
             .sum();
         let (lost, all) = (removed + of_deleted, self.compared_members + of_deleted);
-        if brakes(lost as u64, all as u64) {
+        if exceeds_threshold(lost as u64, all as u64) {
             losses.push(format!("{lost} of {all} memberships would be removed"));
         }
         losses

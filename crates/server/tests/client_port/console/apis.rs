@@ -9,7 +9,7 @@ use super::{
     header, hidden, log_in_as, status,
 };
 use crate::{
-    rights::new_user,
+    permissions::new_user,
     support::{TestServer, accounts, basic},
 };
 

@@ -8,7 +8,7 @@ use quorid_runtime::access::AccessMode;
 
 use super::{OWN, create_ana, header, hidden, log_in, status};
 use crate::{
-    rights::{group, join},
+    permissions::{group, join},
     site_names::define,
     support::{TestServer, basic, change_setting},
 };

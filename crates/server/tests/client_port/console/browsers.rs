@@ -5,7 +5,7 @@ use quorid_runtime::access::AccessMode;
 use super::{OWN, create_ana, header, log_in, set, status};
 use crate::{
     ldap::client::LdapTestClient,
-    rights::{group, join},
+    permissions::{group, join},
     support::TestServer,
 };
 

@@ -9,7 +9,7 @@ use tokio::{io::AsyncReadExt as _, time::timeout};
 use super::{create_ana, log_in, set};
 use crate::{
     changes::{create_without_password, large_changes},
-    rights::{group, join},
+    permissions::{group, join},
     support::TestServer,
 };
 

@@ -8,7 +8,7 @@ use tokio::time::timeout;
 
 use super::{OWN, create_ana, hidden, log_in, mail, set, status};
 use crate::{
-    rights::{group, join},
+    permissions::{group, join},
     support::{TestServer, accounts},
 };
 
@@ -61,7 +61,7 @@ async fn a_user_manager_saves_a_rule_after_its_preview() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dormant_user_gets_an_email_once_an_admin_has_approved_the_list() {
+async fn an_inactive_user_gets_an_email_once_an_admin_has_approved_the_list() {
     let (server, mut emails) = mail::with_notices().await;
     create_ana(&server).await;
     give_ana(&server, "user_manager").await;

@@ -11,7 +11,7 @@ use tonic::{Code, Request};
 
 use super::{OWN, create_ana, header, hidden, log_in, status};
 use crate::{
-    rights::{group, join},
+    permissions::{group, join},
     support::{TestServer, accounts, refusal},
 };
 

@@ -4,7 +4,7 @@ use quorid_api::proto::{Account, Attribute, CreateAccountRequest, ListAccountsRe
 
 use super::{OWN, apps::start, header, hidden};
 use crate::{
-    rights::new_user,
+    permissions::new_user,
     support::{TestServer, accounts},
 };
 

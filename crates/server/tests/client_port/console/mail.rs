@@ -25,7 +25,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::{OWN, create_ana, header, hidden, links::set, log_in, page_with, status};
 use crate::{
-    rights::{group, join},
+    permissions::{group, join},
     support::{TestServer, accounts},
 };
 

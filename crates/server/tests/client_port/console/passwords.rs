@@ -15,7 +15,7 @@ use tonic::Status;
 use super::{OWN, create_ana, header, hidden, links, log_in, status};
 use crate::{
     ldap::client::{LdapTestClient, attribute},
-    rights::{group, join},
+    permissions::{group, join},
     scim::ScimTestClient,
     support::{TestServer, accounts, refusal},
 };

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::{ScimTestClient, with_program};
 use crate::{
-    rights::{group, join},
+    permissions::{group, join},
     support::TestServer,
 };
 

@@ -28,7 +28,7 @@ use super::testbed::{
     encoded, verified,
 };
 use crate::{
-    rights::join,
+    permissions::join,
     support::{TestServer, accounts},
 };
 

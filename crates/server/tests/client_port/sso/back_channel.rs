@@ -19,10 +19,10 @@ use super::{
     browser::SsoTestBrowser,
     testbed::{ISSUER, SsoTestbed, document, encoded, verified},
 };
-use crate::rights::{group, join};
+use crate::permissions::{group, join};
 
-/// Listens on a local port for back-channel logout notices, and registers the port as an app's
-/// logout URL.
+/// Listens on a local port for back-channel back-channel logouts, and registers the port as an
+/// app's logout URL.
 pub(super) async fn listen(testbed: &SsoTestbed, app: &str) -> TcpListener {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let port = listener.local_addr().expect("an address").port();
@@ -31,13 +31,13 @@ pub(super) async fn listen(testbed: &SsoTestbed, app: &str) -> TcpListener {
     listener
 }
 
-/// Receives a back-channel logout notice, and answers with this HTTP status. Returns the logout
-/// token.
+/// Receives a back-channel back-channel logout, and answers with this HTTP status. Returns the
+/// logout token.
 pub(super) async fn receive(listener: &TcpListener, status: &'static str) -> Value {
     receive_with(listener, |_| status).await
 }
 
-/// Receives a logout notice, and answers with the status that `status` chooses for its token.
+/// Receives a back-channel logout, and answers with the status that `status` chooses for its token.
 async fn receive_with(listener: &TcpListener, status: impl Fn(&Value) -> &'static str) -> Value {
     let received = async {
         let (mut connection, _) = listener.accept().await.expect("a connection");
@@ -127,7 +127,11 @@ fn sid(token: &Value) -> String {
 /// The number of stored notices. A notice is stored until the test has answered it.
 pub(super) fn pending(testbed: &SsoTestbed) -> usize {
     let service = testbed.servers[0].server.service();
-    service.sso().logout_notices(None, 100).expect("read").len()
+    service
+        .sso()
+        .backchannel_logouts(None, 100)
+        .expect("read")
+        .len()
 }
 
 async fn confirm_logout(browser: &mut SsoTestBrowser) {

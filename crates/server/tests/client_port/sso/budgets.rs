@@ -19,7 +19,7 @@ use super::{
 use crate::{
     changes::create_without_password,
     ldap::client::{LdapTestClient, search},
-    rights::join,
+    permissions::join,
     support::{LDAP_BASE, accounts},
 };
 

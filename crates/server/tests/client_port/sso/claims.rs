@@ -6,7 +6,7 @@ use http::header;
 use serde_json::{Value, json};
 
 use super::testbed::{SsoTestbed, document, encoded, verified};
-use crate::rights::privacy::set_visible_attributes;
+use crate::permissions::privacy::set_visible_attributes;
 
 /// Claims about the login, which every ID token has.
 const OF_LOGIN: [&str; 12] = [

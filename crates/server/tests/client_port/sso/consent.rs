@@ -94,7 +94,7 @@ async fn only_members_of_the_groups_that_name_an_app_may_open_it() {
     browser.open(&testbed.cli.authorization(&[])).await.code();
 
     groups
-        .change_members(crate::rights::join("engineers", "ana"))
+        .change_members(crate::permissions::join("engineers", "ana"))
         .await
         .expect("joined");
     browser.open(&silent).await.code();

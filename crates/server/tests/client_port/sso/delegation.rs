@@ -10,7 +10,7 @@ use super::{
     browser::{SsoTestBrowser, between},
     testbed::{ISSUER, SsoTestbed, create},
 };
-use crate::{console::mail::with_email, rights::group};
+use crate::{console::mail::with_email, permissions::group};
 
 const REQUESTS: &str = "/console/requests";
 const APPS: &str = "/console/apps";

@@ -17,7 +17,7 @@ use tokio::{
 };
 
 use super::testbed::SsoTestbed;
-use crate::rights::group;
+use crate::permissions::group;
 
 /// Sends a control to the SCIM target of `gitea`, and waits for a status.
 async fn control(testbed: &SsoTestbed, control: Control, is_done: fn(&Receiver) -> bool) {

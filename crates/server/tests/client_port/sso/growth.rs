@@ -19,7 +19,7 @@ use super::{
 use crate::{
     changes::create_without_password,
     ldap::client::LdapTestClient,
-    rights::{group, join},
+    permissions::{group, join},
     support::{LDAP_BASE, accounts, basic, cluster},
 };
 

@@ -7,7 +7,7 @@ use super::{
     factors::add_passkey,
     testbed::{SsoTestbed, create},
 };
-use crate::rights::group;
+use crate::permissions::group;
 
 const HOME: &str = "/console/apps";
 const OFFER: &str = "Log in faster with a passkey";

@@ -28,7 +28,7 @@ use tonic::transport::Channel;
 
 use super::browser::SsoTestBrowser;
 use crate::{
-    rights::{group, join},
+    permissions::{group, join},
     support::{TestServer, accounts, basic, change_setting, cluster},
 };
 

@@ -35,7 +35,7 @@ pub(super) trait Row: Send + 'static {
 
 impl Row for Entry {
     fn bytes(&self) -> usize {
-        let rights = self
+        let permissions = self
             .decision
             .iter()
             .flat_map(|admission| admission.roles.iter().chain(&admission.scopes));
@@ -46,7 +46,7 @@ impl Row for Entry {
                 self.paths
                     .iter()
                     .flatten()
-                    .chain(rights)
+                    .chain(permissions)
                     .chain(&self.clients)
                     .chain([&self.resource.name]),
             )

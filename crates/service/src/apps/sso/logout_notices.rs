@@ -1,7 +1,7 @@
 //! Notices that tell apps of the end of a session (OpenID Connect Back-Channel Logout).
 
 use quorid_directory::{
-    LOGOUT_NOTICE_ADDRESS, LogoutNotice, NoticeSubject, ObjectId, ObjectView as _, Operation,
+    BackchannelLogout, LOGOUT_NOTICE_ADDRESS, NoticeSubject, ObjectId, ObjectView as _, Operation,
     Subject, TokenId, client::usual_id,
 };
 use quorid_oidc::{LOGOUT_TOKEN_TYPE, logout_token_claims};
@@ -9,13 +9,13 @@ use quorid_oidc::{LOGOUT_TOKEN_TYPE, logout_token_claims};
 use super::{CurrentIssuer, Sso, apps::signing_algorithm};
 use crate::ServiceError;
 
-/// Back-channel logout notice, signed and ready for sending. It tells an app that a user's
+/// Back-channel back-channel logout, signed and ready for sending. It tells an app that a user's
 /// session has ended.
 #[derive(Debug)]
-pub struct SignedLogoutNotice {
-    /// The logout notice as the directory stores it.
-    pub notice: LogoutNotice,
-    /// OAuth client id of the app that receives the logout notice.
+pub struct SignedBackchannelLogout {
+    /// The back-channel logout as the directory stores it.
+    pub notice: BackchannelLogout,
+    /// OAuth client id of the app that receives the back-channel logout.
     pub client_id: String,
     /// Back-channel logout URL of the app, to which the notice is sent.
     pub address: String,
@@ -24,23 +24,27 @@ pub struct SignedLogoutNotice {
 }
 
 impl Sso<'_> {
-    /// Returns up to `limit` pending logout notices that follow the session and app `after`.
+    /// Returns up to `limit` pending back-channel logouts that follow the session and app `after`.
     /// Fails unless this server is the Raft leader, which alone sends them.
-    pub fn logout_notices(
+    pub fn backchannel_logouts(
         self,
         after: Option<(TokenId, ObjectId)>,
         limit: usize,
-    ) -> Result<Vec<LogoutNotice>, ServiceError> {
+    ) -> Result<Vec<BackchannelLogout>, ServiceError> {
         self.service.node.check_leader()?;
-        Ok(self.service.node.read()?.logout_notices(after, limit)?)
+        Ok(self
+            .service
+            .node
+            .read()?
+            .backchannel_logouts(after, limit)?)
     }
 
-    /// Signs a back-channel logout notice.
-    pub async fn signed_logout_notice(
+    /// Signs a back-channel back-channel logout.
+    pub async fn signed_backchannel_logout(
         self,
         sso: &CurrentIssuer,
-        notice: LogoutNotice,
-    ) -> Result<SignedLogoutNotice, ServiceError> {
+        notice: BackchannelLogout,
+    ) -> Result<SignedBackchannelLogout, ServiceError> {
         // If the app was deleted or no longer has a logout URL, the notice gets an empty URL, so
         // its delivery fails.
         let view = self.service.node.read()?;
@@ -75,7 +79,7 @@ impl Sso<'_> {
                 claims.into(),
             )
             .await?;
-        Ok(SignedLogoutNotice {
+        Ok(SignedBackchannelLogout {
             address: app
                 .map(|app| app.text(LOGOUT_NOTICE_ADDRESS).to_owned())
                 .unwrap_or_default(),
@@ -85,14 +89,14 @@ impl Sso<'_> {
         })
     }
 
-    /// Removes back-channel logout notices that were delivered to their apps or cannot be
+    /// Removes back-channel back-channel logouts that were delivered to their apps or cannot be
     /// delivered.
-    pub async fn forget_logout_notices(
+    pub async fn forget_backchannel_logouts(
         self,
         notices: Vec<(TokenId, ObjectId)>,
     ) -> Result<(), ServiceError> {
         self.service
-            .propose_own(Operation::ForgetLogoutNotices(notices))
+            .propose_own(Operation::ForgetBackchannelLogouts(notices))
             .await
     }
 }

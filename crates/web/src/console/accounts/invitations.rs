@@ -118,7 +118,7 @@ pub(crate) fn field(visit: &Visit) -> Option<HtmlFormField> {
         .map(|_| HtmlFormField::checkbox(FIELD, "Send an invitation", is_checked).with_help(help))
 }
 
-/// Invites a new account if its [`field`] is ticked. The error is for the account's page.
+/// Invites a new account if its [`field`] is selected. The error is for the account's page.
 pub(crate) async fn after_creation(
     visit: &Visit,
     id: ObjectId,

@@ -39,7 +39,8 @@ use crate::{
     url::Url,
 };
 
-/// Hidden field of a form with boxes for the flows. A browser sends nothing else if none is ticked.
+/// Hidden field of a form with boxes for the flows. A browser sends nothing else if none is
+/// selected.
 const HAS_FLOWS: &str = "has-flows";
 /// The field that says who has access to an app or an API, and its values.
 const ACCESS: &str = "access";
@@ -59,7 +60,7 @@ struct Form {
     required: (AttributeNumber, &'static str),
     /// Name, label and help text of the field that names groups.
     groups: [&'static str; 3],
-    /// The flows that are ticked at first.
+    /// The flows that are selected at first.
     flows: &'static [Flow],
 }
 

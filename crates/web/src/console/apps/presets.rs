@@ -41,7 +41,7 @@ pub(super) fn settings(
         url: plain_address(app.text(APP_ADDRESS)).unwrap_or_default(),
         secret,
         id_token_lifetime: app.texts(ID_TOKEN_LIFETIME).next(),
-        takes_logout_notices: !app.values(LOGOUT_NOTICE_ADDRESS).is_empty(),
+        takes_backchannel_logouts: !app.values(LOGOUT_NOTICE_ADDRESS).is_empty(),
         issuer: sso.issuer.as_str(),
         authorities: PUBLIC_AUTHORITIES,
     };

@@ -57,7 +57,7 @@ pub(crate) fn login_first(visit: &Visit, route: Path) -> Option<String> {
         | Path::NewSource
         | Path::EditSource
         | Path::RemoveSource
-        | Path::PublicName
+        | Path::Domain
         | Path::LeadServer
         | Path::RemoveServer => path,
         Path::Tokens if visit.is_form() => path,

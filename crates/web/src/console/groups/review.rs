@@ -110,7 +110,7 @@ pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceE
     })
 }
 
-/// The account whose name was typed, or else the ticked members.
+/// The account whose name was typed, or else the selected members.
 async fn named_members(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
     if let Ok(name) = Username::parse(visit.form.get("member").trim()) {
         let account = visit

@@ -67,7 +67,7 @@ async fn act(visit: &Visit, id: ObjectId, rule: &str) -> quorid_plans::Result<Op
     let Ok(approved) = visit.form.get("approve").parse() else {
         return Ok(Some(plan));
     };
-    plan.check_brake(approved)?;
+    plan.check_threshold(approved)?;
     plan.run(&client).await?;
     Ok(None)
 }
@@ -87,7 +87,7 @@ fn preview(plan: &Plan, id: ObjectId, rule: &str) -> PageSection {
                 ("rule", rule.to_owned()),
                 ("approve", plan.leaving.len().to_string()),
             ],
-            is_danger: plan.check_brake(0).is_err(),
+            is_danger: plan.check_threshold(0).is_err(),
             ..PageForm::new(Url::GroupRule(id), "Save")
         })
 }

@@ -158,7 +158,7 @@ fn in_form(
 ) -> Result<String, ServiceError> {
     let text = format_values(reading, row, object)?;
     if let Some(boxes) = boxes(row) {
-        // A browser sends the ticked boxes in this order.
+        // A browser sends the selected boxes in this order.
         let ticked = boxes
             .into_iter()
             .map(|(value, _)| value)
@@ -370,7 +370,7 @@ fn changed_value(form: &FormValues, row: &SchemaAttribute) -> Option<String> {
     let name = name(row);
     let was = form.find(&format!("was-{name}"));
     let was_text = |text: &str| was == Some(value_fingerprint(text).as_str());
-    // A browser sends nothing for a box that is not ticked.
+    // A browser sends nothing for a box that is not selected.
     let has_boxes = was.is_some() && (row.syntax == AttributeSyntax::Flag || boxes(row).is_some());
     if form.find(&name).is_none() && (!has_boxes || was_text("false")) {
         return None;

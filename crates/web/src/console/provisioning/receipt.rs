@@ -1,4 +1,4 @@
-//! The receipt of an account: which apps have confirmed its present state, and what is left to do by hand.
+//! The deprovisioning status of an account: which apps have confirmed its present state, and what is left to do by hand.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use quorid_directory::{DirectoryObject, ObjectId, ObjectKind, ObjectSelector, Ro
 use quorid_languages::Language;
 use quorid_service::{
     ServiceError,
-    provisioning::{Answer, Confirmation, Receipt},
+    provisioning::{Answer, Confirmation, DeprovisioningStatus},
 };
 use strum::{Display, EnumString};
 
@@ -24,7 +24,7 @@ use crate::{
 /// Time for which a page waits for confirmations after a change.
 const WAIT: Duration = Duration::from_secs(1);
 
-/// The forms of a receipt.
+/// The forms of a deprovisioning status.
 #[derive(Clone, Copy, PartialEq, Eq, Display, EnumString)]
 #[strum(serialize_all = "lowercase")]
 enum Action {
@@ -57,11 +57,12 @@ pub(crate) async fn read_for(
     Ok(has_lines.then(|| section.lead(lead)))
 }
 
-pub(crate) fn open_tasks(language: Language, receipt: &Receipt) -> String {
+pub(crate) fn open_tasks(language: Language, receipt: &DeprovisioningStatus) -> String {
     language.plural("desk-open-tasks", receipt.open_tasks() as u64, &[])
 }
 
-/// Shows the receipt by itself, as a deleted account needs it, and takes the forms of all receipts.
+/// Shows the deprovisioning status by itself, as a deleted account needs it, and takes the forms of
+/// all deprovisioning statuses.
 pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, ServiceError> {
     let deliveries = visit.service().deliveries();
     let named = ObjectSelector::AccountId(account);
@@ -101,7 +102,7 @@ pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, Serv
     })
 }
 
-async fn read(visit: &Visit, account: ObjectId) -> Result<Receipt, ServiceError> {
+async fn read(visit: &Visit, account: ObjectId) -> Result<DeprovisioningStatus, ServiceError> {
     let wait = visit.query.find("done").map_or(Duration::ZERO, |_| WAIT);
     let named = ObjectSelector::AccountId(account);
     Ok(visit
@@ -115,7 +116,7 @@ async fn read(visit: &Visit, account: ObjectId) -> Result<Receipt, ServiceError>
 async fn section(
     visit: &Visit,
     account: ObjectId,
-    receipt: &Receipt,
+    receipt: &DeprovisioningStatus,
 ) -> Result<PageSection, ServiceError> {
     let has_actions = receipt.has_left && visit.has(Role::UserManager);
     let reading = visit.reading().await?;

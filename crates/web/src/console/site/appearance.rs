@@ -93,7 +93,7 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         .with_success(done)
         .section(PageSection::default().lead(lead).form(form));
     if let SsoAvailability::Ready(sso) = &sso {
-        page = page.link("Change the domain", Url::PublicName);
+        page = page.link("Change the domain", Url::Domain);
         page.sections.extend(dark_logo_section(&sso.appearance));
     }
     Ok(page)

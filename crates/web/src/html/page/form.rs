@@ -149,7 +149,7 @@ pub(crate) enum FormInputType {
     Checkbox {
         is_checked: bool,
     },
-    /// Several boxes, as pairs of value and label. The field's value has those that are ticked, one on each line.
+    /// Several boxes, as pairs of value and label. The field's value has those that are selected, one on each line.
     Checkboxes(Vec<(&'static str, &'static str)>),
     /// Selection from a list of choices, which are pairs of value and label.
     Choice(Vec<(String, String)>),

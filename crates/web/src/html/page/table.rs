@@ -16,7 +16,7 @@ pub(crate) struct HtmlTable {
     /// The positions of the shown rows, such as `41–80 of 297`.
     pub(crate) range: Option<String>,
     pub(crate) unfinished: Option<UnfinishedSearchNotice>,
-    /// Form for an action on the rows whose boxes are ticked.
+    /// Form for an action on the rows whose boxes are selected.
     pub(crate) selection: Option<PageForm>,
 }
 

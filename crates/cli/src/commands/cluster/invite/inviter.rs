@@ -10,7 +10,7 @@ use quorid_api::{
     },
 };
 use quorid_net::{
-    certs::{Authority, LEAF_DAYS, NewCertificateSubject},
+    certs::{CertificateAuthority, LEAF_DAYS, NewCertificateSubject},
     named_server::NamedServer,
 };
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
@@ -38,7 +38,7 @@ pub(super) struct InviterSession<'a> {
     context: &'a Context,
     invitation: Invitation,
     invited: Invited,
-    authority: Authority,
+    authority: CertificateAuthority,
     days: u32,
     valid: Duration,
     until: Instant,

@@ -141,11 +141,11 @@ fn low_disks_are_shown_with_their_effect() {
 fn certificates_that_expire_soon_are_shown_with_the_command_that_renews_them() {
     const DAY: u64 = 86_400_000;
     let (view, _) = members();
-    let ending = |id, certificate: u64, authority: u64| {
+    let ending = |id, certificate: u64, ca: u64| {
         let status = ServerStatus {
             certificate_expires_ms: certificate * DAY,
-            authority_expires_ms: authority * DAY,
-            certificate_expires_soon: certificate.min(authority) < 30,
+            authority_expires_ms: ca * DAY,
+            certificate_expires_soon: certificate.min(ca) < 30,
             ..status(ServerRole::Follower, 100)
         };
         member(id, Ok(status))
@@ -159,14 +159,14 @@ fn certificates_that_expire_soon_are_shown_with_the_command_that_renews_them() {
                      renew it with its issuer, and copy it to the server";
     let own = "the certificate of s2 expires at 1970-01-13T00:00:00Z, after which nobody can connect to s2; create a new certificate on the host that has the CA key, and copy it to s2: quorid cert server s2 --ca certs \
                    --force";
-    let authority = "the cluster's CA expires at 1970-01-21T00:00:00Z, and no certificate that it \
+    let ca = "the cluster's CA expires at 1970-01-21T00:00:00Z, and no certificate that it \
                          signs is valid after that; to replace it, start with: quorid cert ca --out new-certs";
     for (members, expected) in [
         ([ending(1, 40, 90), ending(2, 50, 90)], vec![]),
         ([ending(1, 40, 90), ending(2, 12, 90)], vec![own]),
         ([ending(1, 40, 90), public], vec![of_public]),
-        ([ending(1, 20, 20), ending(2, 20, 20)], vec![authority]),
-        ([ending(1, 20, 20), ending(2, 12, 20)], vec![own, authority]),
+        ([ending(1, 20, 20), ending(2, 20, 20)], vec![ca]),
+        ([ending(1, 20, 20), ending(2, 12, 20)], vec![own, ca]),
     ] {
         let text = to_text(&view, &members);
         // Skip to the warnings: four lines describe the cluster, the table's header and two

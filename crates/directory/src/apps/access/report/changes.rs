@@ -196,21 +196,21 @@ pub(super) fn compare(before: &[Entry], after: &[Entry], cause: Option<&Cause>) 
             until: end(entry).unwrap_or(Time::NEVER),
             cause: cause.cloned(),
         };
-    let rights_in = |entries: &[Entry], resource| {
+    let permissions_in = |entries: &[Entry], resource| {
         entries
             .iter()
             .find(|entry| entry.resource.is(resource))
-            .and_then(rights)
+            .and_then(permissions)
     };
     let none = BTreeSet::new();
     let mut changes = Vec::new();
     for entry in before {
-        if let (Some(old), None) = (rights(entry), rights_in(after, &entry.resource)) {
+        if let (Some(old), None) = (permissions(entry), permissions_in(after, &entry.resource)) {
             changes.push(change(entry, Direction::Lost, &old, &none));
         }
     }
     for entry in after {
-        match (rights_in(before, &entry.resource), rights(entry)) {
+        match (permissions_in(before, &entry.resource), permissions(entry)) {
             (None, Some(new)) => changes.push(change(entry, Direction::Gained, &none, &new)),
             (Some(old), Some(new)) if old != new => {
                 changes.push(change(entry, Direction::Changed, &old, &new))
@@ -226,7 +226,7 @@ fn renewals(before: &[Entry], after: &[Entry], cause: Option<&Cause>) -> Vec<Cha
     let renewal = |entry: &Entry| {
         let old = before.iter().find(|old| old.resource.is(&entry.resource))?;
         let until = end(entry)?;
-        (until > end(old)? && rights(old) == rights(entry)).then(|| Change {
+        (until > end(old)? && permissions(old) == permissions(entry)).then(|| Change {
             holder: entry.holder.clone(),
             resource: entry.resource.clone(),
             direction: Direction::Renewed,
@@ -246,7 +246,7 @@ fn end(entry: &Entry) -> Option<Time> {
 }
 
 /// The roles and scopes of an entry; `None` for a refusal.
-fn rights(entry: &Entry) -> Option<BTreeSet<String>> {
+fn permissions(entry: &Entry) -> Option<BTreeSet<String>> {
     let admission = entry.decision.as_ref().ok()?;
     Some(
         admission

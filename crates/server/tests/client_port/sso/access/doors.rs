@@ -525,12 +525,15 @@ fn assert_claims(world: &World, door: &str, claims: &Value, expected: &Access) {
     assert_eq!(claims["sub"], world.sub(expected.subject), "{door}: sub");
     let roles = claims["roles"].as_array().into_iter().flatten().map(text);
     let scopes = claims["scope"].as_str().unwrap_or_default().split(' ');
-    let mut rights: Vec<_> = scopes
+    let mut permissions: Vec<_> = scopes
         .filter(|scope| SCOPES.contains(scope))
         .chain(roles)
         .collect();
-    rights.sort_unstable();
-    assert_eq!(rights, expected.rights, "{door}: roles and scopes");
+    permissions.sort_unstable();
+    assert_eq!(
+        permissions, expected.permissions,
+        "{door}: roles and scopes"
+    );
 }
 
 fn expiry(world: &World, claims: &Value) -> u64 {

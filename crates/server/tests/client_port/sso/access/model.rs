@@ -41,7 +41,7 @@ pub(super) enum Subject {
 pub(super) struct Access {
     pub(super) subject: Subject,
     /// Roles, and scopes at an API, in order.
-    pub(super) rights: Vec<&'static str>,
+    pub(super) permissions: Vec<&'static str>,
     pub(super) until_s: u64,
 }
 
@@ -128,15 +128,15 @@ impl Model {
         let mut held = self
             .remaining(token)
             .filter(|_| self.has_flow(token.api, "token_exchange"))?;
-        held.rights.retain(|scope| scopes.contains(scope));
+        held.permissions.retain(|scope| scopes.contains(scope));
         Some(
-            self.call(token.account, token.api, api, &held.rights)?
+            self.call(token.account, token.api, api, &held.permissions)?
                 .limit(held.until_s),
         )
     }
 
     fn remaining(&self, token: &Token) -> Option<Access> {
-        let scopes = &token.access.rights;
+        let scopes = &token.access.permissions;
         let access = match &token.origin {
             Origin::Login(subject) => {
                 let login = self
@@ -183,7 +183,10 @@ impl Model {
             return None;
         }
         let access = self.access(account, api, Some(scopes))?;
-        let has_scope = access.rights.iter().any(|right| SCOPES.contains(right));
+        let has_scope = access
+            .permissions
+            .iter()
+            .any(|right| SCOPES.contains(right));
         has_scope.then(|| access.limit(self.expiry(client)))
     }
 
@@ -211,14 +214,14 @@ impl Model {
         let groups = self.groups(account);
         let open_until = self.open_until(&groups, service)?;
         let name = self.name(service);
-        let mut rights = BTreeMap::new();
+        let mut permissions = BTreeMap::new();
         for (group, end) in groups {
             for grant in self.values(group, "grants") {
                 let (target, right) = grant.split_once(':').expect("a grant");
                 let is_wanted =
                     !SCOPES.contains(&right) || wanted.is_none_or(|wanted| wanted.contains(&right));
                 if target == name && is_wanted {
-                    let last = rights.entry(right).or_insert(end);
+                    let last = permissions.entry(right).or_insert(end);
                     *last = end.max(*last);
                 }
             }
@@ -228,8 +231,8 @@ impl Model {
             .min(self.expiry(service));
         Some(Access {
             subject: self.subject(account, service)?,
-            until_s: rights.values().copied().fold(until_s, u64::min),
-            rights: rights.into_keys().collect(),
+            until_s: permissions.values().copied().fold(until_s, u64::min),
+            permissions: permissions.into_keys().collect(),
         })
     }
 

@@ -42,12 +42,12 @@ impl Reports {
             }
             assert_eq!(
                 gained,
-                &rights(&entries) - &rights(earlier),
+                &permissions(&entries) - &permissions(earlier),
                 "gains in the preview"
             );
             assert_eq!(
                 lost,
-                &rights(earlier) - &rights(&entries),
+                &permissions(earlier) - &permissions(&entries),
                 "losses in the preview"
             );
         }
@@ -114,7 +114,7 @@ fn check_doors(world: &World, entries: &[AccessEntry], admitted: &BTreeSet<(Key,
                 .filter(|_| model.has_flow(app, "authorization_code"));
             assert_eq!(
                 reported,
-                expected.map(|access| (access.rights, access.until_s)),
+                expected.map(|access| (access.permissions, access.until_s)),
                 "report of {user} at {app}"
             );
             let has_api = asked_api(app).is_none_or(|(api, scopes)| calls(user, app, api, scopes));
@@ -162,8 +162,8 @@ async fn list(world: &World, mut query: AccessQuery) -> (Vec<AccessEntry>, Acces
     }
 }
 
-fn rights(entries: &[AccessEntry]) -> BTreeSet<Right> {
-    let mut rights = BTreeSet::new();
+fn permissions(entries: &[AccessEntry]) -> BTreeSet<Right> {
+    let mut permissions = BTreeSet::new();
     for entry in entries.iter().cloned() {
         let account = entry.account.expect("an account").id;
         let resource = entry.resource.expect("a resource").id;
@@ -173,7 +173,7 @@ fn rights(entries: &[AccessEntry]) -> BTreeSet<Right> {
             .chain(entry.scopes)
             .map(Some)
             .chain([None]);
-        rights.extend(names.map(|name| (account.clone(), resource.clone(), name)));
+        permissions.extend(names.map(|name| (account.clone(), resource.clone(), name)));
     }
-    rights
+    permissions
 }

@@ -19,7 +19,7 @@ use super::{
     steps::Step,
 };
 use crate::{
-    rights::group,
+    permissions::group,
     sso::{
         apis::replacement,
         browser::SsoTestBrowser as Browser,

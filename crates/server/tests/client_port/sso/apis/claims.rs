@@ -122,7 +122,7 @@ async fn a_claim_needs_a_free_name_an_attribute_and_a_choice_for_data_of_staff()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn hints_and_logout_notices_have_the_chosen_subject_and_nobody_logs_in_without_one() {
+async fn hints_and_backchannel_logouts_have_the_chosen_subject_and_nobody_logs_in_without_one() {
     let apis = Apis::start().await;
     apis.set("gitea", "subject", "mail").await;
     let listener = listen(&apis, "gitea").await;

@@ -134,7 +134,7 @@ async fn losing_one_of_two_apis_does_not_log_the_user_out_of_the_app() {
             .server
             .service()
             .sso()
-            .logout_notices(None, 2);
+            .backchannel_logouts(None, 2);
         assert_eq!(stored.expect("read").len(), notices, "{group}");
     }
 }

@@ -12,7 +12,7 @@ use tonic::{Code, Request};
 use super::ana_with_totp;
 use crate::{
     ldap::client::LdapTestClient,
-    rights::join,
+    permissions::join,
     sso::{
         browser::{SsoTestBrowser, between},
         testbed::SsoTestbed,

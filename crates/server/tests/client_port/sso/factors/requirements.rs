@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     ldap::client::{LdapTestClient, bind},
-    rights::join,
+    permissions::join,
     sso::{
         browser::{SsoTestBrowser, between},
         testbed::{SsoTestbed, document, verified},

@@ -8,7 +8,7 @@ use tonic::Code;
 
 use super::{LOGIN, TestTotpApp, assert_page};
 use crate::{
-    rights::{group, join},
+    permissions::{group, join},
     sso::testbed::{SsoTestHttpClient, SsoTestbed},
     support::{TestServer, cluster, refusal, with_login},
 };

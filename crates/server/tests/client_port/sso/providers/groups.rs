@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tonic::Status;
 
 use super::{BUTTON, LOGIN, Site, assert_is, assert_page, upstream_user, with};
-use crate::{rights::join, sso::browser::between};
+use crate::{permissions::join, sso::browser::between};
 
 pub(in crate::sso) async fn set(
     site: &Site,

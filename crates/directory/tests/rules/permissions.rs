@@ -1,4 +1,4 @@
-//! Tests of rights: every kind of client with every operation on every kind of object.
+//! Tests of permissions: every kind of client with every operation on every kind of object.
 
 use std::{cell::Cell, collections::BTreeSet, convert::Infallible};
 
@@ -17,7 +17,7 @@ use crate::support::{
     set, verifier, with_token,
 };
 
-/// The kinds of clients in the rights table, each with its letter.
+/// The kinds of clients in the permissions table, each with its letter.
 const ASKING: &[(char, &str)] = &[
     ('o', "an operator, by certificate"),
     ('O', "an account with the role operator"),
@@ -29,7 +29,7 @@ const ASKING: &[(char, &str)] = &[
     ('a', "anyone"),
 ];
 
-/// Creates a directory for the rights table. The accounts `opal`, `mona`, `hedy` and `rita` have a role each, `mona`
+/// Creates a directory for the permissions table. The accounts `opal`, `mona`, `hedy` and `rita` have a role each, `mona`
 /// through a nested group. The accounts `otto` and `xena` have no role. The accounts `open` and `inez` have no
 /// password, and `inez` has a role through a nested group.
 fn log() -> CommandExecutingTestDirectory {
@@ -90,7 +90,7 @@ fn create_object(
     }
 }
 
-/// The client that a letter in the rights table stands for. The letter `s` stands for the target account itself, which
+/// The client that a letter in the permissions table stands for. The letter `s` stands for the target account itself, which
 /// has the number `itself`.
 fn principal(column: char, itself: Option<u8>) -> Option<Principal> {
     let account = |id: u8| logged_in(id, id.into());
@@ -129,7 +129,7 @@ fn new_password() -> HashChange {
     HashChange::Set(verifier("y"))
 }
 
-/// A row of the rights table: name of the operation, number of the target account if it can log in, the operation, and
+/// A row of the permissions table: name of the operation, number of the target account if it can log in, the operation, and
 /// the letters of the clients that can do it.
 type AuthorizationTestCase = (&'static str, Option<u8>, Operation, &'static str);
 
@@ -162,7 +162,7 @@ fn rows_of_new_objects() -> Vec<AuthorizationTestCase> {
     ]
 }
 
-/// Rows of the rights table for accounts without a role and with one, each with and without a password.
+/// Rows of the permissions table for accounts without a role and with one, each with and without a password.
 fn rows_of_accounts() -> Vec<AuthorizationTestCase> {
     let mut table = Vec::new();
     for (name, itself, may) in [
@@ -225,7 +225,7 @@ fn rows_of_accounts() -> Vec<AuthorizationTestCase> {
     table
 }
 
-/// Rows of the rights table for tokens of a service, of users without a role and of a user with a role.
+/// Rows of the permissions table for tokens of a service, of users without a role and of a user with a role.
 fn rows_of_tokens() -> Vec<AuthorizationTestCase> {
     let mut table = Vec::new();
     for (name, itself, creates, revokes) in [
@@ -245,7 +245,8 @@ fn rows_of_tokens() -> Vec<AuthorizationTestCase> {
     table
 }
 
-/// Rows of the rights table for a group with a role, a group inside it, and a group without a role.
+/// Rows of the permissions table for a group with a role, a group inside it, and a group without a
+/// role.
 fn rows_of_groups() -> Vec<AuthorizationTestCase> {
     let mut table = Vec::new();
     for (name, may) in [("managers", "oO"), ("inner", "oO"), ("team", "oOm")] {
@@ -553,7 +554,7 @@ fn roles_of_a_member_of_many_groups_are_found_with_few_reads() {
 }
 
 #[test]
-fn a_refusal_for_missing_rights_reveals_no_version_and_stores_no_outcome() {
+fn a_refusal_for_missing_permissions_reveals_no_version_and_stores_no_outcome() {
     let mut log = log();
     let expected_version = Some(Revision(999));
     let (target, group) = (by_login("otto"), by_group_name("operators"));

@@ -1,4 +1,4 @@
-//! A new public name: whom it locks out, and their way back. A passkey works only at the host where it was made,
+//! A new domain: whom it locks out, and their way back. A passkey works only at the host where it was made,
 //! and an invitation links to the host at which it was sent.
 
 use futures_util::{StreamExt as _, TryStreamExt as _};

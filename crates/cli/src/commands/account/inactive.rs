@@ -20,13 +20,13 @@ Examples:
   quorid user modify ana --set never_dormant=true   exempts ana";
 
 #[derive(Args, Debug)]
-pub(crate) struct DormantArgs {
+pub(crate) struct InactiveArgs {
     /// Time without a login, such as 90d [default: the dormant_after setting]
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     after: Option<Duration>,
 }
 
-pub(super) async fn run(args: DormantArgs, context: &Context) -> CommandResult {
+pub(super) async fn run(args: InactiveArgs, context: &Context) -> CommandResult {
     let report = context.client.list_dormant_accounts(args.after).await?;
     if report.after_ms == 0 {
         return Err(CommandFailure::usage(

@@ -1,11 +1,11 @@
-//! A new public name: the question before `quorid sso init --replace`, and `quorid sso reinvite` after it.
+//! A new domain: the question before `quorid sso init --replace`, and `quorid sso reinvite` after it.
 
 use std::time::Duration;
 
 use clap::Args;
 use quorid_api::Error;
 use quorid_oidc::OidcIssuerUrl;
-use quorid_plans::public_name::Stranded;
+use quorid_plans::domain::Stranded;
 use serde_json::json;
 use tokio::{net::lookup_host, time::timeout};
 

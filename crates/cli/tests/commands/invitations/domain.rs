@@ -10,7 +10,7 @@ use std::{
 };
 
 use quorid_lab::testbed::free_ports;
-use quorid_net::certs::{self, AUTHORITY_DAYS, CertOptions, CertPaths};
+use quorid_net::certs::{self, CA_DAYS, CertOptions, CertPaths};
 use rustix::process::{Pid, Signal, kill_process};
 use rustls_pki_types::{CertificateDer, pem::PemObject as _};
 use serde_json::Value;
@@ -62,15 +62,15 @@ pub(super) fn connect(port: u16) -> TcpStream {
     TcpStream::connect(("127.0.0.1", port)).expect("connected")
 }
 
-/// Makes `web.crt` and `web.key` for a host, signed by an authority that is not the cluster's.
+/// Makes `web.crt` and `web.key` for a host, signed by a CA that is not the cluster's.
 fn public_certificate(folder: &Path, host: &str) -> CertPaths {
-    let authority = certs::make_ca(folder, AUTHORITY_DAYS).expect("an authority");
+    let authority = certs::make_ca(folder, CA_DAYS).expect("an authority");
     certs::make_server("web", &[host.to_owned()], &CertOptions::in_dir(folder)).expect("signed");
     authority
 }
 
 #[test]
-fn joining_servers_get_the_public_name_and_the_email_settings() {
+fn joining_servers_get_the_domain_and_the_email_settings() {
     let folder = tempfile::tempdir().expect("a directory");
     fs::write(folder.path().join("password"), "sesame\n").expect("written");
     let machine = |name| JoiningTestServerFixture::new(folder.path().join(name));

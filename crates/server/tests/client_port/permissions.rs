@@ -403,7 +403,7 @@ async fn only_callers_with_the_right_to_change_groups_learn_that_a_group_is_miss
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn validation_needs_the_rights_of_the_change_and_changes_nothing() {
+async fn validation_needs_the_permissions_of_the_change_and_changes_nothing() {
     let server = TestServer::start(AccessMode::Closed).await;
     let (admin, stranger) = (
         server.connect_as_admin().await,

@@ -293,7 +293,7 @@ impl AuthorizationTestGrpcClient {
                 client.answer_request(self.by(request)).await.map(drop)
             }
         };
-        // No group takes requests here, which a caller learns only after the check of rights.
+        // No group takes requests here, which a caller learns only after the check of permissions.
         // For the table, that is a missing object.
         match result {
             Err(status) if status.message().starts_with("there is no such") => {

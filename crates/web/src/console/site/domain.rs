@@ -1,4 +1,4 @@
-//! Web console page on which admins change the public name, and invite again those whom that has locked out.
+//! Web console page on which admins change the domain, and invite again those whom that has locked out.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use http::{Request, StatusCode};
 use quorid_api::{ChangeSsoRequest, Client};
 use quorid_net::tls::client_config_probe;
 use quorid_oidc::{InvalidOidcIssuerUrl, OidcIssuerUrl};
-use quorid_plans::public_name::Stranded;
+use quorid_plans::domain::Stranded;
 use quorid_runtime::http_client;
 use quorid_service::ServiceError;
 
@@ -53,7 +53,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
 }
 
 fn again() -> Page {
-    Page::new(TITLE).link("Back", Url::PublicName)
+    Page::new(TITLE).link("Back", Url::Domain)
 }
 
 async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Result<Page> {
@@ -80,10 +80,10 @@ async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans
             .lead("Do this once the new domain is final.")
             .items(items);
         page = page.section(section.form(
-            PageForm::new(Url::PublicName, "Invite them again").field(confirmation::field(visit)),
+            PageForm::new(Url::Domain, "Invite them again").field(confirmation::field(visit)),
         ));
     }
-    let form = PageForm::query(Url::PublicName, "Preview changes")
+    let form = PageForm::query(Url::Domain, "Preview changes")
         .field(HtmlFormField::new("url", "New URL", present).required());
     Ok(page.section(
         PageSection::new("Change the URL")
@@ -97,7 +97,7 @@ async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_plans::Res
     if visit.web.shared.url.is_some() && !visit.web.shared.fallback.has_url {
         warnings.push("links keep the old domain until you remove the setting `url` from each server's configuration".to_owned());
     }
-    let form = PageForm::new(Url::PublicName, "Change the domain")
+    let form = PageForm::new(Url::Domain, "Change the domain")
         .hidden("url", url)
         .field(confirmation::field(visit))
         .danger();

@@ -103,7 +103,7 @@ impl DirectoryModelFromCommittedLog {
             | Asks::NoteLogin { .. }
             | Asks::ListAddress { .. }
             | Asks::DeleteUnusedInvitation { .. }
-            | Asks::FollowDormancy { .. }
+            | Asks::FollowInactivity { .. }
             | Asks::ReplaceRefreshToken { .. }
             | Asks::RedeemGrant { .. }
             | Asks::ReleaseGrant { .. }
@@ -112,7 +112,7 @@ impl DirectoryModelFromCommittedLog {
             | Asks::UseAssertion(_)
             | Asks::ConfigureSso(_)
             | Asks::ConfigureCertificates(_)
-            | Asks::ForgetLogoutNotices(_)
+            | Asks::ForgetBackchannelLogouts(_)
             | Asks::AddFactors(_)
             | Asks::AddFirstPasskey(_)
             | Asks::Import(_)
@@ -130,7 +130,7 @@ impl DirectoryModelFromCommittedLog {
             | Asks::ControlTarget(_)
             | Asks::ReportDeliveries(_)
             | Asks::AskTargets(_)
-            | Asks::TickOff(_)
+            | Asks::MarkDone(_)
             | Asks::RaiseLevel { .. } => false,
         };
         (!may).then(|| format!("account {id} made a change without the right to it: {command:?}"))
@@ -148,7 +148,7 @@ impl DirectoryModelFromCommittedLog {
         let Some(by) = operation.login else {
             return false;
         };
-        let of_rights = matches!(
+        let of_permissions = matches!(
             told,
             Reason::WrongPassword
                 | Reason::PasswordNeeded
@@ -173,7 +173,7 @@ impl DirectoryModelFromCommittedLog {
         let needed_mfa = *told == Reason::SecondFactorNeeded
             && self.model.has_sso() == Ok(true)
             && (floor..=until).any(has_role);
-        needed_mfa || of_rights && (in_log || login_ended || lacked_right())
+        needed_mfa || of_permissions && (in_log || login_ended || lacked_right())
     }
 
     /// Whether a logged-in client had a role at the revision of its change, and none at some moment before the answer.

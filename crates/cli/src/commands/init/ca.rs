@@ -1,7 +1,7 @@
 //! The CA of a new cluster: where it comes from, and where its key goes.
 
 use quorid_api::{Client, pem};
-use quorid_net::certs::{AUTHORITY_DAYS, Authority, CertPaths, to_pem, write_file};
+use quorid_net::certs::{CA_DAYS, CertPaths, CertificateAuthority, to_pem, write_file};
 
 use super::recovery::Source;
 use crate::{
@@ -14,7 +14,7 @@ use crate::{
 };
 
 pub(super) struct ClusterCa {
-    pub(super) authority: Authority,
+    pub(super) authority: CertificateAuthority,
     /// Whether an earlier cluster had it.
     pub(super) is_kept: bool,
     /// Whether its key is not written to a file.
@@ -40,7 +40,7 @@ impl ClusterCa {
                 return Err(CommandFailure::usage(why).hint("move that directory aside"));
             }
             return Ok(Self {
-                authority: Authority::read(&admin.dir)?,
+                authority: CertificateAuthority::read(&admin.dir)?,
                 is_kept: true,
                 is_only_in_cluster: false,
                 files,
@@ -49,15 +49,15 @@ impl ClusterCa {
         let restored = source.and_then(|source| source.authority(out));
         let is_kept = restored.is_some();
         let had_no_file = is_kept && source.is_some_and(Source::is_only_ca_key);
-        let authority = restored.map_or_else(|| Authority::generate(AUTHORITY_DAYS), Ok)?;
+        let ca = restored.map_or_else(|| CertificateAuthority::generate(CA_DAYS), Ok)?;
         let is_other = pem::authorities(&files.certificate)
-            .is_ok_and(|known| !known.contains(authority.certificate()));
+            .is_ok_and(|known| !known.contains(ca.certificate()));
         if is_other && !admin.replaces {
             let why = format!("{} belongs to another CA", files.certificate.display());
             return Err(CommandFailure::usage(why).hint("another --client-dir"));
         }
         Ok(Self {
-            authority,
+            authority: ca,
             is_kept,
             is_only_in_cluster: had_no_file || can_seal && prefers_no_file,
             files,

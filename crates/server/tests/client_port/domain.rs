@@ -208,8 +208,8 @@ async fn browsers_get_the_public_certificate_by_its_name_and_others_that_of_the_
         ("app.id.example.org", browser, true, false),
         ("id.example.org", grpc, true, false),
         ("localhost", browser, true, false),
-        // Quorid's gRPC clients trust only the cluster's authority. They get the certificate from
-        // that authority, because it is also valid for `localhost`.
+        // Quorid's gRPC clients trust only the cluster's CA. They get the certificate from
+        // that CA, because it is also valid for `localhost`.
         ("localhost", grpc, false, true),
         ("n1.server.quorid", browser, false, true),
         ("another.example.org", browser, false, false),

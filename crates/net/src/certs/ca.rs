@@ -13,12 +13,10 @@ use rcgen::{
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 use zeroize::Zeroizing;
 
-use super::{
-    AUTHORITY_UNIT, CertError, CertPaths, date, expiry, facts, now, params, to_pem, write_file,
-};
+use super::{CA_UNIT, CertError, CertPaths, date, expiry, facts, now, params, to_pem, write_file};
 
 /// A CA that can sign.
-pub struct Authority {
+pub struct CertificateAuthority {
     pub(super) certificate: CertificateDer<'static>,
     issuer: Issuer<'static, KeyPair>,
     /// In seconds since 1970.
@@ -27,13 +25,13 @@ pub struct Authority {
     pub(super) dir: Option<PathBuf>,
 }
 
-impl fmt::Debug for Authority {
+impl fmt::Debug for CertificateAuthority {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Authority(..)")
     }
 }
 
-impl Authority {
+impl CertificateAuthority {
     /// Creates a CA in memory.
     pub fn generate(days: u32) -> Result<Self, CertError> {
         let key = super::new_key()?;
@@ -41,7 +39,7 @@ impl Authority {
         #[allow(clippy::disallowed_methods, reason = "no server makes an authority")]
         let common_name = format!("Quorid cluster CA {:08x}", rand::random::<u32>());
         let expires = expiry(days);
-        let mut params = params(&common_name, AUTHORITY_UNIT, expires);
+        let mut params = params(&common_name, CA_UNIT, expires);
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![
             KeyUsagePurpose::KeyCertSign,
@@ -93,12 +91,12 @@ impl Authority {
         let facts = facts(&certificate).map_err(|error| invalid(error.to_string()))?;
         let expires = u64::try_from(facts.not_after).unwrap_or(0);
         if expires <= now() {
-            return Err(CertError::AuthorityExpired(files.certificate));
+            return Err(CertError::CaExpired(files.certificate));
         }
         let key = KeyPair::try_from(key)
             .map_err(|error| unusable("the private key", &files.key, error.to_string()))?;
         if facts.public_key != key.public_key_raw() {
-            return Err(CertError::AuthorityMismatch {
+            return Err(CertError::CaMismatch {
                 certificate: files.certificate,
                 key: files.key,
             });

@@ -7,7 +7,7 @@ use serde_json::{Value as Json, json};
 
 use super::{ScimTestClient, filled, filtered, with_program};
 use crate::{
-    rights::{CALLERS, READERS, fill, is_hidden, privacy::set_visible_attributes},
+    permissions::{CALLERS, READERS, fill, is_hidden, privacy::set_visible_attributes},
     support::TestServer,
 };
 

@@ -11,7 +11,7 @@ use tonic::transport::Channel;
 
 use super::{OWN, header, hidden, log_in_as, status};
 use crate::{
-    rights::{CALLERS, READERS, fill, is_hidden, privacy::set_visible_attributes},
+    permissions::{CALLERS, READERS, fill, is_hidden, privacy::set_visible_attributes},
     support::{TestServer, accounts},
 };
 

@@ -5,7 +5,7 @@ use quorid_runtime::access::AccessMode;
 
 use super::client::LdapTestClient;
 use crate::{
-    rights::{CALLERS, READERS, fill, is_hidden, privacy::set_visible_attributes},
+    permissions::{CALLERS, READERS, fill, is_hidden, privacy::set_visible_attributes},
     support::{LDAP_BASE, TestServer},
 };
 

@@ -1,10 +1,10 @@
-//! Web console page that lists dormant accounts, and on which admins have them disabled.
+//! Web console page that lists inactive accounts, and on which admins have them disabled.
 
 use http::StatusCode;
 use quorid_api::SettingChange;
 use quorid_directory::{DirectorySetting, Role};
 use quorid_plans::settings::span;
-use quorid_service::{DormancyReport, ServiceError};
+use quorid_service::{InactivityReport, ServiceError};
 
 use crate::{
     console::{Reply, visit::Visit},
@@ -22,7 +22,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut page = Page::new("Inactive users");
     if visit.is_form() {
         let Err(error) = save(visit).await else {
-            return Ok(Reply::To(Url::Dormant.into()));
+            return Ok(Reply::To(Url::Inactive.into()));
         };
         let (status, text) = problem::of_plan(&error)?;
         page = page.error(status, text);
@@ -41,7 +41,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     let report = visit
         .service()
         .accounts()
-        .dormant_accounts(&visit.caller, tried_ms)
+        .inactive_accounts(&visit.caller, tried_ms)
         .await?
         .value;
     let rule = match report.after_ms {
@@ -56,7 +56,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     } else {
         format!("Currently, {rule}.")
     };
-    let trial = PageForm::query(Url::Dormant, "Preview changes")
+    let trial = PageForm::query(Url::Inactive, "Preview changes")
         .field(
             HtmlFormField::new("days", "Days without a login", days)
                 .with_help("0 turns it off.")
@@ -74,7 +74,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         .into())
 }
 
-fn list(visit: &Visit, report: &DormancyReport) -> PageSection {
+fn list(visit: &Visit, report: &InactivityReport) -> PageSection {
     let rows = report.accounts.iter().take(ROWS_MAX).map(|account| {
         vec![
             HtmlTableCell::link(account.login_name.clone(), Url::Account(account.id).into()),
@@ -112,7 +112,7 @@ fn list(visit: &Visit, report: &DormancyReport) -> PageSection {
     section
 }
 
-fn approval(report: &DormancyReport) -> PageForm {
+fn approval(report: &InactivityReport) -> PageForm {
     let limit = report.limit.max(report.total).to_string();
     PageForm {
         hidden: vec![(
@@ -127,7 +127,7 @@ fn approval(report: &DormancyReport) -> PageForm {
             ..HtmlFormField::new(DirectorySetting::DormantLimit.as_str(), "Limit", &limit)
         }],
         is_danger: report.is_held(),
-        ..PageForm::new(Url::Dormant, "Save")
+        ..PageForm::new(Url::Inactive, "Save")
     }
 }
 
