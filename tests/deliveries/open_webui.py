@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=tests python3
-"""Provisions users and a group via SCIM in Open WebUI, as docs/operations/deliveries.md describes.
+"""Provisions users and a group via SCIM in Open WebUI, as docs/operations/provisioning.md describes.
 
     open_webui.py           runs the test
     open_webui.py --can     only installs Open WebUI; exit code 77 if this host cannot run it
@@ -49,7 +49,7 @@ OFFLINE_SETTINGS = {
     "USE_SLIM_DOCKER": "true",
 }
 
-DELIVERIES = TOP / "docs/operations/deliveries.md"
+DELIVERIES = TOP / "docs/operations/provisioning.md"
 OFFBOARDING = TOP / "docs/operations/offboarding.md"
 # The name of the app in the manual's commands.
 APP = "wiki"

@@ -1,4 +1,4 @@
-"""Runs the commands of docs/operations/deliveries.md, and the receiver of docs/reference/webhooks.md."""
+"""Runs the commands of docs/operations/provisioning.md, and the receiver of docs/reference/webhooks.md."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from testkit import free_port, wait_for
 from testkit.checks import expect
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
-PAGE, WEBHOOKS = DOCS / "operations/deliveries.md", DOCS / "reference/webhooks.md"
+PAGE, WEBHOOKS = DOCS / "operations/provisioning.md", DOCS / "reference/webhooks.md"
 OFFBOARDING = DOCS / "operations/offboarding.md"
 
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=tests python3
-"""Follows docs/operations/deliveries.md with real receivers: scim2-server, a second Quorid, and standardwebhooks.
+"""Follows docs/operations/provisioning.md with real receivers: scim2-server, a second Quorid, and standardwebhooks.
 
     provisioning.py                                  runs all trials
     provisioning.py page faults                      runs these; the others are quorid, kills, products, chance,

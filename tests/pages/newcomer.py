@@ -28,7 +28,7 @@ sys.dont_write_bytecode = True
 import run  # noqa: E402
 
 README = "README.md"
-ONE_MACHINE = "docs/operations/one-machine.md"
+ONE_MACHINE = "docs/operations/one-host.md"
 FIRST_CLUSTER = "docs/operations/first-cluster.md"
 LDAP = "docs/integrations/README.md"
 CERTIFICATES = "docs/operations/certificates.md"

@@ -1,5 +1,5 @@
 #!/usr/bin/env -S PYTHONPATH=tests python3
-"""Follows docs/operations/providers.md with Vault, a second Quorid and Glewlwyd, and the workloads of
+"""Follows docs/operations/identity-providers.md with Vault, a second Quorid and Glewlwyd, and the workloads of
 docs/reference/apis.md with kube-apiserver.
 
 Quorid is the program $QUORID, or target/debug/quorid. The first run downloads Vault and Kubernetes to target/, by

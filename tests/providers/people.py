@@ -13,7 +13,7 @@ from upstreams import Upstream
 from testkit import Browser, Cluster
 from testkit.browser import Navigation
 
-PAGE = Path(__file__).resolve().parents[2] / "docs/operations/providers.md"
+PAGE = Path(__file__).resolve().parents[2] / "docs/operations/identity-providers.md"
 # The browser never gets this far.
 CALLBACK = "https://wiki.example.org/callback"
 

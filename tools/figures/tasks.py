@@ -37,13 +37,13 @@ def main() -> None:
         with page.expect_navigation():
             page.get_by_role("button", name="Log in", exact=True).click()
         account = f"accounts/{cluster.run_json('lookup', 'ana')['id']}"
-        take(page, "accounts/new", "new-account")
-        take(page, account, "account")
+        take(page, "accounts/new", "new-user")
+        take(page, account, "user")
         take(page, "report?app=gitea", "access-report")
         take(page, "requests", "requests")
-        take(page, "public-name", "public-name")
+        take(page, "public-name", "domain")
         cluster.run("disable", "ana")
-        take(page, f"{account}/receipt", "receipt")
+        take(page, f"{account}/receipt", "offboarding")
         with cluster.killed_leader():
             cluster.run("lookup", "ana")
             take(page, "cluster", "cluster")

@@ -7,7 +7,7 @@
 //!
 //! **Invariant:** a token's secret is neither stored nor printed; the server keeps only its digest
 //! from the moment of parsing. A command names the token that authorized it, and the rules look the
-//! token up again when the command is applied. See docs/decisions/rights.md.
+//! token up again when the command is applied. See docs/decisions/permissions.md.
 //!
 //! **Invariant:** a server verifies a one-time code or a passkey's signature, but only the rules
 //! accept it, and only once.

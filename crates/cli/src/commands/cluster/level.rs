@@ -74,7 +74,7 @@ async fn note_visible_attributes(context: &Context) {
     if shows_all {
         context.out.note(&format!(
             "every user can see the attributes of all other users; to show only names, read \
-             docs/reference/rights.md#what-users-can-see, and run: quorid cluster settings --reset {visible}"
+             docs/reference/permissions.md#what-users-can-see, and run: quorid cluster settings --reset {visible}"
         ));
     }
 }

@@ -154,9 +154,9 @@ fn provisioning(preset: &ScimPreset) -> Section {
         format!("- The SCIM `userName` is the user's {user_name}."),
     ];
     if !preset.lacks.is_empty() {
-        facts.push(format!("- Quorid [works around the SCIM features that the app does not support](../../reference/scim-receivers.md#fallbacks): {}.", code_list(preset.lacks)));
+        facts.push(format!("- Quorid [works around the SCIM features that the app does not support](../../reference/scim-targets.md#fallbacks): {}.", code_list(preset.lacks)));
     }
-    facts.push("- The preset has only been tested against a mock. See the [preset notes](../../reference/scim-receivers.md#presets).".to_owned());
+    facts.push("- The preset has only been tested against a mock. See the [preset notes](../../reference/scim-targets.md#presets).".to_owned());
     Section {
         preset: name,
         program: preset.title,
@@ -164,7 +164,7 @@ fn provisioning(preset: &ScimPreset) -> Section {
         blocks: vec![
             format!(
                 "Get the SCIM URL and a token from {}, and save the token in a file. These commands \
-                 [provision](../../operations/deliveries.md#add-a-scim-target) everyone who has access to the app `{name}`:",
+                 [provision](../../operations/provisioning.md#add-a-scim-target) everyone who has access to the app `{name}`:",
                 preset.title
             ),
             format!(
@@ -193,8 +193,8 @@ fn provider(preset: Preset) -> Section {
         blocks: vec![
             format!("{} The redirect URI is `{ISSUER}/login/callback/{name}-login`. Save the client secret in a file, and run:", inline(preset.registration())),
             format!("    quorid provider create {name}-login --preset {name}{place} --client-id ID --secret-file secret"),
-            "Users can then [link their accounts or get new ones](../../operations/providers.md#links). The preset has only been tested against a mock; \
-             see the [preset notes](../../operations/providers.md#add-a-provider).".to_owned(),
+            "Users can then [link their accounts or get new ones](../../operations/identity-providers.md#links). The preset has only been tested against a mock; \
+             see the [preset notes](../../operations/identity-providers.md#add-a-provider).".to_owned(),
         ],
     }
 }
