@@ -2,9 +2,8 @@
 
 use quorid_directory::{
     ChangeRecord, CommandOutcome, DirectoryHistoryReader as _, DirectoryLimit, Effect,
-    FeatureLevel, GroupMembership, Irreversible, MemoryState, ObjectChangeKind, ObjectKind,
-    ObjectSelector, Operation, OwnershipReason, Principal, Rejection, Revision, Time,
-    object_in_first_answer,
+    GroupMembership, Irreversible, ObjectChangeKind, ObjectKind, ObjectSelector, Operation,
+    OwnershipReason, Principal, Rejection, Revision, Time, object_in_first_answer,
 };
 
 use crate::support::{
