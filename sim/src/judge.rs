@@ -63,7 +63,7 @@ pub(crate) struct SimFinalChecker {
     pub(crate) plan: Vec<ScheduledSimFault>,
     pub(crate) observer: SimulationRunRecorder,
     pub(crate) middlebox: SimNetworkMiddlebox,
-    pub(crate) receiver: deliveries::App,
+    pub(crate) receiver: provisioning::App,
     pub(crate) disks: Vec<SimDisk>,
     /// Semaphore that gets one permit for each test client that has finished.
     pub(crate) done: Arc<Semaphore>,
@@ -140,7 +140,7 @@ impl SimFinalChecker {
             let (client, app, observer) =
                 (client.clone(), self.receiver.clone(), self.observer.clone());
             let revision = u64::from_str_radix(&last.etag, 16).context("an etag is a revision")?;
-            deliveries::Admin {
+            provisioning::Admin {
                 client,
                 app,
                 observer,

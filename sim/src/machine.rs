@@ -136,7 +136,7 @@ impl SimMachine {
         } else {
             FeatureLevel::SUPPORTED
         };
-        self.config.delivery_repeat = crate::deliveries::REPEAT_AFTER;
+        self.config.delivery_repeat = crate::provisioning::REPEAT_AFTER;
         note!("{} starts, level {}", self.name, self.config.supports);
         self.is_running.store(true, Ordering::Relaxed);
         let outside = Seams {

@@ -101,7 +101,7 @@ struct SimulationRun {
     middlebox: SimNetworkMiddlebox,
     machines: Vec<SimMachine>,
     /// The app that gets deliveries.
-    receiver: deliveries::App,
+    receiver: provisioning::App,
     /// Semaphore that gets one permit for each test client that has finished.
     done: Arc<Semaphore>,
     /// Semaphore that gets one permit for each subscriber to the change stream that has finished.
@@ -124,7 +124,7 @@ impl SimulationRun {
             plan,
             observer,
             middlebox,
-            receiver: deliveries::App::default(),
+            receiver: provisioning::App::default(),
             done: Arc::new(Semaphore::new(0)),
             followed: Arc::new(Semaphore::new(0)),
             steps: 0,
@@ -214,7 +214,7 @@ impl SimulationRun {
                 self.settings.clone(),
                 self.observer.clone(),
             );
-            sim.host(deliveries::HOST, move || {
+            sim.host(provisioning::HOST, move || {
                 app.clone().serve(settings.clone(), observer.clone())
             });
         }
@@ -235,7 +235,7 @@ impl SimulationRun {
                 until,
                 read_leases::Workload::new(&settings, &observer)?.run(),
             );
-            let admin = deliveries::Admin {
+            let admin = provisioning::Admin {
                 client: users.admin(),
                 app,
                 observer,

@@ -295,7 +295,7 @@ pub(crate) fn sweep(
         let of_logins = of_logins
             .chain(client_credentials::FIGURES)
             .chain(read_leases::FIGURES)
-            .chain(deliveries::FIGURES);
+            .chain(provisioning::FIGURES);
         for figure in of_logins.chain([member_changes::FIGURE, LARGE_GROUPS_DELETED]) {
             if sum.figure(figure) == 0 {
                 sum.violations.push(format!("none of these: {figure}"));

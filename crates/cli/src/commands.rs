@@ -1,7 +1,6 @@
 //! The commands, with a file or a folder for each.
 
 pub(crate) mod access;
-pub(crate) mod account;
 pub(crate) mod acme;
 pub(crate) mod admin;
 pub(crate) mod app;
@@ -14,10 +13,9 @@ pub(crate) mod check;
 pub(crate) mod cluster;
 pub(crate) mod completions;
 pub(crate) mod deleted;
-pub(crate) mod delivery;
 pub(crate) mod doctor;
+pub(crate) mod email;
 pub(crate) mod export;
-pub(crate) mod factor;
 pub(crate) mod get;
 pub(crate) mod group;
 pub(crate) mod health;
@@ -27,11 +25,12 @@ pub(crate) mod invitation;
 pub(crate) mod join;
 pub(crate) mod keepalived;
 pub(crate) mod logins;
-pub(crate) mod mail;
 pub(crate) mod man_pages;
+pub(crate) mod mfa;
 pub(crate) mod migrate;
 pub(crate) mod platform;
 pub(crate) mod provider;
+pub(crate) mod provisioning;
 pub(crate) mod recover;
 pub(crate) mod restore;
 pub(crate) mod salvage;
@@ -41,6 +40,7 @@ pub(crate) mod service;
 pub(crate) mod source;
 pub(crate) mod sso;
 pub(crate) mod token;
+pub(crate) mod user;
 
 use std::process::ExitCode;
 
@@ -52,7 +52,7 @@ use crate::shared::{
     options::ConnectionOptions,
     run::{ClientArgs, NoArgs, OfflineCommandArgs, client, local, offline},
 };
-use account::{check_password, lookup, password_link, reverse_lookup, ssh_keys};
+use user::{check_password, lookup, password_link, reverse_lookup, ssh_keys};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum CliCommand {
@@ -61,9 +61,9 @@ pub(crate) enum CliCommand {
     Serve(Box<ServeArgs>),
     /// Creates, modifies and shows users
     #[command(name = "user", subcommand)]
-    Account(account::AccountCommand),
+    Account(user::AccountCommand),
     #[command(flatten)]
-    AccountVerb(account::Verb),
+    AccountVerb(user::Verb),
     /// Shows an account by username, email address or UUID
     #[command(after_help = lookup::EXAMPLES)]
     Lookup(ClientArgs<lookup::LookupAccountArgs>),
@@ -84,7 +84,7 @@ pub(crate) enum CliCommand {
     Provider(provider::ProviderCommand),
     /// Manages provisioning to apps via SCIM and webhooks
     #[command(name = "provisioning", subcommand)]
-    Delivery(delivery::DeliveryCommand),
+    Delivery(provisioning::DeliveryCommand),
     /// Lists accounts, groups or deleted objects
     #[command(after_help = get::EXAMPLES)]
     Get(ClientArgs<get::ListObjectsArgs>),
@@ -123,7 +123,7 @@ pub(crate) enum CliCommand {
     Token(token::AccessTokenSubcommand),
     /// Lists and resets MFA methods, and requires MFA
     #[command(name = "mfa", subcommand)]
-    Factor(factor::FactorCliCommand),
+    Factor(mfa::FactorCliCommand),
     /// Registers and manages apps, APIs and M2M apps
     #[command(subcommand)]
     App(app::SsoAppSubcommand),
@@ -165,7 +165,7 @@ pub(crate) enum CliCommand {
     Cluster(cluster::ClusterCliCommand),
     /// Shows, sets and tests the email settings
     #[command(name = "email", subcommand)]
-    Mail(mail::EmailCliCommand),
+    Mail(email::EmailCliCommand),
     /// Creates and shows the cluster's certificates
     #[command(subcommand)]
     Cert(cert::CertCliCommand),

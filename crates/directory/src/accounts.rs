@@ -3,8 +3,8 @@
 
 pub(crate) mod account_invitation;
 pub(crate) mod account_type;
-pub(crate) mod dormancy;
 pub(crate) mod holds;
+pub(crate) mod inactivity;
 pub(crate) mod invitation;
 pub(crate) mod last_login;
 pub(crate) mod login_alias;

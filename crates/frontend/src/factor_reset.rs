@@ -1,7 +1,7 @@
 //! Reset of an account's second factors, with an email to its owner. The web console and the API share it.
 
 use quorid_directory::{ObjectSelector, RequestId};
-use quorid_outbound::mail::{Email, EmailError};
+use quorid_outbound::email::{Email, EmailError};
 use quorid_service::{AtRevision, Caller, SecondFactorReset, ServiceError};
 use tracing::{info, warn};
 

@@ -21,7 +21,7 @@ pub mod servers;
 mod site;
 mod sources;
 mod test_delivery;
-mod test_mail;
+mod test_email;
 
 use std::sync::Arc;
 
@@ -30,7 +30,7 @@ use quorid_net::{
     ports::{LargeResponseLimit, ReverseProxyPortSettings, ShutdownPhase},
     tls::CertificateExpiryMonitor,
 };
-use quorid_outbound::mail::{EmailClient, EmailSettings, Mailer};
+use quorid_outbound::email::{EmailClient, EmailSettings, Mailer};
 use quorid_runtime::{
     access::AccessMode,
     seams::{Clock, Executor},
@@ -44,7 +44,7 @@ pub use self::providers::provider_settings;
 pub use self::{
     callers::{caller, caller_of, caller_without_certificate, login},
     servers::StatusCache,
-    test_mail::TestEmailError,
+    test_email::TestEmailError,
 };
 use crate::{backups::BackupPlaces, metrics::Metrics};
 

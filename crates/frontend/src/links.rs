@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-pub use quorid_outbound::mail::invitations::NO_SMTP_SERVER;
+pub use quorid_outbound::email::invitations::NO_SMTP_SERVER;
 use quorid_service::{Issuer, SsoAvailability};
 
 use super::Frontend;

@@ -1,6 +1,6 @@
 //! Metrics of a server, which Prometheus reads at `/metrics`.
 
-mod deliveries;
+mod provisioning;
 mod recent_statistics;
 mod registry;
 mod sources;

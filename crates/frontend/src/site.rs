@@ -8,7 +8,7 @@ use quorid_formats::backup_key::BackupPublicKey;
 use quorid_languages::Language;
 use quorid_outbound::{
     bucket,
-    mail::{EmailSettings, MailTlsMode},
+    email::{EmailSettings, MailTlsMode},
 };
 use quorid_service::{
     AtRevision, Caller, ServiceError, SiteUpdate, SsoUpdate, SsoUpdateError, secret_fingerprint,

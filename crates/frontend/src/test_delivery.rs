@@ -1,7 +1,7 @@
 //! Test messages, by which admins check a provisioning target. The web console and the API share them.
 
 use quorid_directory::{ObjectSelector, provisioning::Protocol};
-use quorid_outbound::deliveries::{Findings, TestError};
+use quorid_outbound::provisioning::{Findings, TestError};
 use quorid_service::{Caller, provisioning::Error};
 
 use super::Frontend;
@@ -19,6 +19,6 @@ impl Frontend {
             .deliveries()
             .test_target(caller, app, protocol)
             .await?;
-        Ok(quorid_outbound::deliveries::test(&self.service, &self.apps, target).await)
+        Ok(quorid_outbound::provisioning::test(&self.service, &self.apps, target).await)
     }
 }

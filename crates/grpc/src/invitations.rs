@@ -5,7 +5,7 @@ use quorid_api::proto::{
     HoldRequest, HoldResponse, SharedMailSettings, SharedSettings, TakeRequest, TakeResponse,
     invitations_server::Invitations,
 };
-use quorid_outbound::mail::EmailSettings;
+use quorid_outbound::email::EmailSettings;
 use quorid_service::{Exchange, InvitationId, InviteCommandMessage};
 use tonic::{Request, Response, Status};
 

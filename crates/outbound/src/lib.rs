@@ -5,10 +5,10 @@
 
 pub mod acme;
 pub mod bucket;
-pub mod deliveries;
+pub mod email;
 pub mod logout_notices;
-pub mod mail;
 pub mod oauth;
+pub mod provisioning;
 
 use std::time::Duration;
 

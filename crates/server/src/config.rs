@@ -23,7 +23,7 @@ use quorid_net::{
 };
 pub use quorid_node::Timing;
 use quorid_oidc::OidcIssuerUrl;
-use quorid_outbound::mail::EmailSettings;
+use quorid_outbound::email::EmailSettings;
 use quorid_passwords::PasswordSettings;
 use quorid_runtime::{
     access::AccessMode, audit::AuditLogDestination, http_client::Proxy, source::IpNetwork,
@@ -317,7 +317,7 @@ impl ValidatedServerConfig {
             join,
             form_alone: settings.form_alone.unwrap_or(false),
             supports: FeatureLevel::SUPPORTED,
-            delivery_repeat: quorid_outbound::deliveries::REPEAT_AFTER,
+            delivery_repeat: quorid_outbound::provisioning::REPEAT_AFTER,
             tls: tls(settings.tls)?,
             certificate_warning_days: bounded!(certificate_warning_days, 30, 0..=3_650),
             access: settings.access.unwrap_or_default(),

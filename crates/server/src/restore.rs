@@ -2,10 +2,10 @@
 //! from a data directory of format version 1.
 
 mod certificates;
-mod deliveries;
 mod format_one;
 mod invitations;
 mod later;
+mod provisioning;
 pub mod rebuild;
 pub(crate) mod sessions;
 
@@ -260,7 +260,7 @@ fn install(
     let summary = make(directory, replacement, server, options, |state| {
         load(state)?;
         invitations::fail_queued(state)?;
-        deliveries::pause_all(state)?;
+        provisioning::pause_all(state)?;
         certificates::revoke(state, &options.revocations)?;
         restored_certificates = state.read()?.certificates()?;
         sessions::end_all(state, options.now)?;

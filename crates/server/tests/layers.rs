@@ -271,7 +271,7 @@ fn only_the_network_seam_opens_connections() {
         }
     }
     connecting.sort();
-    assert_eq!(connecting, ["outbound/mail/smtp.rs", "runtime/seams.rs"]);
+    assert_eq!(connecting, ["outbound/email/smtp.rs", "runtime/seams.rs"]);
 }
 
 /// Standard modules and crates that open files. Clippy can forbid single functions, but not a

@@ -3,7 +3,7 @@
 
 pub(crate) mod account_invitations;
 pub(crate) mod domain_change;
-pub(crate) mod dormancy;
+pub(crate) mod inactivity;
 pub(crate) mod last_login;
 pub(crate) mod owner_notices;
 pub(crate) mod recipient;

@@ -34,7 +34,7 @@ pub use self::{
             InvitationOccasion, InvitationOutcome, InvitationQuery, ShownInvitation,
         },
         domain_change::DomainChange,
-        dormancy::{InactiveAccount, InactivityReport},
+        inactivity::{InactiveAccount, InactivityReport},
         owner_notices::{CredentialChange, OwnerNotice},
         recipient::Recipient,
     },

@@ -7,12 +7,12 @@ use quorid_api::{AccountName, Read};
 
 use crate::{
     commands::{
-        account::{
+        get::{self, ListObjectsArgs},
+        user::{
             create::{self, CreateAccountArgs},
             delete::{self, DeleteAccountArgs},
             disable, lookup, modify,
         },
-        get::{self, ListObjectsArgs},
     },
     shared::{
         assignment::InitialAttributes,

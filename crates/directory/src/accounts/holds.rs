@@ -251,7 +251,7 @@ fn writer_of<O: ObjectView>(
     account: &DirectoryObject,
     record: &ChangeRecord,
 ) -> Result<Option<Hold>, O::Error> {
-    if record.stamp.is_by_server() && record.reason == dormancy::REASON {
+    if record.stamp.is_by_server() && record.reason == inactivity::REASON {
         return Ok(Some(Hold::Inactivity));
     }
     // Below the feature level of holds, a sync marks the users whom it disables.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorid_directory::{Expiring, Time};
 use quorid_languages::Language;
-use quorid_outbound::mail::{self, Email};
+use quorid_outbound::email::{self, Email};
 use quorid_service::{IfNotLeader, Recipient, ServiceError, SsoUpdateError};
 use tracing::{info, warn};
 
@@ -88,7 +88,7 @@ pub(crate) fn sentence(expiring: &Expiring, now: Time) -> String {
     } else {
         "expires"
     };
-    let time = mail::utc(expiring.expires).strftime("%F %H:%M UTC");
+    let time = email::utc(expiring.expires).strftime("%F %H:%M UTC");
     format!("{} {verb} on {time}", expiring.item)
 }
 

@@ -9,7 +9,7 @@ use quorid_runtime::audit::AuditMetrics;
 use quorid_service::{FailedLoginCounts, RaftRole, ServerStatus};
 
 use super::{
-    deliveries::Deliveries,
+    provisioning::Deliveries,
     recent_statistics::LastHourServerStatistics,
     registry::{Registry, Sampled as _},
     sources::Sources,

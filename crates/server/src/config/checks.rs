@@ -13,7 +13,7 @@ use quorid_net::{
     ports::ReverseProxyPortSettings,
     tls::{PublicCertPaths, ServerTlsFilePaths},
 };
-use quorid_outbound::mail::{EmailSettings, INVITATIONS_PER_MINUTE_MAX};
+use quorid_outbound::email::{EmailSettings, INVITATIONS_PER_MINUTE_MAX};
 use quorid_passwords::{ITERATIONS_MAX, MEMORY_KIB_MAX, PARALLELISM_MAX, PasswordSettings};
 use quorid_runtime::traces::TraceExportSettings;
 

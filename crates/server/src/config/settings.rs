@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use quorid_net::named_server::NamedServer;
 use quorid_node::RaftTimingPreset;
-use quorid_outbound::mail::MailTlsMode;
+use quorid_outbound::email::MailTlsMode;
 use quorid_runtime::{access::AccessMode, audit::AuditLogDestination};
 use serde::Deserialize;
 

@@ -20,9 +20,9 @@ use quorid_net::{
 };
 use quorid_node::{ClusterNodeConfig, ObservedCluster, RaftNode, StartingClusterNode, peer_port};
 use quorid_outbound::{
-    deliveries::Dispatcher,
+    email::{self, Mailer, invitations::InvitationSender},
     logout_notices::BackchannelLogoutSender,
-    mail::{self, Mailer, invitations::InvitationSender},
+    provisioning::Dispatcher,
 };
 use quorid_passwords::HashPool;
 use quorid_runtime::{
@@ -285,7 +285,7 @@ impl RunningServer {
         frontend.serve_status_requests();
         let backups = ScheduledBackups::start(&node, &frontend, &config);
         let links = Arc::downgrade(&frontend);
-        let notices = mail::notices::run(
+        let notices = email::notices::run(
             Arc::downgrade(&frontend.service),
             Arc::clone(&frontend.mailer),
             Box::new(move |path| Some(links.upgrade()?.emailed_page(path))),
@@ -300,7 +300,7 @@ impl RunningServer {
         };
         threads.spawn(invitations.run());
         let links = Arc::downgrade(&frontend);
-        let group_emails = mail::groups::GroupEmailSender {
+        let group_emails = email::groups::GroupEmailSender {
             service: Arc::downgrade(&frontend.service),
             mailer: Arc::clone(&frontend.mailer),
             url: Box::new(move |path| Some(links.upgrade()?.emailed_page(path))),

@@ -3,11 +3,11 @@
 mod apis;
 mod apps;
 mod browsers;
+pub(crate) mod email;
 mod large_directories;
 mod lifecycle;
 mod links;
 mod lists;
-pub(crate) mod mail;
 mod passwords;
 mod permissions;
 pub(crate) mod sources;
@@ -392,7 +392,7 @@ async fn an_import_creates_new_groups_only_if_asked_to() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_ends_with_a_button_that_invites_the_new_users() {
-    let (server, mut emails) = mail::with_notices().await;
+    let (server, mut emails) = email::with_notices().await;
     create_ana(&server).await;
     let mut groups = GroupsClient::new(server.connect_as_admin().await);
     let managers = groups.create_group(group("managers", Some("user_manager")));
@@ -419,7 +419,7 @@ async fn an_import_ends_with_a_button_that_invites_the_new_users() {
         page_with(&server, "/console/import", &cookie, text).await;
     }
 
-    let invitation = mail::next(&mut emails).await;
+    let invitation = email::next(&mut emails).await;
     assert!(invitation.contains("ben@example.org"), "{invitation}");
 }
 

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::sleep;
 use tracing::debug;
 
-use crate::{DirectoryService, accounts::dormancy::Sweep};
+use crate::{DirectoryService, accounts::inactivity::Sweep};
 
 /// Interval at which the leader looks for work.
 const INTERVAL: Duration = Duration::from_secs(10);

@@ -217,8 +217,8 @@ routes! {
     Roles for Admins { GET: permissions::page(visit).await?, POST: permissions::change(visit).await? }
     Requirements for Admins { GET: requirements::page(visit).await?, POST: requirements::change(visit).await? }
     Appearance for Admins { GET | POST: appearance::show(visit)? }
-    Email for Admins { GET | POST: mail::answer(visit).await? }
-    SmtpServer for Admins { GET | POST: mail::settings(visit).await? }
+    Email for Admins { GET | POST: email::answer(visit).await? }
+    SmtpServer for Admins { GET | POST: email::settings(visit).await? }
     Backups for Admins { GET | POST: backups::answer(visit).await? }
     BackupSettings for Admins { GET | POST: backups::settings(visit).await? }
     Domain for Admins { GET | POST: domain::answer(visit).await? }

@@ -4,7 +4,7 @@
 pub(crate) mod appearance;
 pub(crate) mod backups;
 pub(crate) mod domain;
-pub(crate) mod mail;
+pub(crate) mod email;
 pub(crate) mod sources;
 
 use http::StatusCode;

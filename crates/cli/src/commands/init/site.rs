@@ -7,7 +7,7 @@ use quorid_api::{
 };
 use quorid_directory::{AttributeSyntax, SsoConfiguration};
 use quorid_oidc::OidcIssuerUrl;
-use quorid_outbound::mail::MailTlsMode;
+use quorid_outbound::email::MailTlsMode;
 use quorid_server::config::MailConfigSection;
 
 use crate::shared::{

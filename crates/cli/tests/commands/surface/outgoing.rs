@@ -33,10 +33,10 @@ const SENDERS: [(&str, Option<&str>); 12] = [
     // AWS defines these requests, and `make recovery-test` sends them to a mock.
     ("outbound/src/bucket/role.rs", None),
     (
-        "outbound/src/deliveries/scim/remote.rs",
+        "outbound/src/provisioning/scim/remote.rs",
         Some("scim-requests.txt"),
     ),
-    ("outbound/src/deliveries/webhook.rs", Some("webhooks.txt")),
+    ("outbound/src/provisioning/webhook.rs", Some("webhooks.txt")),
     ("outbound/src/logout_notices.rs", Some("logout-notices.txt")),
     // RFC 6749 defines these requests, and the tests of the file compare them byte for byte.
     ("outbound/src/oauth.rs", None),
@@ -138,7 +138,7 @@ async fn webhooks_stay() {
     // A new cluster has neither a gap nor a lower level. The samples of these two are in the tests of `message.rs`.
     // A restore is not among the stored changes, from which webhooks are made.
     facts.assert_cover(
-        "outbound/src/deliveries/webhook",
+        "outbound/src/provisioning/webhook",
         &["gap", "level", "restore", "webhooks_lost"],
     );
     assert_kept(
@@ -213,7 +213,7 @@ async fn requests_to_scim_targets_stay() {
         false groups invalidPath meta mutability nextCursor noTarget object_refused patch receiver_compared resources \
         supported totalResults";
     facts.assert_cover(
-        "outbound/src/deliveries/scim/",
+        "outbound/src/provisioning/scim/",
         &not_sent.split(' ').collect::<Vec<_>>(),
     );
     assert_kept(

@@ -6,7 +6,7 @@ use quorid_api::proto::{Account, CreateAccountRequest, groups_client::GroupsClie
 use quorid_runtime::access::AccessMode;
 use tokio::time::timeout;
 
-use super::{OWN, create_ana, hidden, log_in, mail, set, status};
+use super::{OWN, create_ana, email, hidden, log_in, set, status};
 use crate::{
     permissions::{group, join},
     support::{TestServer, accounts},
@@ -62,7 +62,7 @@ async fn a_user_manager_saves_a_rule_after_its_preview() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_inactive_user_gets_an_email_once_an_admin_has_approved_the_list() {
-    let (server, mut emails) = mail::with_notices().await;
+    let (server, mut emails) = email::with_notices().await;
     create_ana(&server).await;
     give_ana(&server, "user_manager").await;
     let admin = server.connect_as_admin().await;

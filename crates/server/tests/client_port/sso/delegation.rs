@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use quorid_api::proto::{Attribute, groups_client::GroupsClient};
-use quorid_outbound::mail::MailTlsMode;
+use quorid_outbound::email::MailTlsMode;
 use tokio::{sync::mpsc::UnboundedReceiver, time::timeout};
 
 use super::{
     browser::{SsoTestBrowser, between},
     testbed::{ISSUER, SsoTestbed, create},
 };
-use crate::{console::mail::with_email, permissions::group};
+use crate::{console::email::with_email, permissions::group};
 
 const REQUESTS: &str = "/console/requests";
 const APPS: &str = "/console/apps";

@@ -16,7 +16,7 @@ use super::{
     testbed::{SsoTestbed, document},
 };
 use crate::{
-    console::mail,
+    console::email,
     support::{TestServer, request_id},
 };
 
@@ -80,7 +80,7 @@ async fn the_app_decides_then_the_account_then_the_browser_then_the_setting() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_language_of_an_app_holds_through_its_login_and_nowhere_else() {
-    let (server, mut emails) = mail::with_notices().await;
+    let (server, mut emails) = email::with_notices().await;
     let testbed = SsoTestbed::with(vec![server]).await;
     testbed.set("gitea", "needs_second_factor", "true").await;
     let mut browser = testbed.browser();
@@ -99,9 +99,9 @@ async fn the_language_of_an_app_holds_through_its_login_and_nowhere_else() {
     assert_eq!(language(&page), "de");
     let text = next_text(&mut emails).await;
     assert!(text.starts_with("Hallo Ana,"), "{text}");
-    assert_eq!(language_at(&mut forgetful, mail::link(&text)).await, "de");
+    assert_eq!(language_at(&mut forgetful, email::link(&text)).await, "de");
     let mut elsewhere = testbed.browser();
-    assert_eq!(language_at(&mut elsewhere, mail::link(&text)).await, "en");
+    assert_eq!(language_at(&mut elsewhere, email::link(&text)).await, "en");
 
     let moment = browser.clone().send_form(&login, "Anmelden", &ANA).await;
     assert!(moment.body().contains("Einen Moment"), "{moment:?}");
@@ -165,7 +165,7 @@ async fn names_stay_text_in_every_language() {
 
 /// Returns the decoded text part of the next email.
 async fn next_text(emails: &mut UnboundedReceiver<String>) -> String {
-    let email = mail::next(emails).await;
+    let email = email::next(emails).await;
     let part = between(&email, "Content-Type: text/plain", "\r\n--").expect("a text part");
     let (head, body) = part.split_once("\r\n\r\n").expect("a body");
     let bytes = if head.contains("Encoding: base64") {
@@ -183,7 +183,7 @@ async fn next_text(emails: &mut UnboundedReceiver<String>) -> String {
 #[tokio::test(flavor = "multi_thread")]
 async fn emails_have_the_language_of_the_account_and_name_the_site() {
     const SITE: &str = "<b>=1+1";
-    let (server, mut emails) = mail::with_notices().await;
+    let (server, mut emails) = email::with_notices().await;
     let testbed = SsoTestbed::with(vec![server]).await;
     let name = ChangeSsoRequest {
         name: Some(SITE.to_owned()),
@@ -210,7 +210,7 @@ async fn emails_have_the_language_of_the_account_and_name_the_site() {
         text.starts_with("Bonjour Ana,\n\nNous avons") && text.contains(SITE),
         "{text}"
     );
-    assert_eq!(stranger.open(mail::link(&text)).await.page().0, 200);
+    assert_eq!(stranger.open(email::link(&text)).await.page().0, 200);
 
     let reset = ResetFactorsRequest {
         account: "accounts/login:ana".to_owned(),

@@ -1,13 +1,13 @@
 //! Tests of the ways in which users get through the login page.
 
 use http::header;
-use quorid_outbound::mail::MailTlsMode;
+use quorid_outbound::email::MailTlsMode;
 use quorid_runtime::access::AccessMode;
 use quorid_server::config::ServerSettings;
 
 use super::{browser::between, testbed::SsoTestbed};
 use crate::{
-    console::mail,
+    console::email,
     support::{TestServer, change_setting},
 };
 
@@ -120,7 +120,7 @@ async fn a_page_left_open_leads_to_the_app_while_its_redirect_uri_is_registered(
 
 #[tokio::test]
 async fn a_forgotten_password_ends_at_the_app_with_or_without_the_link() {
-    let (server, mut emails) = mail::with_email(MailTlsMode::Implicit).await;
+    let (server, mut emails) = email::with_email(MailTlsMode::Implicit).await;
     let testbed = SsoTestbed::with(vec![server]).await;
     let mut browser = testbed.browser();
     let (_, page) = browser.open(&testbed.gitea.authorization(&[])).await.page();
@@ -142,14 +142,14 @@ async fn a_forgotten_password_ends_at_the_app_with_or_without_the_link() {
     );
     browser.clone().press(&page, "Log in", &ANA).await.code();
     browser
-        .use_link(mail::link(&mail::next(&mut emails).await))
+        .use_link(email::link(&email::next(&mut emails).await))
         .await
         .code();
 }
 
 #[tokio::test]
 async fn the_help_page_offers_what_works_at_the_site_and_leads_back_to_the_app() {
-    let (with_email, _emails) = mail::with_email(MailTlsMode::Implicit).await;
+    let (with_email, _emails) = email::with_email(MailTlsMode::Implicit).await;
     let off = |settings: &mut ServerSettings| settings.console = Some(false);
     for (server, sends_email) in [
         (with_email, true),

@@ -19,7 +19,7 @@ use super::{
     testbed,
 };
 use crate::{
-    console::mail,
+    console::email,
     ldap::client::LdapTestClient,
     support::{LDAP_BASE, accounts, change_setting, wait_until, with_login},
 };
@@ -149,7 +149,7 @@ impl Holder {
             visitor,
             password_token: password_token.map(|created| created.into_inner().text),
             trusted_token: admin_token(site, &name, "read").await,
-            link: mail::link(&link.expect("created").into_inner().url).to_owned(),
+            link: email::link(&link.expect("created").into_inner().url).to_owned(),
             bind,
             totp,
             name,

@@ -16,7 +16,7 @@ use quorid_directory::{
 use quorid_factors::PasskeyError;
 use quorid_frontend::links::WELCOME;
 use quorid_languages::Language;
-use quorid_outbound::mail::{EmailClient, EmailError};
+use quorid_outbound::email::{EmailClient, EmailError};
 use quorid_service::{
     Caller, ChangeRequest, LoginCredentials, NewTokenWithSecret, PasswordChange,
     PasswordResetLinkAccount, PasswordResetLinkEmail, Recipient, SecondFactorError, ServiceError,

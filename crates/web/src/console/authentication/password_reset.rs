@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use quorid_languages::Language;
-use quorid_outbound::mail::{Email, EmailClient, EmailError, PAUSES};
+use quorid_outbound::email::{Email, EmailClient, EmailError, PAUSES};
 use quorid_service::{Caller, PasswordResetLinkEmail};
 use tokio::time::sleep;
 use tracing::{info, warn};

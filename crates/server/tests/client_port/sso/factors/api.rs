@@ -6,7 +6,7 @@ use quorid_api::proto::{
     validate_request::Request as Change, validate_response::Result as Validated,
 };
 use quorid_factors::TestAuthenticator;
-use quorid_outbound::mail::MailTlsMode;
+use quorid_outbound::email::MailTlsMode;
 use quorid_runtime::access::AccessMode;
 use tonic::Code;
 
@@ -14,7 +14,7 @@ use super::{
     LOGIN, TestTotpApp, add_passkey, ana_with_totp, assert_logged_in, enter_code, second_page,
 };
 use crate::{
-    console::{create_ana, mail},
+    console::{create_ana, email},
     sso::testbed::SsoTestbed,
     support::{TestServer, refusal, request_id},
 };
@@ -101,7 +101,7 @@ async fn the_list_has_factors_unused_codes_devices_and_the_lock_of_codes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reset_emails_the_owner_and_its_retry_keeps_newer_factors() {
-    let (server, mut emails) = mail::with_email(MailTlsMode::Starttls).await;
+    let (server, mut emails) = email::with_email(MailTlsMode::Starttls).await;
     let (testbed, _, _) = ana_with_totp(SsoTestbed::with(vec![server]).await).await;
     assert!(dry_run_finds_factors(&testbed).await);
     assert_eq!(factors_of_ana(&testbed).await.factors.len(), 1);
@@ -117,7 +117,7 @@ async fn a_reset_emails_the_owner_and_its_retry_keeps_newer_factors() {
         mail_error: String::new(),
     };
     assert_eq!(first, expected);
-    let text = mail::next(&mut emails).await;
+    let text = email::next(&mut emails).await;
     for part in [
         "To: ana@example.org",
         "Subject: Your MFA methods were reset",
@@ -140,7 +140,7 @@ async fn a_reset_emails_the_owner_and_its_retry_keeps_newer_factors() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reset_is_valid_if_its_email_is_refused_and_says_why() {
-    let (server, emails) = mail::with_email(MailTlsMode::Implicit).await;
+    let (server, emails) = email::with_email(MailTlsMode::Implicit).await;
     let (testbed, _, _) = ana_with_totp(SsoTestbed::with(vec![server]).await).await;
     testbed.set("ana", "mail", "gone@example.org").await;
 

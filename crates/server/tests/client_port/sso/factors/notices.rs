@@ -6,7 +6,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 
 use super::ana_with_totp;
 use crate::{
-    console::mail,
+    console::email,
     ldap::client::LdapTestClient,
     sso::{browser::between, testbed::SsoTestbed},
     support::{accounts, request_id},
@@ -14,7 +14,7 @@ use crate::{
 
 /// Returns recipient and subject of the next email.
 async fn next(emails: &mut UnboundedReceiver<String>) -> String {
-    let email = mail::next(emails).await;
+    let email = email::next(emails).await;
     ["To: ", "Subject: "]
         .map(|name| between(&email, name, "\r").expect("a header"))
         .join(" ")
@@ -22,7 +22,7 @@ async fn next(emails: &mut UnboundedReceiver<String>) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_change_of_a_factor_a_password_or_an_address_is_emailed_once() {
-    let (server, mut emails) = mail::with_notices().await;
+    let (server, mut emails) = email::with_notices().await;
     let (testbed, ..) = ana_with_totp(SsoTestbed::with(vec![server]).await).await;
     assert_eq!(
         next(&mut emails).await,
@@ -64,7 +64,7 @@ async fn each_change_of_a_factor_a_password_or_an_address_is_emailed_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn repeated_changes_do_not_flood_a_mailbox() {
-    let (server, mut emails) = mail::with_notices().await;
+    let (server, mut emails) = email::with_notices().await;
     let testbed = SsoTestbed::with(vec![server]).await;
     for to in ["lima", "ana", "lima", "ana", "lima", "last"] {
         testbed

@@ -5,7 +5,7 @@ use quorid_api::proto::{
     LdapSourceSettings, SetSourceRequest, SourceSettings, sources_client::SourcesClient,
 };
 use quorid_factors::TestAuthenticator;
-use quorid_outbound::mail::MailTlsMode;
+use quorid_outbound::email::MailTlsMode;
 
 use super::{
     LOGIN, add_passkey, assert_logged_in, assert_page, passkey_options,
@@ -13,7 +13,7 @@ use super::{
     step_up::{MFA, REFUSED, assert_no_step_up, link},
 };
 use crate::{
-    console::mail,
+    console::email,
     sso::{
         browser::{SsoTestBrowser, TestBrowserRedirectEnd, between},
         testbed::{ISSUER, SsoTestbed},
@@ -93,7 +93,7 @@ async fn an_admins_link_confirms_a_method_once_and_only_in_its_browser() {
 
 #[tokio::test]
 async fn an_emailed_link_says_where_the_password_is_reset_and_leads_to_the_app() {
-    let (server, mut emails) = mail::with_email(MailTlsMode::Implicit).await;
+    let (server, mut emails) = email::with_email(MailTlsMode::Implicit).await;
     let testbed = SsoTestbed::with(vec![server]).await;
     let mut browser = testbed.browser();
     let (_, page) = browser.open("/console/forgotten").await.page();
@@ -118,9 +118,9 @@ async fn an_emailed_link_says_where_the_password_is_reset_and_leads_to_the_app()
     browser
         .press(&page, "Send the link", &[("name", "ana")])
         .await;
-    let emailed = mail::next(&mut emails).await;
+    let emailed = email::next(&mut emails).await;
     assert!(emailed.contains("Change it there"), "{emailed}");
-    let (_, page) = browser.open(mail::link(&emailed)).await.page();
+    let (_, page) = browser.open(email::link(&emailed)).await.page();
     let (_, page) = browser.press(&page, "Continue", &[]).await.page();
 
     let code = log_in(&mut browser, &page, &mut passkey).await.code();

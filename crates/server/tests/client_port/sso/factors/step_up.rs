@@ -2,7 +2,7 @@
 
 use quorid_api::proto::{CreatePasswordLinkRequest, tokens_client::TokensClient};
 use quorid_factors::TestAuthenticator;
-use quorid_outbound::mail::MailTlsMode;
+use quorid_outbound::email::MailTlsMode;
 use serde_json::{Value, json};
 
 use super::{
@@ -12,7 +12,7 @@ use super::{
     second_page,
 };
 use crate::{
-    console::mail,
+    console::email,
     sso::{
         apis::Apis,
         browser::{SsoTestBrowser, between},
@@ -35,7 +35,7 @@ fn link_request(username: &str) -> CreatePasswordLinkRequest {
 pub(super) async fn link(testbed: &SsoTestbed, username: &str) -> String {
     let mut tokens = TokensClient::new(testbed.admin.clone());
     let link = tokens.create_password_link(link_request(username)).await;
-    mail::link(&link.expect("created").into_inner().url).to_owned()
+    email::link(&link.expect("created").into_inner().url).to_owned()
 }
 
 /// Returns the claim `acr` of a login that does not ask for one.
@@ -128,7 +128,7 @@ async fn an_exchange_does_not_make_an_unconfirmed_factor_count_at_another_api() 
 
 #[tokio::test]
 async fn an_emailed_link_leads_through_the_enrolment_to_the_app() {
-    let (server, mut emails) = mail::with_email(MailTlsMode::Implicit).await;
+    let (server, mut emails) = email::with_email(MailTlsMode::Implicit).await;
     let testbed = SsoTestbed::with(vec![server]).await;
     let step_up = testbed.gitea.authorization(&[MFA, ("max_age", "0")]);
     let mut browser = testbed.browser();
@@ -142,9 +142,9 @@ async fn an_emailed_link_leads_through_the_enrolment_to_the_app() {
     browser
         .press(&page, "Send the link", &[("name", "ana")])
         .await;
-    let emailed = mail::next(&mut emails).await;
+    let emailed = email::next(&mut emails).await;
     assert!(emailed.contains(&format!("{ISSUER}/console/")), "{emailed}");
-    let (_, page) = browser.use_link(mail::link(&emailed)).await.page();
+    let (_, page) = browser.use_link(email::link(&emailed)).await.page();
     let code = enrol_and_continue(&testbed, &mut browser, &page).await;
 
     assert_eq!(
@@ -192,7 +192,7 @@ async fn a_link_of_the_account_itself_or_of_another_user_confirms_nothing() {
         .await;
     assert_logged_in(
         browser
-            .use_link(mail::link(&own.expect("created").into_inner().url))
+            .use_link(email::link(&own.expect("created").into_inner().url))
             .await,
     );
 

@@ -6,7 +6,7 @@ use quorid_directory::DeliveryOutcome;
 use tokio::time::Instant;
 
 use crate::{
-    mail::{EmailError, Step},
+    email::{EmailError, Step},
     reason,
 };
 

@@ -18,7 +18,7 @@ use super::{
     round::Sender,
     search::{Listing, Lookup},
 };
-use crate::deliveries::{
+use crate::provisioning::{
     failure::{Blame, Failure},
     worker::Stop,
 };

@@ -3,7 +3,7 @@
 use quorid_languages::Language;
 use quorid_service::{InvitationEmail, InvitationOccasion};
 
-use crate::mail::{Brand, Email};
+use crate::email::{Brand, Email};
 
 /// `left_ms` is the time until the link expires.
 pub(super) fn compose(
@@ -58,7 +58,7 @@ mod tests {
     use quorid_service::{DomainChange, Recipient};
 
     use super::*;
-    use crate::mail::layout;
+    use crate::email::layout;
 
     const URL: &str = "https://id.example.org:8443/console/new-password/code";
 

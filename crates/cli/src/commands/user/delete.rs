@@ -4,7 +4,7 @@ use clap::Args;
 use quorid_api::DeleteAccount;
 
 use crate::{
-    commands::account::modify::{read_current_password, with_current_password},
+    commands::user::modify::{read_current_password, with_current_password},
     shared::{context::Context, errors::CommandResult, password::PasswordInputCliOptions},
 };
 

@@ -21,7 +21,7 @@ use super::{
     round::Sender,
     search::{Filter, Listing, Lookup},
 };
-use crate::deliveries::{
+use crate::provisioning::{
     failure::{Blame, Failure},
     worker::Stop,
 };

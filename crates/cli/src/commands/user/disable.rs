@@ -10,7 +10,7 @@ use quorid_plans::{
 use serde_json::json;
 
 use crate::{
-    commands::delivery::Receipt,
+    commands::provisioning::Receipt,
     shared::{
         context::Context,
         errors::CommandResult,

@@ -10,7 +10,7 @@ use std::{
 };
 
 use quorid_api::proto::{Account, Attribute, CreateAccountRequest, groups_client::GroupsClient};
-use quorid_outbound::mail::MailTlsMode;
+use quorid_outbound::email::MailTlsMode;
 use quorid_runtime::access::AccessMode;
 use quorid_server::config::TlsConfigSection;
 use rustls::ServerConfig;

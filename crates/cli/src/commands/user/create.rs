@@ -6,8 +6,8 @@ use quorid_plans::names::values;
 
 use crate::{
     commands::{
-        account::operating_user,
         invitation::{self, SendOptions},
+        user::operating_user,
     },
     shared::{
         assignment::{InitialAttributes, looks_like_assignment},

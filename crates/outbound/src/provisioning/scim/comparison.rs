@@ -12,7 +12,7 @@ use quorid_directory::{
 use tracing::{info, warn};
 
 use super::{PAGE, Queue, Task, lists::Lists, round::Sender};
-use crate::deliveries::worker::Stop;
+use crate::provisioning::worker::Stop;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Pause after lists that could not be read.

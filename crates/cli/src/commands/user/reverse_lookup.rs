@@ -6,7 +6,7 @@ use quorid_formats::parse_uuid;
 use uuid::Uuid;
 
 use crate::{
-    commands::account::lookup,
+    commands::user::lookup,
     shared::{consistency::ConsistencyOptions, context::Context, errors::CommandResult},
 };
 

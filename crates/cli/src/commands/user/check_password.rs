@@ -4,7 +4,7 @@ use clap::Args;
 use quorid_api::AccountName;
 
 use crate::{
-    commands::account::modify::read_current_password,
+    commands::user::modify::read_current_password,
     shared::{
         consistency::ConsistencyOptions,
         context::Context,

@@ -9,7 +9,7 @@ use quorid_api::{ListFactorsResponse, NewPasswordLink};
 use quorid_lab::table::TextTable;
 use serde_json::{Value, json};
 
-use crate::commands::account::password_link;
+use crate::commands::user::password_link;
 use crate::shared::{
     consistency::ConsistencyOptions,
     context::Context,

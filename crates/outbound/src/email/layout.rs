@@ -4,7 +4,7 @@ use askama::Template;
 use lettre::message::{Attachment, MultiPart, SinglePart, header::ContentType};
 use quorid_directory::RgbColor;
 
-use super::{Brand, Email, email::prose};
+use super::{Brand, Email, content::prose};
 
 /// Content id of the logo.
 const LOGO_ID: &str = "logo@quorid.invalid";

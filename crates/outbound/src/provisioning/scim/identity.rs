@@ -16,7 +16,7 @@ use super::{
     round::Sender,
     search::{Filter, Lookup},
 };
-use crate::deliveries::{
+use crate::provisioning::{
     failure::{Blame, Failure},
     worker::Stop,
 };

@@ -25,7 +25,7 @@ use super::{
     resource::FOREIGN_MEMBERS,
 };
 use crate::backoff;
-use crate::deliveries::{
+use crate::provisioning::{
     failure::{Blame, Failure},
     worker::{Stop, Worker},
 };

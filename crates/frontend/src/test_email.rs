@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use quorid_languages::Language;
-use quorid_outbound::mail::{Email, EmailError};
+use quorid_outbound::email::{Email, EmailError};
 use quorid_service::{Caller, ServiceError};
 use tokio::time::timeout;
 use tracing::{info, warn};

@@ -228,7 +228,7 @@ mod tests {
     };
 
     use super::*;
-    use crate::mail::{Brand, layout};
+    use crate::email::{Brand, layout};
 
     #[tokio::test(start_paused = true)]
     async fn a_deferred_notice_waits_longer_each_time_and_holds_up_no_other() {

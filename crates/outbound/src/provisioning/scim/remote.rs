@@ -10,8 +10,8 @@ use tokio::{sync::watch, time::Instant};
 use zeroize::Zeroizing;
 
 use crate::{
-    deliveries::failure::{Blame, Failure},
     oauth::{Credentials, TokenSource},
+    provisioning::failure::{Blame, Failure},
 };
 
 const MEDIA_TYPE: &str = "application/scim+json";

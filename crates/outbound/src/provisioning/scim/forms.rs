@@ -10,7 +10,7 @@ use super::{
     resource::{Attribute, Edit, FOREIGN_MEMBERS, Resource, compose, edits},
     search::{Filter, Lookup},
 };
-use crate::deliveries::failure::{Blame, Failure};
+use crate::provisioning::failure::{Blame, Failure};
 
 /// A way to send edits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

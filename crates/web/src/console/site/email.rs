@@ -3,7 +3,7 @@
 use http::StatusCode;
 use quorid_api::proto::{self, ChangeSiteRequest};
 use quorid_directory::MAIL;
-use quorid_outbound::mail::{EmailSettings, MailTlsMode};
+use quorid_outbound::email::{EmailSettings, MailTlsMode};
 use quorid_service::ServiceError;
 
 use crate::{

@@ -15,7 +15,7 @@ use super::{
     round::Sender,
     search::{Filter, Lookup},
 };
-use crate::deliveries::failure::{Blame, Failure};
+use crate::provisioning::failure::{Blame, Failure};
 
 impl Sender<'_> {
     /// Deactivates a user's accounts, and records all others. Fails while one of them is active, or

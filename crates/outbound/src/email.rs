@@ -1,7 +1,7 @@
 //! Sends email through the configured SMTP server. Without one, no email is sent.
 
 mod brand;
-mod email;
+mod content;
 pub mod groups;
 pub mod invitations;
 mod layout;
@@ -38,7 +38,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use self::smtp::{OutgoingEmail, Transport};
 pub use self::{
     brand::Brand,
-    email::Email,
+    content::Email,
     mailer::Mailer,
     settings::{
         EmailSettings, INVITATIONS_PER_MINUTE_MAX, InvalidEmailSetting, MailTlsMode, OauthSettings,

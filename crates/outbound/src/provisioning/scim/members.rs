@@ -9,7 +9,7 @@ use super::{
     resource::{Resource, entries, text},
     search::Lookup,
 };
-use crate::deliveries::failure::{Blame, Failure};
+use crate::provisioning::failure::{Blame, Failure};
 
 /// Maximum number of members in one request. AWS accepts no more.
 pub(super) const MEMBERS_MAX: usize = 100;

@@ -8,7 +8,7 @@ use quorid_api::{
     Error,
     proto::{ChangeSiteRequest, MailSettings, SiteSettings},
 };
-use quorid_outbound::mail::MailTlsMode;
+use quorid_outbound::email::MailTlsMode;
 use serde::Serialize;
 use serde_json::json;
 

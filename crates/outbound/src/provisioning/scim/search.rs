@@ -8,7 +8,7 @@ use super::{
     remote::{Kind, Remote, encode, no_scim},
     resource::{Resource, entries, text},
 };
-use crate::deliveries::failure::{Blame, Failure};
+use crate::provisioning::failure::{Blame, Failure};
 
 /// Number of resources that are asked for at once.
 const PAGE: usize = 100;

@@ -15,7 +15,7 @@ use super::{
     resource::{Attribute, Resource},
     search::{Filter, Listing, NOBODY},
 };
-use crate::deliveries::{
+use crate::provisioning::{
     Findings,
     failure::{Blame, Failure},
 };
