@@ -1,6 +1,6 @@
-//! Build script that sets two variables: `QUORID_VERSION`, the text of `quorid --version`, and `QUORID_COMMIT`, the
-//! commit that the program is built from (empty if unknown). The commit comes from the environment variable
-//! `QUORID_COMMIT`, or else from the repository that is checked out.
+//! Build script that sets two variables: `QUORID_VERSION`, the text of `quorid --version`, and
+//! `QUORID_COMMIT`, the commit that the program is built from (empty if unknown). The commit comes
+//! from the environment variable `QUORID_COMMIT`, or else from the repository that is checked out.
 
 use std::{env, path::Path, process::Command};
 
@@ -17,12 +17,14 @@ fn main() {
     println!("cargo:rustc-env=QUORID_VERSION={text}");
 }
 
-/// First nine digits of the checked-out Git commit, if this package is built in a clone of its repository.
+/// First nine digits of the checked-out Git commit, if this package is built in a clone of its
+/// repository.
 fn checked_out() -> Option<String> {
     // Report no commit unless Git tracks build.rs: the sources may have been copied into an
     // unrelated repository.
     git(&["ls-files", "--error-unmatch", "build.rs"])?;
-    // Git adds a line to `logs/HEAD` whenever another commit is checked out. Cargo then runs this build script again.
+    // Git adds a line to `logs/HEAD` whenever another commit is checked out. Cargo then runs this
+    // build script again.
     let log = git(&["rev-parse", "--git-path", "logs/HEAD"])?;
     if Path::new(&log).exists() {
         println!("cargo:rerun-if-changed={log}");

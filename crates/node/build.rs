@@ -14,7 +14,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(".quorid.peer.v1.SnapshotChunk")
         .bytes(".quorid.peer.v1.ProposeRequest")
         .extern_path(".quorid.state.v1", "::quorid_state::proto")
-        // These messages contain cluster secrets, so they get no `Debug` implementation, which would print them.
+        // These messages contain cluster secrets, so they get no `Debug` implementation, which
+        // would print them.
         .skip_debug([
             ".quorid.peer.v1.StoreSecretRequest",
             ".quorid.peer.v1.FetchSecretResponse",

@@ -1,4 +1,5 @@
-//! Fuzz target `forwarded_headers`. Its checks and initial inputs are in `quorid_net::ports::fuzzing`.
+//! Fuzz target `forwarded_headers`. Its checks and initial inputs are in
+//! `quorid_net::ports::fuzzing`.
 #![no_main]
 
 use quorid_net::ports::fuzzing::{check, seeds};

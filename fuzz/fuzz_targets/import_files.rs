@@ -1,4 +1,5 @@
-//! Fuzz target `import_files`. Its checks and initial inputs are in `quorid_cli::fuzzing::import_files`.
+//! Fuzz target `import_files`. Its checks and initial inputs are in
+//! `quorid_cli::fuzzing::import_files`.
 #![no_main]
 
 use quorid_cli::fuzzing::import_files::{check, seeds};

@@ -1,4 +1,5 @@
-//! Fuzz target `invitations`. Its checks and initial inputs are in `quorid_cli::fuzzing::invitations`.
+//! Fuzz target `invitations`. Its checks and initial inputs are in
+//! `quorid_cli::fuzzing::invitations`.
 #![no_main]
 
 use quorid_cli::fuzzing::invitations::{check, seeds};

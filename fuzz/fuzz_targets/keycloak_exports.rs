@@ -1,4 +1,5 @@
-//! Fuzz target `keycloak_exports`. Its checks and initial inputs are in `quorid_cli::fuzzing::keycloak_exports`.
+//! Fuzz target `keycloak_exports`. Its checks and initial inputs are in
+//! `quorid_cli::fuzzing::keycloak_exports`.
 #![no_main]
 
 use quorid_cli::fuzzing::keycloak_exports::{check, seeds};

@@ -1,4 +1,5 @@
-//! Fuzz target `log_entries`. Its checks and initial inputs are in `quorid_state::fuzzing::log_entries`.
+//! Fuzz target `log_entries`. Its checks and initial inputs are in
+//! `quorid_state::fuzzing::log_entries`.
 #![no_main]
 
 use quorid_state::fuzzing::log_entries::{check, seeds};

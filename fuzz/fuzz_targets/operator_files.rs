@@ -1,4 +1,5 @@
-//! Fuzz target `operator_files`. Its checks and initial inputs are in `quorid_cli::fuzzing::operator_files`.
+//! Fuzz target `operator_files`. Its checks and initial inputs are in
+//! `quorid_cli::fuzzing::operator_files`.
 #![no_main]
 
 use quorid_cli::fuzzing::operator_files::{check, seeds};

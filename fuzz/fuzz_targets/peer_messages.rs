@@ -1,4 +1,5 @@
-//! Fuzz target `peer_messages`. Its checks and initial inputs are in `quorid_node::fuzzing::peer_messages`.
+//! Fuzz target `peer_messages`. Its checks and initial inputs are in
+//! `quorid_node::fuzzing::peer_messages`.
 #![no_main]
 
 use quorid_node::fuzzing::peer_messages::{check, seeds};

@@ -1,4 +1,5 @@
-//! Fuzz target `server_answers`. Its checks and initial inputs are in `quorid_cli::fuzzing::server_answers`.
+//! Fuzz target `server_answers`. Its checks and initial inputs are in
+//! `quorid_cli::fuzzing::server_answers`.
 #![no_main]
 
 use quorid_cli::fuzzing::server_answers::{check, seeds};

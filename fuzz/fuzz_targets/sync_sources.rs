@@ -1,4 +1,5 @@
-//! Fuzz target `sync_sources`. Its checks and initial inputs are in `quorid_cli::fuzzing::sync_sources`.
+//! Fuzz target `sync_sources`. Its checks and initial inputs are in
+//! `quorid_cli::fuzzing::sync_sources`.
 #![no_main]
 
 use quorid_cli::fuzzing::sync_sources::{check, seeds};

@@ -2,12 +2,12 @@
 
 use std::{env, fs, path::PathBuf, process};
 
-/// Environment variable with the path of a directory. If it is set, a fuzz target writes its initial inputs there and
-/// ends.
+/// Environment variable with the path of a directory. If it is set, a fuzz target writes its
+/// initial inputs there and ends.
 const SEEDS_VARIABLE: &str = "QUORID_FUZZ_SEEDS";
 
-/// Writes the initial inputs of a fuzz target to files and ends the process, if the variable `QUORID_FUZZ_SEEDS` is
-/// set.
+/// Writes the initial inputs of a fuzz target to files and ends the process, if the variable
+/// `QUORID_FUZZ_SEEDS` is set.
 pub fn write_seeds(seeds: fn() -> Vec<Vec<u8>>) {
     let Some(folder) = env::var_os(SEEDS_VARIABLE).map(PathBuf::from) else {
         return;

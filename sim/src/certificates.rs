@@ -1,6 +1,6 @@
-//! TLS certificates for one simulated cluster. The keys are Ed25519, whose signatures always have the same length. With
-//! other keys, the random numbers that TLS draws itself would change the sizes of messages, and runs with the same seed
-//! would differ.
+//! TLS certificates for one simulated cluster. The keys are Ed25519, whose signatures always have
+//! the same length. With other keys, the random numbers that TLS draws itself would change the
+//! sizes of messages, and runs with the same seed would differ.
 
 use std::{fs, path::Path, time::Duration};
 
@@ -12,14 +12,16 @@ use rcgen::{
 };
 use tempfile::TempDir;
 
-/// Temporary folder with certificates and keys for a simulated cluster. It is deleted when this value is dropped.
+/// Temporary folder with certificates and keys for a simulated cluster. It is deleted when this
+/// value is dropped.
 pub(crate) struct SimCertificateFolder(TempDir);
 
 impl SimCertificateFolder {
     /// Creates a certificate authority, a certificate for each server, and one for an admin.
     pub(crate) fn make(servers: &[&str]) -> anyhow::Result<Self> {
-        // The folder's name contains the process id, so that concurrent runs use different names. If the name existed,
-        // tempfile would draw more random numbers from the seed, which would change the run.
+        // The folder's name contains the process id, so that concurrent runs use different names.
+        // If the name existed, tempfile would draw more random numbers from the seed, which would
+        // change the run.
         let folder = tempfile::Builder::new()
             .prefix(&format!("quorid-sim-{}-", std::process::id()))
             .tempdir()
@@ -73,7 +75,8 @@ impl SimCertificateFolder {
     }
 }
 
-/// Parameters of a TLS certificate. It is valid from 1970 on, because the simulated system clock begins there.
+/// Parameters of a TLS certificate. It is valid from 1970 on, because the simulated system clock
+/// begins there.
 fn params(name: &str, unit: &str, serial: u64) -> CertificateParams {
     let mut subject = DistinguishedName::new();
     subject.push(DnType::CommonName, name);

@@ -1,7 +1,8 @@
 //! A simulated machine that gets tokens for an API by the client credentials grant, over HTTP.
 //!
-//! In each round an admin gives the machine a client secret or a key, and revokes it again. The machine asks for tokens
-//! before, during and after the revocation, and sends one client assertion to several servers.
+//! In each round an admin gives the machine a client secret or a key, and revokes it again. The
+//! machine asks for tokens before, during and after the revocation, and sends one client assertion
+//! to several servers.
 
 use std::time::Duration;
 
@@ -29,9 +30,11 @@ use crate::{
 
 const API: &str = "billing";
 const MACHINE: &str = "reports";
-/// Address of the machine. Its revoked secrets count as wrong guesses, which must not delay the logins of users.
+/// Address of the machine. Its revoked secrets count as wrong guesses, which must not delay the
+/// logins of users.
 const FORWARDED_FOR: &str = "X-Forwarded-For: 192.0.2.8";
-/// Lifetimes of client assertions in seconds. The first ends during a run, and the second only by a wrong clock.
+/// Lifetimes of client assertions in seconds. The first ends during a run, and the second only by a
+/// wrong clock.
 const LIFETIMES_S: [u64; 3] = [3, 60, LONG_LIFETIME_S];
 /// A lifetime that exceeds every error of a clock.
 const LONG_LIFETIME_S: u64 = 600;
@@ -134,7 +137,8 @@ impl MachineWorkload {
         }
     }
 
-    /// Simulates the life of one credential. Returns `None` if faults prevent its creation or its revocation.
+    /// Simulates the life of one credential. Returns `None` if faults prevent its creation or its
+    /// revocation.
     async fn round(&mut self, there_is_time: &impl Fn() -> bool) -> Option<()> {
         let credential = self.create_credential(there_is_time).await?;
         let created = self.admin.last_revision();
@@ -236,7 +240,8 @@ impl MachineWorkload {
         answers.into()
     }
 
-    /// Sends one assertion to two servers, and after a pause to two servers again. At most one may answer with a token.
+    /// Sends one assertion to two servers, and after a pause to two servers again. At most one may
+    /// answer with a token.
     async fn use_assertion(&mut self) -> Vec<Answer> {
         self.replay_old_assertion().await;
         let lifetime_s = *self.chance.choose(&LIFETIMES_S);
@@ -277,7 +282,8 @@ impl MachineWorkload {
         answers
     }
 
-    /// Sends an assertion of an earlier round again. Its key is valid again, and its id may have been removed.
+    /// Sends an assertion of an earlier round again. Its key is valid again, and its id may have
+    /// been removed.
     async fn replay_old_assertion(&mut self) {
         if self.used.is_empty() {
             return;
@@ -337,7 +343,8 @@ impl MachineWorkload {
         let Some(response) = http::ask(server, TOKEN, &[FORWARDED_FOR], form).await else {
             return Answer::Unknown;
         };
-        // With the token in the trace, a signature that does not repeat fails the check of determinism.
+        // With the token in the trace, a signature that does not repeat fails the check of
+        // determinism.
         let (status, body) = (response.status(), &response.body);
         note!("{MACHINE} asks {server} for a token: {status} {body}");
         match (status, revision_of(body)) {
@@ -385,8 +392,8 @@ async fn create_service(
     }
 }
 
-/// Repeats a request of the admin until it is acknowledged, and returns its revision. Returns `None` if there is no
-/// more time.
+/// Repeats a request of the admin until it is acknowledged, and returns its revision. Returns
+/// `None` if there is no more time.
 async fn until_acknowledged(
     admin: &Client,
     request: &impl AsyncFn() -> Result<(), Error>,

@@ -71,7 +71,8 @@ pub(crate) fn connect_as(
     Client::new(config).context("a client")
 }
 
-/// Creates a test client. If the directory requires a login, the client also sends requests as accounts with roles.
+/// Creates a test client. If the directory requires a login, the client also sends requests as
+/// accounts with roles.
 pub(crate) fn worker(
     name: String,
     settings: &SimulationSettings,
@@ -106,16 +107,18 @@ fn habits() -> TestClientOptions {
     }
 }
 
-/// Time in ms for which a former leader is still checked for stale reads after another server was elected.
+/// Time in ms for which a former leader is still checked for stale reads after another server was
+/// elected.
 const PROBE_AFTER_MS: u64 = 500;
 /// Pause in ms between two checks for stale reads, while the leader stays the same.
 const PROBE_PAUSE_MS: u64 = 100;
 /// Deadline in ms for a read from the server that is checked for stale answers.
 const PROBE_MS: &[u64] = &[300];
 
-/// Searches for stale reads from a former leader. This test client changes accounts through the current leader, and
-/// reads them from the server that was elected last, until `there_is_time` returns false. Most reads follow directly
-/// after an election, when the old leader may not know of it yet.
+/// Searches for stale reads from a former leader. This test client changes accounts through the
+/// current leader, and reads them from the server that was elected last, until `there_is_time`
+/// returns false. Most reads follow directly after an election, when the old leader may not know of
+/// it yet.
 pub(crate) async fn probe(
     settings: &SimulationSettings,
     observer: &SimulationRunRecorder,
@@ -172,7 +175,8 @@ impl TestClientEnvironment for SimulationRunRecorder {
         last.map_or(0, |(index, _)| *index)
     }
 
-    /// Returns always 0: in the short runs of the simulation, all operations use one set of usernames.
+    /// Returns always 0: in the short runs of the simulation, all operations use one set of
+    /// usernames.
     fn cell(&self) -> u64 {
         0
     }

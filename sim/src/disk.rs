@@ -1,5 +1,5 @@
-//! Simulated disk of a server. It keeps the synced content and the unsynced writes apart, and decides at a power cut
-//! which of the unsynced writes survive.
+//! Simulated disk of a server. It keeps the synced content and the unsynced writes apart, and
+//! decides at a power cut which of the unsynced writes survive.
 
 mod log;
 mod state;
@@ -43,11 +43,12 @@ struct SimDiskState {
     server: String,
     chance: SeededRandomGenerator,
     observer: SimulationRunRecorder,
-    /// Number of the current power-on period of the simulated disk, or 0 while the power is off. A file handle from an
-    /// earlier period returns errors.
+    /// Number of the current power-on period of the simulated disk, or 0 while the power is off. A
+    /// file handle from an earlier period returns errors.
     power: u64,
     powered: u64,
-    /// Number of disk operations until a power cut interrupts the next one. `None` if no power cut is scheduled.
+    /// Number of disk operations until a power cut interrupts the next one. `None` if no power cut
+    /// is scheduled.
     power_cut_in: Option<u64>,
     /// If true, the next flush of the simulated Raft log fails.
     sync_fails: bool,
@@ -61,7 +62,8 @@ struct SimDiskState {
     low: bool,
     /// True after the server received an error because its disk is full.
     found_full: bool,
-    /// True if the state's files on the simulated disk had flipped bits when the server started, or got them since.
+    /// True if the state's files on the simulated disk had flipped bits when the server started, or
+    /// got them since.
     decayed: bool,
     flush_ms: (u64, u64),
     stored: SimDiskContent,
@@ -73,7 +75,8 @@ struct SimDiskState {
     cuts: SimDiskDataLossCounts,
 }
 
-/// Content of a simulated disk: the server's identity, the cluster secrets, the Raft log, and the files of the state.
+/// Content of a simulated disk: the server's identity, the cluster secrets, the Raft log, and the
+/// files of the state.
 #[derive(Default)]
 pub(crate) struct SimDiskContent {
     identity: Option<ServerIdentity>,
@@ -81,7 +84,8 @@ pub(crate) struct SimDiskContent {
     log: SimRaftLog,
     names: BTreeMap<String, u64>,
     files: BTreeMap<u64, SimDiskFile>,
-    /// Removed file names, each with the id of the file, whose removal is not synced yet. A power cut may restore them.
+    /// Removed file names, each with the id of the file, whose removal is not synced yet. A power
+    /// cut may restore them.
     removed: Vec<(String, u64)>,
     /// Renamed files whose new names are not synced yet.
     renamed: Vec<SimUnsyncedFileRename>,
@@ -185,7 +189,8 @@ impl SimDisk {
         drop(waiting);
     }
 
-    /// Replaces the disk's content by the old copy, while the power is off. Returns false if there is no copy.
+    /// Replaces the disk's content by the old copy, while the power is off. Returns false if there
+    /// is no copy.
     pub(crate) fn replace_by_copy(&self) -> bool {
         let mut platter = self.lock();
         let Some(copy) = platter.copy.take() else {
@@ -211,7 +216,8 @@ impl SimDisk {
         self.lock().copy.is_some()
     }
 
-    /// Schedules a power cut that interrupts a disk operation, after `operations` more have finished.
+    /// Schedules a power cut that interrupts a disk operation, after `operations` more have
+    /// finished.
     pub(crate) fn schedule_power_cut(&self, operations: u64) {
         self.lock().power_cut_in = Some(operations);
     }
@@ -221,8 +227,8 @@ impl SimDisk {
         self.lock().stored.names.keys().cloned().collect()
     }
 
-    /// Makes the next flush of the Raft log fail. Its data may be lost, and the disk then returns an error for every
-    /// operation.
+    /// Makes the next flush of the Raft log fail. Its data may be lost, and the disk then returns
+    /// an error for every operation.
     pub(crate) fn fail_next_sync(&self) {
         self.lock().sync_fails = true;
     }
@@ -242,13 +248,14 @@ impl SimDisk {
         self.lock().full = full;
     }
 
-    /// Lets the simulated disk report little free space, or enough again. Writes succeed in both cases.
+    /// Lets the simulated disk report little free space, or enough again. Writes succeed in both
+    /// cases.
     pub(crate) fn set_low(&self, low: bool) {
         self.lock().low = low;
     }
 
-    /// Returns whether the server may end because of its disk: the power is off, the disk was full or damaged, or
-    /// another disk is attached.
+    /// Returns whether the server may end because of its disk: the power is off, the disk was full
+    /// or damaged, or another disk is attached.
     pub(crate) fn gave_reason_to_end(&self) -> bool {
         let platter = self.lock();
         platter.power == 0 || platter.found_full || platter.decayed || platter.own_content.is_some()
@@ -275,24 +282,24 @@ impl SimDisk {
         }
     }
 
-    /// Restores the flipped bits in the files of the server's state. Bytes that the server has written since then are
-    /// correct already.
+    /// Restores the flipped bits in the files of the server's state. Bytes that the server has
+    /// written since then are correct already.
     pub(crate) fn mend_bits(&self) {
         for image in self.lock().stored.files.values_mut() {
             image.mend();
         }
     }
 
-    /// Replaces the server's disk by an empty one, while the power is off. The content of its own disk is kept for
-    /// later.
+    /// Replaces the server's disk by an empty one, while the power is off. The content of its own
+    /// disk is kept for later.
     pub(crate) fn replace_by_empty(&self) {
         let mut platter = self.lock();
         let own = std::mem::take(&mut platter.stored);
         platter.own_content.get_or_insert(own);
     }
 
-    /// Attaches the server's own disk again, while the power is off. Returns whether the server wrote votes or log
-    /// entries to the empty disk.
+    /// Attaches the server's own disk again, while the power is off. Returns whether the server
+    /// wrote votes or log entries to the empty disk.
     pub(crate) fn put_back(&self) -> bool {
         let mut platter = self.lock();
         let Some(own) = platter.own_content.take() else {
@@ -320,14 +327,15 @@ impl SimDisk {
 }
 
 impl SimDiskState {
-    /// Counts a disk operation. Returns an error if the power is off, or if the scheduled power cut happens now.
+    /// Counts a disk operation. Returns an error if the power is off, or if the scheduled power cut
+    /// happens now.
     fn operate(&mut self, power: u64) -> io::Result<()> {
         self.check(power)?;
         match &mut self.power_cut_in {
             Some(0) => {
                 self.cuts.in_operation += 1;
-                // The callbacks are dropped without a call, because a server without power never learns the result of a
-                // flush.
+                // The callbacks are dropped without a call, because a server without power never
+                // learns the result of a flush.
                 drop(self.cut());
                 Err(no_power())
             }
@@ -356,8 +364,8 @@ impl SimDiskState {
         }
     }
 
-    /// Makes a disk sync fail. Returns the callbacks that must report the error. There are none if the sync only
-    /// covered the commit position.
+    /// Makes a disk sync fail. Returns the callbacks that must report the error. There are none if
+    /// the sync only covered the commit position.
     fn fail_sync(&mut self) -> Vec<quorid_storage::RaftLogFlushCallback> {
         let waiting = self.cut();
         self.cuts.syncs_failed += 1;
@@ -373,8 +381,8 @@ impl SimDiskState {
         }
     }
 
-    /// Cuts the power of the simulated disk, and decides which unsynced writes survive. Returns the callbacks of
-    /// unfinished flushes.
+    /// Cuts the power of the simulated disk, and decides which unsynced writes survive. Returns the
+    /// callbacks of unfinished flushes.
     fn cut(&mut self) -> Vec<quorid_storage::RaftLogFlushCallback> {
         if self.power == 0 {
             return Vec::new();

@@ -13,8 +13,8 @@ use crate::{
     settings::SimulationSettings, trace::note,
 };
 
-/// Subscribes to the change stream until the last change of the run arrives. After a random number of messages, a new
-/// client continues from the last received revision.
+/// Subscribes to the change stream until the last change of the run arrives. After a random number
+/// of messages, a new client continues from the last received revision.
 pub(crate) async fn follower(
     name: &str,
     settings: &SimulationSettings,

@@ -1,4 +1,5 @@
-//! HTTP over the simulated network: requests of a reverse proxy to a server, and requests that an app receives.
+//! HTTP over the simulated network: requests of a reverse proxy to a server, and requests that an
+//! app receives.
 
 use std::{io, time::Duration};
 
@@ -63,10 +64,11 @@ impl SimHttpMessage {
     }
 }
 
-/// Sends a request to a server's port for reverse proxies. `request` is the method and the path. Returns `None` if there
-/// is no complete response in time.
+/// Sends a request to a server's port for reverse proxies. `request` is the method and the path.
+/// Returns `None` if there is no complete response in time.
 ///
-/// The request uses HTTP/1.0, as nginx does for its backends, so the response ends with the connection.
+/// The request uses HTTP/1.0, as nginx does for its backends, so the response ends with the
+/// connection.
 pub(crate) async fn ask(
     server: &str,
     request: &str,

@@ -28,18 +28,19 @@ use crate::{
 
 pub(crate) const HOST: &str = "judge";
 
-/// Username of the account that is created last in a simulation run. Subscribers to the change stream stop when they
-/// receive it.
+/// Username of the account that is created last in a simulation run. Subscribers to the change
+/// stream stop when they receive it.
 pub(crate) const LAST_ACCOUNT: &str = "judge";
 
-/// Maximum time from the last fault until the cluster acknowledges a change and all servers have equal states.
+/// Maximum time from the last fault until the cluster acknowledges a change and all servers have
+/// equal states.
 const RECOVERY_MAX: Duration = Duration::from_secs(20);
 
-/// Pause between the recovery of the cluster and the checks that follow. It is long enough for all delayed effects of
-/// earlier faults, such as a connection over a cut network link.
+/// Pause between the recovery of the cluster and the checks that follow. It is long enough for all
+/// delayed effects of earlier faults, such as a connection over a cut network link.
 const SETTLED: Duration = Duration::from_secs(5);
-/// Number of times that the leader's connections are reset and its port refuses new ones, to check that this causes no
-/// election.
+/// Number of times that the leader's connections are reset and its port refuses new ones, to check
+/// that this causes no election.
 const MEDDLINGS: u32 = 3;
 /// Pause between two resets of the leader's connections. It is longer than the time for which a
 /// follower probes the leader's closed port, and shorter than the leader lease.
@@ -67,7 +68,8 @@ pub(crate) struct SimFinalChecker {
     pub(crate) disks: Vec<SimDisk>,
     /// Semaphore that gets one permit for each test client that has finished.
     pub(crate) done: Arc<Semaphore>,
-    /// Semaphore that gets one permit for each subscriber to the change stream that has received the last change.
+    /// Semaphore that gets one permit for each subscriber to the change stream that has received
+    /// the last change.
     pub(crate) followed: Arc<Semaphore>,
 }
 
@@ -157,8 +159,9 @@ impl SimFinalChecker {
         Ok(verdict)
     }
 
-    /// Lets one server start with an old copy of its disk, and waits until the server has ended. The server must not
-    /// take part in the cluster, because it lacks votes and entries that it acknowledged.
+    /// Lets one server start with an old copy of its disk, and waits until the server has ended.
+    /// The server must not take part in the cluster, because it lacks votes and entries that it
+    /// acknowledged.
     async fn copy_back(&self) {
         self.observer.lock().old_copy = SimDiskRollbackFaultPhase::Wanted;
         while self.observer.lock().old_copy != SimDiskRollbackFaultPhase::Over {
@@ -183,7 +186,8 @@ impl SimFinalChecker {
         self.set_low(client, false).await;
     }
 
-    /// Changes the free space of all disks, and waits until every server reports whether it refuses new accounts.
+    /// Changes the free space of all disks, and waits until every server reports whether it refuses
+    /// new accounts.
     async fn set_low(&self, client: &Client, low: bool) {
         self.disks.iter().for_each(|disk| disk.set_low(low));
         for server in self.settings.servers {
@@ -198,8 +202,8 @@ impl SimFinalChecker {
         }
     }
 
-    /// Resets connections of the leader and makes its port refuse new ones. The leader must stay leader in the same
-    /// term, because its process runs and all servers can reach it.
+    /// Resets connections of the leader and makes its port refuse new ones. The leader must stay
+    /// leader in the same term, because its process runs and all servers can reach it.
     async fn disturb_leader(&self) {
         sleep(SETTLED).await;
         let Some((leader, before)) = self.observer.leader_and_highest_term() else {

@@ -1,5 +1,5 @@
-//! `quorid-sim` runs Quorid's servers in a simulated environment with faults. README.md describes what is simulated
-//! and what is not.
+//! `quorid-sim` runs Quorid's servers in a simulated environment with faults. README.md describes
+//! what is simulated and what is not.
 
 #![allow(
     clippy::print_stdout,
@@ -79,7 +79,8 @@ enum SimulatorCommand {
         #[command(flatten)]
         scenario: Scenario,
     },
-    /// Run a seed whose simulation fails, and search for the fewest faults with which it still fails
+    /// Run a seed whose simulation fails, and search for the fewest faults with which it still
+    /// fails
     Shrink {
         /// Seed whose simulation fails
         #[arg(long)]

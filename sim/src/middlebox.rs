@@ -1,5 +1,5 @@
-//! Simulated middlebox between the servers, such as a firewall. It resets connections, refuses new ones, and drops all
-//! traffic on a cut network link.
+//! Simulated middlebox between the servers, such as a firewall. It resets connections, refuses new
+//! ones, and drops all traffic on a cut network link.
 
 use std::{
     collections::BTreeSet,
@@ -22,8 +22,8 @@ pub(crate) struct SimNetworkMiddlebox(Arc<Mutex<SimNetworkMiddleboxState>>);
 
 #[derive(Default)]
 struct SimNetworkMiddleboxState {
-    /// Open connections between servers: the connecting server, the accepting server, and the switch to reset the
-    /// connection.
+    /// Open connections between servers: the connecting server, the accepting server, and the
+    /// switch to reset the connection.
     connections: Vec<(&'static str, String, Arc<SimConnectionResetFlag>)>,
     /// Servers to which the middlebox refuses connections, each with the reason.
     refusing: BTreeSet<(&'static str, SimConnectionRefusalReason)>,

@@ -7,7 +7,8 @@ use quorid_storage::PlantedStorageBug;
 
 use crate::settings::SimulationSettings;
 
-/// A bug that a simulation run can contain on purpose: in the simulated disks, the test clients or the servers.
+/// A bug that a simulation run can contain on purpose: in the simulated disks, the test clients or
+/// the servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum SimInjectedBug {
     /// Deliberate bug: the Raft log acknowledges entries before they are synced
@@ -18,9 +19,11 @@ pub(crate) enum SimInjectedBug {
     StateNotSynced,
     /// Deliberate bug: the Raft log sometimes loses a synced entry at a power cut
     FlushedEntryLost,
-    /// Deliberate bug: the renaming of an installed snapshot is not synced, so a power cut may undo it
+    /// Deliberate bug: the renaming of an installed snapshot is not synced, so a power cut may undo
+    /// it
     SnapshotNameNotSynced,
-    /// Deliberate bug: truncated entries of the Raft log return after a power cut, and replace newer ones
+    /// Deliberate bug: truncated entries of the Raft log return after a power cut, and replace
+    /// newer ones
     TruncationNotSaved,
     /// Deliberate bug: test clients use stale reads where they should use linearizable ones
     StaleAnswer,
@@ -212,7 +215,8 @@ impl SimInjectedBug {
 
     fn of_the_storage(self) -> Option<PlantedStorageBug> {
         match self {
-            // With this bug, a snapshot lacks its last non-empty table, which has the outcomes of requests.
+            // With this bug, a snapshot lacks its last non-empty table, which has the outcomes of
+            // requests.
             Self::SnapshotForgetsRequests => Some(PlantedStorageBug::SnapshotForgetsATable),
             Self::SnapshotSwapNotSynced => Some(PlantedStorageBug::SnapshotSwapNotSynced),
             Self::ReadUnsettled => Some(PlantedStorageBug::ReadUnsettled),

@@ -15,7 +15,8 @@ use crate::{
     trace::note,
 };
 
-/// Maximum delay in ms of a power cut that waits for a disk operation. After this time, the power is cut anyway.
+/// Maximum delay in ms of a power cut that waits for a disk operation. After this time, the power
+/// is cut anyway.
 const FUSE_MS: u64 = 1500;
 /// Time in ms within which a server must end after a failed disk sync.
 const ENDING_MS: u64 = 300;
@@ -37,7 +38,8 @@ pub(crate) struct SimFaultInjector<'a> {
     fuses: Vec<ScheduledSimPowerCut>,
     fired: BTreeMap<&'static str, u64>,
     calm: SimSpuriousElectionDetector,
-    /// Network link that is cut during a transfer of leadership: from the new leader to the old one.
+    /// Network link that is cut during a transfer of leadership: from the new leader to the old
+    /// one.
     unheard: Option<(&'static str, &'static str)>,
     /// Log index of the last change of voters that the injector has noticed.
     last_voter_change: u64,
@@ -53,8 +55,8 @@ struct SimSpuriousElectionDetector {
 }
 
 impl SimSpuriousElectionDetector {
-    /// Updates the detector with the current term. If there was an election without a cause, returns the time in ms
-    /// since the last fault.
+    /// Updates the detector with the current term. If there was an election without a cause,
+    /// returns the time in ms since the last fault.
     fn broken_by_election(&mut self, now_ms: u64, calm: bool, term: u64) -> Option<u64> {
         // The first election is always necessary.
         let elected = (1..term).contains(&std::mem::replace(&mut self.term, term));
@@ -141,8 +143,8 @@ impl<'a> SimFaultInjector<'a> {
         }
     }
 
-    /// Replaces a follower's disk by an old copy, when the final checks request this. The server must end, because the
-    /// other servers know that it acknowledged more than the copy contains.
+    /// Replaces a follower's disk by an old copy, when the final checks request this. The server
+    /// must end, because the other servers know that it acknowledged more than the copy contains.
     fn copy_back(&mut self, sim: &mut Sim<'_>, now_ms: u64) {
         let observer = &self.machines[0].observer;
         let step = observer.lock().old_copy;
@@ -189,8 +191,8 @@ impl<'a> SimFaultInjector<'a> {
         observer.lock().old_copy = next;
     }
 
-    /// Reports an election as a violation if the leader was running and reachable. Reset connections and slow reads
-    /// are no reason for an election.
+    /// Reports an election as a violation if the leader was running and reachable. Reset
+    /// connections and slow reads are no reason for an election.
     fn look_for_needless_elections(&mut self, now_ms: u64) {
         let harmless = |scheduled: &&ScheduledSimFault| {
             matches!(
@@ -288,8 +290,8 @@ impl<'a> SimFaultInjector<'a> {
                 self.machines[*server].disk.replace_by_empty();
                 self.power_on(sim, *server);
             }
-            // The judge, a simulated admin (see `judge.rs`), requests the transfer of leadership at the same time.
-            // Only the network link is cut here.
+            // The judge, a simulated admin (see `judge.rs`), requests the transfer of leadership at
+            // the same time. Only the network link is cut here.
             SimFault::Transfer { to, unheard } => {
                 self.calm.disturbed_ms = now_ms;
                 let leader = self.machines[0].observer.leader_and_highest_term();
@@ -355,8 +357,8 @@ impl<'a> SimFaultInjector<'a> {
             }
             SimFault::DiskFull { server } => {
                 self.machines[*server].disk.set_full(false);
-                // The server may have ended because its disk was full. It is restarted, as an admin would do after
-                // freeing space.
+                // The server may have ended because its disk was full. It is restarted, as an admin
+                // would do after freeing space.
                 self.start_again(sim, *server);
             }
             SimFault::DisksLow { servers } => self.set_low(*servers, false),
@@ -448,8 +450,8 @@ impl<'a> SimFaultInjector<'a> {
         }
     }
 
-    /// Turns a server off. The power of its disk is cut first, so that nothing which the server writes during its
-    /// shutdown is kept.
+    /// Turns a server off. The power of its disk is cut first, so that nothing which the server
+    /// writes during its shutdown is kept.
     fn power_off(&self, sim: &mut Sim<'_>, server: usize) {
         let SimMachine {
             name,
@@ -493,7 +495,8 @@ impl<'a> SimFaultInjector<'a> {
             | SimFault::Held { a, b }
             | SimFault::Delay { a, b, .. } => vec![(servers[*a], servers[*b])],
             SimFault::Ring => {
-                // These network links are cut, so that each server only reaches its two neighbours in the ring.
+                // These network links are cut, so that each server only reaches its two neighbours
+                // in the ring.
                 let count = servers.len();
                 let pairs = (0..count).flat_map(|a| (a + 2..count).map(move |b| (a, b)));
                 let chords = pairs.filter(|(a, b)| (b + 1) % count != *a);

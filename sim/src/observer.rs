@@ -1,5 +1,6 @@
-//! Records the Raft logs of all servers, and the requests and answers of all clients. It checks leaders and committed
-//! entries at once. The [witness](quorid_history::witness) checks the rest at the end of the run.
+//! Records the Raft logs of all servers, and the requests and answers of all clients. It checks
+//! leaders and committed entries at once. The [witness](quorid_history::witness) checks the rest at
+//! the end of the run.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,15 +19,17 @@ use crate::{seams::true_time_ms, trace::note};
 #[derive(Clone, Default)]
 pub(crate) struct SimulationRunRecorder(Arc<Mutex<RecordedSimulationEvents>>);
 
-/// Progress of the last fault in a simulation run, in which a server starts with an old copy of its disk.
+/// Progress of the last fault in a simulation run, in which a server starts with an old copy of its
+/// disk.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum SimDiskRollbackFaultPhase {
     #[default]
     NotYet,
-    /// All other checks of the simulation run have finished, so the server can start with an old copy of its disk.
+    /// All other checks of the simulation run have finished, so the server can start with an old
+    /// copy of its disk.
     Wanted,
-    /// A server runs with an old copy of its disk, and must end because of that. `since_ms` is the time at which it
-    /// started.
+    /// A server runs with an old copy of its disk, and must end because of that. `since_ms` is the
+    /// time at which it started.
     Runs { server: usize, since_ms: u64 },
     /// The server with the old copy of its disk has ended, or there was no old copy.
     Over,
@@ -58,7 +61,8 @@ pub(crate) struct RecordedSimulationEvents {
     pub(crate) last_voter_change: u64,
     /// Whether an admin's request to change the members is under way. It may hand leadership over.
     pub(crate) is_changing_members: bool,
-    /// Servers whose removal an admin has requested, and those of them that have ended because of it.
+    /// Servers whose removal an admin has requested, and those of them that have ended because of
+    /// it.
     pub(crate) leaving: BTreeSet<&'static str>,
     pub(crate) left: BTreeSet<&'static str>,
     /// Logical clock that orders the requests and answers of all clients.
@@ -120,20 +124,22 @@ impl SimulationRunRecorder {
         }
     }
 
-    /// Returns the server id of the last elected leader, and the highest term in which any server voted.
+    /// Returns the server id of the last elected leader, and the highest term in which any server
+    /// voted.
     pub(crate) fn leader_and_highest_term(&self) -> Option<(u64, u64)> {
         let seen = self.lock();
         let (leader, _) = *seen.leaders.values().next_back()?;
         Some((leader, seen.highest_term))
     }
 
-    /// Resets the comparison of a server's Raft log, because after a restart the whole log must agree with the other
-    /// servers again.
+    /// Resets the comparison of a server's Raft log, because after a restart the whole log must
+    /// agree with the other servers again.
     pub(crate) fn restarted(&self, server: &str) {
         self.lock().compared.remove(server);
     }
 
-    /// Returns the first index of a server's Raft log that was not compared with the other servers yet.
+    /// Returns the first index of a server's Raft log that was not compared with the other servers
+    /// yet.
     pub(crate) fn committed_upto(&self, server: &str) -> u64 {
         self.lock().compared.get(server).copied().unwrap_or(0)
     }

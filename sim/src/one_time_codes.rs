@@ -1,7 +1,8 @@
-//! Simulated users who add an authenticator app in the web console and log in with its one-time codes, over HTTP.
+//! Simulated users who add an authenticator app in the web console and log in with its one-time
+//! codes, over HTTP.
 //!
-//! Each code goes to two servers at the same moment, if possible just before the leader fails, and later to two servers
-//! again. It must begin one session at most.
+//! Each code goes to two servers at the same moment, if possible just before the leader fails, and
+//! later to two servers again. It must begin one session at most.
 
 use std::time::Duration;
 
@@ -26,19 +27,22 @@ const PASSWORD: &str = "eighth-sesame";
 const LOG_IN: &str = "POST /console/login";
 /// Header by which a browser states that a page of the web console sent a form.
 const SAME_ORIGIN: &str = "Sec-Fetch-Site: same-origin";
-/// Duration of a TOTP time step. Servers accept the codes of the previous, the current and the next step.
+/// Duration of a TOTP time step. Servers accept the codes of the previous, the current and the next
+/// step.
 const STEP_MS: u64 = 30_000;
-/// Number of attempts for each request before a code is entered. Each attempt goes to a random server.
+/// Number of attempts for each request before a code is entered. Each attempt goes to a random
+/// server.
 const ATTEMPTS: usize = 4;
 /// Pause before a simulated user repeats a request.
 const RETRY_PAUSE: Duration = Duration::from_millis(300);
 /// Longest time for which a simulated user keeps a code back until the leader fails, in ms.
 const FAULT_WAIT_MAX_MS: u64 = 3000;
-/// Time before the end of the faults in which no account is created or changed, in ms. A request that timed out could
-/// otherwise take effect after the final list of accounts was read.
+/// Time before the end of the faults in which no account is created or changed, in ms. A request
+/// that timed out could otherwise take effect after the final list of accounts was read.
 const NO_ENROLMENT_MS: u64 = 4000;
 
-/// Names of the report's counters for one-time codes. None of them may be 0 after simulating many seeds.
+/// Names of the report's counters for one-time codes. None of them may be 0 after simulating many
+/// seeds.
 pub(crate) const FIGURES: [&str; 4] = [ADDED, ACCEPTED_BY_ONE, IN_FAILOVER, REFUSED_LATER];
 const ADDED: &str = "one-time codes: authenticator apps added";
 const ACCEPTED_BY_ONE: &str = "one-time codes: accepted by one server and refused by another";
@@ -56,8 +60,8 @@ enum SimCodeAnswer {
 
 /// Simulated users who log in with one-time codes, one user after the other.
 ///
-/// A run is shorter than a time step, so an authenticator app has only three valid codes: one confirms the app, and two
-/// are for logins. Then a new user follows.
+/// A run is shorter than a time step, so an authenticator app has only three valid codes: one
+/// confirms the app, and two are for logins. Then a new user follows.
 pub(crate) struct SimAuthenticatorUsers {
     settings: SimulationSettings,
     plan: Vec<ScheduledSimFault>,
@@ -83,7 +87,8 @@ impl SimAuthenticatorUsers {
         }
     }
 
-    /// Lets users add an authenticator app and log in, until the faults end. Single sign-on must be set up.
+    /// Lets users add an authenticator app and log in, until the faults end. Single sign-on must be
+    /// set up.
     pub(crate) async fn run(mut self) {
         let mut users = 0;
         while self.has_time_to_enrol() {
@@ -100,7 +105,8 @@ impl SimAuthenticatorUsers {
         elapsed_ms() + NO_ENROLMENT_MS < self.settings.faults_end_ms()
     }
 
-    /// Simulates one user from the creation of the account to the last code. Returns `None` if faults prevent a step.
+    /// Simulates one user from the creation of the account to the last code. Returns `None` if
+    /// faults prevent a step.
     async fn enrol_and_log_in(&mut self, user: &str) -> Option<()> {
         let account = NewAccount {
             login_name: user.to_owned(),
@@ -124,8 +130,8 @@ impl SimAuthenticatorUsers {
         Some(())
     }
 
-    /// Logs in with the form `password`, and adds an authenticator app. Returns its seed, and the Unix time in ms whose
-    /// code confirmed it.
+    /// Logs in with the form `password`, and adds an authenticator app. Returns its seed, and the
+    /// Unix time in ms whose code confirmed it.
     async fn add_authenticator_app(&mut self, password: &str) -> Option<(TotpSeed, u64)> {
         let cookie = self.request(LOG_IN, &[SAME_ORIGIN], password, |response| {
             let cookie = response.header("set-cookie")?.split(';').next()?;
@@ -144,7 +150,8 @@ impl SimAuthenticatorUsers {
         let confirmed_ms = true_time_ms() - STEP_MS;
         let form = format!("{fields}&code={}", seed.code_at(confirmed_ms));
         let added = self.request("POST /console/factors/totp", &headers, &form, |response| {
-            // If an earlier attempt has added the app, the server redirects instead of showing recovery codes.
+            // If an earlier attempt has added the app, the server redirects instead of showing
+            // recovery codes.
             let was_added = response.header("location") == Some("/console/factors?done=added");
             (was_added || response.body.contains("data-copy=\"Recovery codes\"")).then_some(())
         });
@@ -152,7 +159,8 @@ impl SimAuthenticatorUsers {
         Some((seed, confirmed_ms))
     }
 
-    /// Sends a request to random servers until `parse` accepts a response. Returns `None` if it accepts none.
+    /// Sends a request to random servers until `parse` accepts a response. Returns `None` if it
+    /// accepts none.
     async fn request<T>(
         &mut self,
         request: &str,
@@ -176,8 +184,8 @@ impl SimAuthenticatorUsers {
         None
     }
 
-    /// Sends the form with the code of a time step to two servers, and after a pause to two servers again. Checks that at
-    /// most one of the four requests begins a session.
+    /// Sends the form with the code of a time step to two servers, and after a pause to two servers
+    /// again. Checks that at most one of the four requests begins a session.
     async fn use_code(&mut self, user: &str, step: u64, form: &str) {
         use SimCodeAnswer::{AlreadyUsed, SessionBegun};
         self.wait_for_leader_fault().await;
@@ -208,8 +216,8 @@ impl SimAuthenticatorUsers {
         }
     }
 
-    /// Waits until just before the next planned fault of the present leader, so that the fault interrupts a login. If
-    /// that fault is too far away, waits for the maximum time.
+    /// Waits until just before the next planned fault of the present leader, so that the fault
+    /// interrupts a login. If that fault is too far away, waits for the maximum time.
     async fn wait_for_leader_fault(&mut self) {
         let leader = self.observer.leader_and_highest_term();
         let leader = leader.and_then(|(id, _)| usize::try_from(id - 1).ok());
@@ -217,7 +225,8 @@ impl SimAuthenticatorUsers {
         let next = self.plan.iter().find(|planned| {
             planned.from_ms > now_ms && leader.is_some_and(|leader| planned.fault.disables(leader))
         });
-        // A login takes about ten messages, so the fault can strike between any two of them, or just after the last.
+        // A login takes about ten messages, so the fault can strike between any two of them, or
+        // just after the last.
         let login_ms = 10 * self.settings.latency_max_ms + 10;
         let early_ms = self.chance.in_range(0..=login_ms);
         let wait_ms = next.map_or(u64::MAX, |next| {

@@ -1,4 +1,5 @@
-//! Plan of a simulation run: which faults occur at which time. The seed determines the plan before the run starts.
+//! Plan of a simulation run: which faults occur at which time. The seed determines the plan before
+//! the run starts.
 
 use std::fmt;
 
@@ -32,7 +33,8 @@ pub(crate) enum SimFault {
     IsolatedFromServers { server: usize },
     /// The network loses messages from one server to another. The other direction works.
     OneWayCut { from: usize, to: usize },
-    /// The network loses messages from one server to all others. The server still receives their messages.
+    /// The network loses messages from one server to all others. The server still receives their
+    /// messages.
     Muted { server: usize },
     /// Two servers cannot reach each other. All other servers reach both.
     Bridge { a: usize, b: usize },
@@ -42,20 +44,21 @@ pub(crate) enum SimFault {
     PortRefuses { server: usize },
     /// The network delays messages between two servers by up to `latency_ms`.
     Delay { a: usize, b: usize, latency_ms: u64 },
-    /// The network holds messages between two servers back, and delivers them together at the end of the fault.
+    /// The network holds messages between two servers back, and delivers them together at the end
+    /// of the fault.
     Held { a: usize, b: usize },
     /// A flush of a server's Raft log takes up to `flush_ms`.
     SlowDisk { server: usize, flush_ms: u64 },
-    /// Each batch of commands that a server applies, and each piece of work in its thread pool, waits for the disk. That
-    /// must cause no election.
+    /// Each batch of commands that a server applies, and each piece of work in its thread pool,
+    /// waits for the disk. That must cause no election.
     SlowReads { server: usize, wait_ms: u64 },
     /// A server's clock is wrong by `error_ms`.
     ClockError { server: usize, error_ms: i64 },
-    /// An admin transfers leadership to a server. With `unheard`, the old leader receives no messages from the new
-    /// one, and learns of the election from other servers only.
+    /// An admin transfers leadership to a server. With `unheard`, the old leader receives no
+    /// messages from the new one, and learns of the election from other servers only.
     Transfer { to: usize, unheard: bool },
-    /// A server neither sends nor receives messages, and its disk writes nothing until the fault ends. To the other
-    /// servers, it looks like a process that is stopped and resumed.
+    /// A server neither sends nor receives messages, and its disk writes nothing until the fault
+    /// ends. To the other servers, it looks like a process that is stopped and resumed.
     Frozen { server: usize },
     /// A server's disk is full, so its writes fail.
     DiskFull { server: usize },
@@ -71,7 +74,8 @@ pub(crate) enum SimFault {
     Upgrade { server: usize },
 }
 
-/// Names of all kinds of faults in the report: the results of [`SimFault::kind`], and the faults that are not planned.
+/// Names of all kinds of faults in the report: the results of [`SimFault::kind`], and the faults
+/// that are not planned.
 pub(crate) const KINDS: [&str; 27] = [
     "power cut",
     "power cut in an operation",
@@ -136,7 +140,8 @@ impl SimFault {
         }
     }
 
-    /// Returns whether this fault, as soon as it starts, stops a server or cuts it off from all other servers.
+    /// Returns whether this fault, as soon as it starts, stops a server or cuts it off from all
+    /// other servers.
     pub(crate) fn disables(&self, index: usize) -> bool {
         matches!(self, Self::PowerCutOfAll)
             || matches!(
@@ -157,8 +162,8 @@ impl fmt::Display for ScheduledSimFault {
     }
 }
 
-/// Plans sequences of faults that run at the same time: power, network, disks, reads and other faults. Within a
-/// sequence, a fault ends before the next one starts.
+/// Plans sequences of faults that run at the same time: power, network, disks, reads and other
+/// faults. Within a sequence, a fault ends before the next one starts.
 pub(crate) fn plan(settings: &SimulationSettings) -> Vec<ScheduledSimFault> {
     let mut faults = Vec::new();
     // Disk faults start after the cluster has formed, because only a formed cluster can refuse a
@@ -221,7 +226,8 @@ fn upgrades(settings: &SimulationSettings) -> Vec<ScheduledSimFault> {
     planned
 }
 
-/// For every fourth seed, plans a period with little free space on the disks of some or all servers.
+/// For every fourth seed, plans a period with little free space on the disks of some or all
+/// servers.
 fn little_space(settings: &SimulationSettings) -> Option<ScheduledSimFault> {
     let mut chance = SeededRandomGenerator::new(settings.seed, "little space");
     let servers = any_of(&mut chance, settings.servers.len()) + 1;
@@ -235,8 +241,8 @@ fn little_space(settings: &SimulationSettings) -> Option<ScheduledSimFault> {
     })
 }
 
-/// Function that draws a random fault for a cluster with this number of servers. Returns the fault and its duration in
-/// ms.
+/// Function that draws a random fault for a cluster with this number of servers. Returns the fault
+/// and its duration in ms.
 type SimFaultGenerator = fn(&mut SeededRandomGenerator, usize) -> (SimFault, u64);
 
 fn power(chance: &mut SeededRandomGenerator, servers: usize) -> (SimFault, u64) {

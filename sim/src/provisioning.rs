@@ -1,7 +1,9 @@
-//! A simulated admin changes the users of an app that gets deliveries. At the end, the app must equal the directory.
+//! A simulated admin changes the users of an app that gets deliveries. At the end, the app must
+//! equal the directory.
 //!
-//! Whenever the app delays a request, the admin changes that user for the last time. If the leader is deposed
-//! meanwhile, its request arrives after that of the next leader, and only a repetition can repair the user.
+//! Whenever the app delays a request, the admin changes that user for the last time. If the leader
+//! is deposed meanwhile, its request arrives after that of the next leader, and only a repetition
+//! can repair the user.
 
 mod app;
 
@@ -23,7 +25,8 @@ use crate::{
     trace::note,
 };
 
-/// Time after which servers repeat what a former leader has sent. No fault delays a request for so long.
+/// Time after which servers repeat what a former leader has sent. No fault delays a request for so
+/// long.
 pub(crate) const REPEAT_AFTER: Duration = Duration::from_secs(10);
 /// Maximum time from the other checks until the app equals the directory.
 const PATIENCE: Duration = Duration::from_secs(60);
@@ -160,7 +163,8 @@ impl Admin {
         if targets.len() < 2 || targets.iter().any(|target| target.state == "no_secret") {
             return Ok(());
         }
-        // The repetition relies on the clocks. Where it fails, the daily comparison repairs the app.
+        // The repetition relies on the clocks. Where it fails, the daily comparison repairs the
+        // app.
         let is_far_off = |scheduled: &ScheduledSimFault| matches!(scheduled.fault, SimFault::ClockError { error_ms, .. } if error_ms.abs() > 10_000);
         let has_wrong_clock = plan.iter().any(is_far_off);
         if has_wrong_clock {
@@ -188,7 +192,8 @@ impl Admin {
         }
     }
 
-    /// The full names of the enabled members by their usernames, and whether any membership has an end.
+    /// The full names of the enabled members by their usernames, and whether any membership has an
+    /// end.
     async fn active_members(&self) -> Result<(BTreeMap<String, String>, bool), Error> {
         let members = self
             .client

@@ -1,6 +1,8 @@
-//! Reads by lease. Right after a change or a login is acknowledged, every server is asked, and none may miss it.
+//! Reads by lease. Right after a change or a login is acknowledged, every server is asked, and none
+//! may miss it.
 //!
-//! Meanwhile an admin changes the length of the leases, and switches them off and on. The other workloads use them too.
+//! Meanwhile an admin changes the length of the leases, and switches them off and on. The other
+//! workloads use them too.
 
 use std::time::Duration;
 

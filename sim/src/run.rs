@@ -1,4 +1,5 @@
-//! One run of the simulation: the servers, their clients and the injected faults, in one process and with one seed.
+//! One run of the simulation: the servers, their clients and the injected faults, in one process
+//! and with one seed.
 
 use std::{
     collections::BTreeMap,
@@ -47,7 +48,8 @@ const CLIENTS_MS: u64 = crate::settings::LISTEN_MS + 1500;
 /// Upper limit in ms for the time from the last fault to the end of the simulation run.
 const AFTER_MS: u64 = 180_000;
 
-/// Runs the simulation of a seed with all faults of its plan, or with those whose numbers are in `only`.
+/// Runs the simulation of a seed with all faults of its plan, or with those whose numbers are in
+/// `only`.
 pub(crate) fn run(
     seed: u64,
     faults_ms: u64,
@@ -90,7 +92,8 @@ pub(crate) fn run(
     })
 }
 
-/// Result of the judge, the simulated host that checks the cluster after the faults. `None` while the checks run.
+/// Result of the judge, the simulated host that checks the cluster after the faults. `None` while
+/// the checks run.
 type SharedSimFinalCheckResult = Arc<Mutex<Option<anyhow::Result<SimFinalCheckReport>>>>;
 
 /// State of one simulation run, from the fault plan to the report.
@@ -203,8 +206,8 @@ impl SimulationRun {
         }
     }
 
-    /// Adds an app that uses single sign-on, the users who log in to it, those who log in with one-time codes, a
-    /// machine that gets tokens, and an app that gets deliveries.
+    /// Adds an app that uses single sign-on, the users who log in to it, those who log in with
+    /// one-time codes, a machine that gets tokens, and an app that gets deliveries.
     fn add_app(&self, sim: &mut Sim<'_>) {
         let (seed, observer) = (self.settings.seed, self.observer.clone());
         sim.host(APP_HOST, move || receive_notices(seed, observer.clone()));
@@ -317,8 +320,8 @@ impl SimulationRun {
         };
         let seen = self.observer.lock();
         let listed = verdict.as_ref().map(|verdict| verdict.accounts.as_slice());
-        // The linearizability search has no deadline of its own, because the simulated clock has stopped. The process
-        // that started this one kills it if it takes too long.
+        // The linearizability search has no deadline of its own, because the simulated clock has
+        // stopped. The process that started this one kills it if it takes too long.
         let checked = witness::check(
             &seen.committed,
             &seen.operations,

@@ -33,7 +33,8 @@ const REFUSAL: Duration = Duration::from_millis(1);
 /// Time of day at the start of each simulation, in ms of Unix time.
 pub(crate) const BEGINNING_MS: u64 = 1_750_000_000_000;
 
-/// Returns the simulated time of day in ms, without the clock errors that faults set for single servers.
+/// Returns the simulated time of day in ms, without the clock errors that faults set for single
+/// servers.
 pub(crate) fn true_time_ms() -> u64 {
     BEGINNING_MS + elapsed_ms()
 }
@@ -63,8 +64,8 @@ impl Network for SimServerNetwork {
             };
             match connected {
                 Ok(stream) => Ok(self.middlebox.carry(self.own, host, Box::new(stream))),
-                // Turmoil, the simulated network, refuses connections over a cut link at once. On a real network there
-                // would be no answer, so this future never completes.
+                // Turmoil, the simulated network, refuses connections over a cut link at once. On a
+                // real network there would be no answer, so this future never completes.
                 Err(_) if self.is_cut_off(host) => pending().await,
                 Err(error) => {
                     tracing::trace!(address, %error, "does not connect");
@@ -176,7 +177,8 @@ impl RandomByteSource for SimRandomByteSource {
     }
 }
 
-/// The threads of a simulated server. Their work runs on the only real one, so that a run can be repeated.
+/// The threads of a simulated server. Their work runs on the only real one, so that a run can be
+/// repeated.
 #[derive(Default)]
 pub(crate) struct SimThreads {
     wait_ms: AtomicU64,

@@ -14,7 +14,8 @@ pub(crate) const WORKERS: usize = 2;
 pub(crate) const PROBER_HOST: &str = "p1";
 /// Names of the simulated hosts whose clients subscribe to the change stream.
 pub(crate) const FOLLOWER_HOSTS: [&str; 2] = ["f1", "f2"];
-/// Name of the simulated host with the browsers of users who log in to an app, and name of the app's own host.
+/// Name of the simulated host with the browsers of users who log in to an app, and name of the
+/// app's own host.
 pub(crate) const BROWSER_HOST: &str = "b1";
 pub(crate) const APP_HOST: &str = "wiki";
 pub(crate) const CLIENT_PORT: u16 = 7400;
@@ -40,10 +41,11 @@ pub(crate) struct SimulationSettings {
     pub(crate) certificates: PathBuf,
     /// Folder of the servers' real files, which only backups write.
     pub(crate) data: PathBuf,
-    /// Indexes of the servers that simulate an older version at first. Until their upgrade they lack the highest
-    /// feature level.
+    /// Indexes of the servers that simulate an older version at first. Until their upgrade they
+    /// lack the highest feature level.
     pub(crate) older: Vec<usize>,
-    /// Whether the directory requires a login. Then test clients send some requests as accounts with roles.
+    /// Whether the directory requires a login. Then test clients send some requests as accounts
+    /// with roles.
     pub(crate) closed: bool,
     /// Time at which the first fault can start, in simulated ms.
     pub(crate) faults_from_ms: u64,
@@ -106,12 +108,14 @@ impl SimulationSettings {
         self.faults_from_ms.max(FORMED_MS)
     }
 
-    /// Whether an app gets deliveries. That is so for every third seed: those without older or spare servers.
+    /// Whether an app gets deliveries. That is so for every third seed: those without older or
+    /// spare servers.
     pub(crate) fn has_deliveries(&self) -> bool {
         self.seed.is_multiple_of(3)
     }
 
-    /// Whether read leases are switched on. That is so for two of seven seeds, which have all other settings among them.
+    /// Whether read leases are switched on. That is so for two of seven seeds, which have all other
+    /// settings among them.
     pub(crate) fn has_read_leases(&self) -> bool {
         matches!(self.seed % 7, 2 | 6)
     }

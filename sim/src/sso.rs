@@ -96,7 +96,8 @@ impl SimSsoWorkload {
         self.admin.clone()
     }
 
-    /// Sets up single sign-on, and retries after failures. Gives up when `there_is_time` returns false.
+    /// Sets up single sign-on, and retries after failures. Gives up when `there_is_time` returns
+    /// false.
     pub(crate) async fn set_up_when_possible(&mut self, there_is_time: impl Fn() -> bool) {
         while there_is_time() {
             match timeout(SETUP_TIMEOUT, self.set_up()).await {
@@ -303,7 +304,8 @@ impl SimSsoWorkload {
     }
 }
 
-/// Logs a user in at the login page. Returns the request that leads on to the app, and the header with her cookie.
+/// Logs a user in at the login page. Returns the request that leads on to the app, and the header
+/// with her cookie.
 pub(crate) async fn begin_session(
     user: &str,
     mut server: impl FnMut() -> &'static str,

@@ -1,5 +1,6 @@
-//! Simulation of power cuts for the storage of one server. It runs thousands of cuts in seconds. The server's state is
-//! on the simulated disk. The Raft log is the real implementation, with real files.
+//! Simulation of power cuts for the storage of one server. It runs thousands of cuts in seconds.
+//! The server's state is on the simulated disk. The Raft log is the real implementation, with real
+//! files.
 
 mod app_logins;
 mod assertions;
@@ -34,15 +35,17 @@ use crate::{
     },
 };
 
-/// Number of power cuts for each seed. With more, the server's state would get large. With one, no cut would affect
-/// storage that an earlier cut had damaged.
+/// Number of power cuts for each seed. With more, the server's state would get large. With one, no
+/// cut would affect storage that an earlier cut had damaged.
 const CUTS_A_SEED: u64 = 5;
-/// Number of power cuts from which a simulation fails unless each counted kind of command and fault has occurred.
+/// Number of power cuts from which a simulation fails unless each counted kind of command and fault
+/// has occurred.
 const CUTS_WITH_ALL_COUNTED_COMMANDS: u64 = 200;
 /// One in this many seeds also runs [`every_sync`], beginning with the first.
 const EVERY_SYNC_STEP: usize = 200;
 
-/// Simulates at least `cuts` power cuts, from the seed `first` on, and prints a table of the results.
+/// Simulates at least `cuts` power cuts, from the seed `first` on, and prints a table of the
+/// results.
 pub(crate) fn storage(
     first: u64,
     cuts: u64,
@@ -110,7 +113,8 @@ pub(crate) fn storage(
     Ok(exit_code(sum.violations.is_empty()))
 }
 
-/// Plants one storage bug at a time, each in its own process, and checks that simulated power cuts find it.
+/// Plants one storage bug at a time, each in its own process, and checks that simulated power cuts
+/// find it.
 pub(crate) fn storage_mutants(
     first: u64,
     cuts: u64,

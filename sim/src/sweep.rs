@@ -1,5 +1,5 @@
-//! Runs simulations with many seeds, each in its own process. In one process, static variables of the libraries would
-//! keep their values from one run to the next.
+//! Runs simulations with many seeds, each in its own process. In one process, static variables of
+//! the libraries would keep their values from one run to the next.
 
 use std::{
     fs,
@@ -30,10 +30,11 @@ use crate::{
     sso,
 };
 
-/// Maximum processor time of a simulation run, in seconds. A run normally takes a few seconds, so a longer one has
-/// failed. Waiting for a processor does not count, because the machine may be busy.
+/// Maximum processor time of a simulation run, in seconds. A run normally takes a few seconds, so a
+/// longer one has failed. Waiting for a processor does not count, because the machine may be busy.
 const PROCESSOR_TIME_MAX_S: f64 = 300.0;
-/// Maximum duration of a simulation run in real seconds. It ends a run that hangs without using a processor.
+/// Maximum duration of a simulation run in real seconds. It ends a run that hangs without using a
+/// processor.
 const REAL_TIME_MAX_S: f64 = 1_800.0;
 /// Interval at which the program checks whether a simulation run in another process has ended.
 const LOOK: Duration = Duration::from_millis(10);
@@ -123,8 +124,8 @@ impl SimulationSeedAndFaultSelection {
         this_program(&self.arguments())
     }
 
-    /// Searches for a smaller set of faults with which the simulation still fails. It first leaves out large parts of
-    /// the fault plan, then smaller and smaller ones.
+    /// Searches for a smaller set of faults with which the simulation still fails. It first leaves
+    /// out large parts of the fault plan, then smaller and smaller ones.
     fn shrink(&self, planned: usize) -> anyhow::Result<Self> {
         let mut smallest = self.clone();
         let mut kept: Vec<usize> = self.only.clone().unwrap_or_else(|| (0..planned).collect());
@@ -164,7 +165,8 @@ pub(crate) fn planted(mutant: SimInjectedBug) -> [String; 2] {
     ["--mutant".to_owned(), name]
 }
 
-/// Runs the simulator in another process, and returns its report. A crash or a time-out counts as a violation.
+/// Runs the simulator in another process, and returns its report. A crash or a time-out counts as a
+/// violation.
 pub(crate) fn this_program(arguments: &[String]) -> anyhow::Result<TestRunReport> {
     let program = std::env::current_exe().context("finding this program")?;
     let mut child = Command::new(program)
@@ -218,7 +220,8 @@ fn processor_time_s(process: u32) -> anyhow::Result<f64> {
     const TICKS_PER_SECOND: f64 = 100.0;
     let status = fs::read_to_string(format!("/proc/{process}/stat"))
         .context("reading the status of a run")?;
-    // The program's name may contain spaces. After it, the times in user and kernel mode are the 12th and 13th fields.
+    // The program's name may contain spaces. After it, the times in user and kernel mode are the
+    // 12th and 13th fields.
     let (_, fields) = status
         .rsplit_once(')')
         .context("finding the processor time of a run")?;
@@ -233,8 +236,8 @@ fn processor_time_s(process: u32) -> anyhow::Result<f64> {
 /// Requirements for a sweep, which simulates many seeds. If one is not met, the sweep fails.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SeedSweepCoverageRequirements {
-    /// Number of leader changes that the simulations of all seeds must reach together. No further seed is simulated
-    /// then.
+    /// Number of leader changes that the simulations of all seeds must reach together. No further
+    /// seed is simulated then.
     pub(crate) failovers: Option<u64>,
     /// Whether each kind of fault must occur at least once in the simulations of all seeds.
     pub(crate) all_kinds: bool,
@@ -311,8 +314,8 @@ pub(crate) fn sweep(
     Ok(exit_code(sum.violations.is_empty()))
 }
 
-/// Prints the violations of a failed simulation, the command line that repeats it, and a command line with fewer
-/// faults.
+/// Prints the violations of a failed simulation, the command line that repeats it, and a command
+/// line with fewer faults.
 fn tell_failure(
     case: &SimulationSeedAndFaultSelection,
     report: &TestRunReport,
@@ -345,8 +348,8 @@ pub(crate) fn shrink(case: &SimulationSeedAndFaultSelection) -> anyhow::Result<E
     Ok(ExitCode::SUCCESS)
 }
 
-/// Runs the simulation of each seed twice at the same time, and compares the traces. The two runs share the machine,
-/// which must not influence them.
+/// Runs the simulation of each seed twice at the same time, and compares the traces. The two runs
+/// share the machine, which must not influence them.
 pub(crate) fn check_determinism(
     seeds: SimulationSeedRange,
     scenario: Scenario,
@@ -385,9 +388,9 @@ pub(crate) fn mutants(
     jobs: usize,
     file: Option<&Path>,
 ) -> anyhow::Result<ExitCode> {
-    // A simulated cluster does not find the bugs that lose an installed snapshot, because the server fetches it from
-    // another server again. Its checkpoints take no time, and its clients do not read the groups of an account.
-    // Its log has no files. `storage-mutants` finds these bugs.
+    // A simulated cluster does not find the bugs that lose an installed snapshot, because the
+    // server fetches it from another server again. Its checkpoints take no time, and its clients do
+    // not read the groups of an account. Its log has no files. `storage-mutants` finds these bugs.
     let elsewhere = [
         SimInjectedBug::SnapshotNameNotSynced,
         SimInjectedBug::SnapshotSwapNotSynced,
@@ -483,8 +486,8 @@ pub(crate) fn for_each(
                         if !work(seed)? {
                             next.store(u64::MAX, Ordering::Relaxed);
                         }
-                        // Errors of the flush are ignored: if standard output is closed, the next `println!` reports
-                        // it.
+                        // Errors of the flush are ignored: if standard output is closed, the next
+                        // `println!` reports it.
                         let _ = std::io::stdout().flush();
                     }
                 })
@@ -498,8 +501,8 @@ pub(crate) fn for_each(
     })
 }
 
-/// Returns the seconds since the machine started. The clocks of the C library cannot be used, because this program
-/// replaces them by simulated ones.
+/// Returns the seconds since the machine started. The clocks of the C library cannot be used,
+/// because this program replaces them by simulated ones.
 pub(crate) fn uptime_s() -> anyhow::Result<f64> {
     let text = fs::read_to_string("/proc/uptime").context("reading /proc/uptime")?;
     let first = text

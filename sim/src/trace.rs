@@ -21,8 +21,8 @@ struct SimEventTraceHasher {
     print: bool,
 }
 
-/// Starts the trace of a simulation run. `print` also writes it to standard error. `filter` selects the log lines of
-/// the servers, in the syntax of `RUST_LOG`.
+/// Starts the trace of a simulation run. `print` also writes it to standard error. `filter` selects
+/// the log lines of the servers, in the syntax of `RUST_LOG`.
 pub(crate) fn begin(print: bool, filter: &str) {
     *lock() = Some(SimEventTraceHasher {
         hash: Sha256::new(),

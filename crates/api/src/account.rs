@@ -133,8 +133,8 @@ pub struct NewAccount {
     /// Hash of the account's password from another program, instead of `password`. Only for
     /// admins.
     pub password_hash: Option<Password>,
-    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
-    /// share. With `None`, the library generates one.
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all
+    /// retries share. With `None`, the library generates one.
     pub request_id: Option<Uuid>,
 }
 
@@ -171,8 +171,8 @@ pub struct UpdateAccount {
     /// Current password of the account. Not needed if the client is an admin, has a role that
     /// allows the change, or is logged in with this password.
     pub current_password: Option<Password>,
-    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
-    /// share. With `None`, the library generates one.
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all
+    /// retries share. With `None`, the library generates one.
     pub request_id: Option<Uuid>,
 }
 
@@ -239,8 +239,8 @@ pub struct DeleteAccount {
     /// Current password of the account. Not needed if the client is an admin, has a role that
     /// allows the deletion, or is logged in with this password.
     pub current_password: Option<Password>,
-    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
-    /// share. With `None`, the library generates one.
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all
+    /// retries share. With `None`, the library generates one.
     pub request_id: Option<Uuid>,
 }
 

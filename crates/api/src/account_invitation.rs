@@ -16,8 +16,9 @@ use crate::{
 pub const INVITATIONS_MAX: usize = 500;
 
 impl Client {
-    /// Queues invitations for up to [`INVITATIONS_MAX`] accounts, and returns a result for each. The leader emails them
-    /// later. With `again`, accounts that were sent an email get another one. Supports [dry runs](Self::dry_run).
+    /// Queues invitations for up to [`INVITATIONS_MAX`] accounts, and returns a result for each.
+    /// The leader emails them later. With `again`, accounts that were sent an email get another
+    /// one. Supports [dry runs](Self::dry_run).
     pub async fn send_invitations(
         &self,
         accounts: &[AccountName],
@@ -32,8 +33,8 @@ impl Client {
         Ok(self.write(request).await?.results)
     }
 
-    /// Cancels the invitations of up to [`INVITATIONS_MAX`] accounts, and returns a result for each. Their links become
-    /// invalid. Supports [dry runs](Self::dry_run).
+    /// Cancels the invitations of up to [`INVITATIONS_MAX`] accounts, and returns a result for
+    /// each. Their links become invalid. Supports [dry runs](Self::dry_run).
     pub async fn cancel_invitations(
         &self,
         accounts: &[AccountName],
@@ -46,8 +47,9 @@ impl Client {
         Ok(self.write(request).await?.results)
     }
 
-    /// Streams the invitations in a state, such as `failed`, or with an empty `state` all that have no answer. The stream
-    /// reads page by page, with the client's deadline for each page, and ends at the first error.
+    /// Streams the invitations in a state, such as `failed`, or with an empty `state` all that have
+    /// no answer. The stream reads page by page, with the client's deadline for each page, and ends
+    /// at the first error.
     pub fn invitations(
         &self,
         state: &str,

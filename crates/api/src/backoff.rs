@@ -29,8 +29,8 @@ impl RetryBackoff {
         asked.max(Duration::from_micros(rand::random_range(0..=bound_us)))
     }
 
-    /// Makes the next pause as long as an overloaded server has asked for, or by chance up to half as long again. Returns
-    /// that time.
+    /// Makes the next pause as long as an overloaded server has asked for, or by chance up to half
+    /// as long again. Returns that time.
     pub(crate) fn wait_at_least(&mut self, asked: Duration) -> Duration {
         let asked = asked.min(ASKED_MAX);
         self.asked = rand::random_range(asked..=asked + asked / 2);

@@ -29,8 +29,9 @@ impl Client {
         self.request_backup(read, false).await
     }
 
-    /// Streams the directory like [`backup`](Self::backup), with the cluster secret in the head if single sign-on is in
-    /// use. The caller must encrypt such a backup. Fails with [`Reason::SecretMissing`] if no server has the secret.
+    /// Streams the directory like [`backup`](Self::backup), with the cluster secret in the head if
+    /// single sign-on is in use. The caller must encrypt such a backup. Fails with
+    /// [`Reason::SecretMissing`] if no server has the secret.
     pub async fn backup_with_secret(&self, read: Read) -> Result<Backup, Error> {
         self.request_backup(read, true).await
     }
@@ -63,7 +64,8 @@ impl Client {
         let mut timeout = self.inner.attempt_timeout.min(self.deadline);
         for (turn, endpoint) in endpoints.iter().cycle().enumerate() {
             if turn >= endpoints.len() {
-                // Every server gets a second turn. Additional ones are for servers that were too slow.
+                // Every server gets a second turn. Additional ones are for servers that were too
+                // slow.
                 let is_slow = lacking.is_none() && trail.has_silent_server();
                 if is_slow && turn.is_multiple_of(endpoints.len()) {
                     timeout = timeout.saturating_mul(2);

@@ -117,10 +117,12 @@ impl Client {
         }
     }
 
-    /// Lets servers answer [`Read::Linearizable`] by their read leases, for this client and all its clones.
+    /// Lets servers answer [`Read::Linearizable`] by their read leases, for this client and all its
+    /// clones.
     ///
-    /// Such a read still sees every acknowledged change, but may lack the latest logins. Two reads may disagree about a
-    /// change that is not acknowledged yet. With [`ClientConfig::any_server`], it need not go to the leader.
+    /// Such a read still sees every acknowledged change, but may lack the latest logins. Two reads
+    /// may disagree about a change that is not acknowledged yet. With [`ClientConfig::any_server`],
+    /// it need not go to the leader.
     pub fn use_read_leases(&self) {
         self.inner.uses_read_leases.store(true, Ordering::Relaxed);
     }
@@ -146,10 +148,11 @@ impl Client {
     }
 
     /// Returns a client that changes nothing, and adds its changes to a draft for
-    /// [`preview_access`](Self::preview_access). It takes the same changes as a [dry run](Self::dry_run).
+    /// [`preview_access`](Self::preview_access). It takes the same changes as a [dry
+    /// run](Self::dry_run).
     ///
-    /// A client that makes dry runs still has each change validated alone. Any other sends nothing and
-    /// returns empty objects, so a change may name what an earlier one creates.
+    /// A client that makes dry runs still has each change validated alone. Any other sends nothing
+    /// and returns empty objects, so a change may name what an earlier one creates.
     pub fn drafting(&self, draft: &Draft) -> Self {
         Self {
             draft: Some(draft.clone()),
@@ -157,8 +160,9 @@ impl Client {
         }
     }
 
-    /// Returns a client that changes nothing and validates nothing. It adds its changes to this client's
-    /// [draft](Self::drafting), if there is one. A dry run uses it for a change that depends on an earlier one.
+    /// Returns a client that changes nothing and validates nothing. It adds its changes to this
+    /// client's [draft](Self::drafting), if there is one. A dry run uses it for a change that
+    /// depends on an earlier one.
     pub fn unvalidated(&self) -> Self {
         Self {
             dry_run: false,
@@ -361,14 +365,15 @@ impl Client {
         self.session.last()
     }
 
-    /// Raises the highest revision that this client has seen to one that was seen elsewhere, for example by another
-    /// process. Later reads with [`Read::Session`] see at least that revision.
+    /// Raises the highest revision that this client has seen to one that was seen elsewhere, for
+    /// example by another process. Later reads with [`Read::Session`] see at least that revision.
     pub fn raise_session_revision(&self, revision: u64) {
         self.session.raise(revision);
     }
 
-    /// Creates a request id for a later change. A program can store the id first and repeat the change after a crash
-    /// without making it twice. The id contains the directory's revision, so this asks a server unless one has just answered.
+    /// Creates a request id for a later change. A program can store the id first and repeat the
+    /// change after a crash without making it twice. The id contains the directory's revision, so
+    /// this asks a server unless one has just answered.
     pub async fn fresh_request_id(&self) -> Result<Uuid, Error> {
         if !self.session.is_fresh() {
             let plan = self.plan(CallTargetServers::Any, false);
@@ -378,8 +383,9 @@ impl Client {
         Ok(self.new_request_id())
     }
 
-    /// Like [`fresh_request_id`](Self::fresh_request_id), but with the highest revision that the client has seen. If the client
-    /// is new or was idle for long, a server may refuse the id as expired.
+    /// Like [`fresh_request_id`](Self::fresh_request_id), but with the highest revision that the
+    /// client has seen. If the client is new or was idle for long, a server may refuse the id as
+    /// expired.
     pub fn new_request_id(&self) -> Uuid {
         new_request_id(self.session_revision())
     }
@@ -409,7 +415,8 @@ impl Client {
         self.write_by_plan(plan, request).await
     }
 
-    /// Sends a change with the time limits of `plan`, or only validates it if this client makes dry runs.
+    /// Sends a change with the time limits of `plan`, or only validates it if this client makes dry
+    /// runs.
     pub(crate) async fn write_by_plan<R: WriteRpcRequest>(
         &self,
         mut plan: CallRoutingAndRetryPolicy,

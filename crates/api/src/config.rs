@@ -21,8 +21,8 @@ pub struct ClientConfig {
     /// Time limit for the first try at each server, including the connection. It doubles after each
     /// timeout or lost connection there, up to the `deadline`. Default: 2 s.
     pub attempt_timeout: Duration,
-    /// Time for which a call waits for a connection to one server, including TLS and HTTP/2. A slow handshake continues
-    /// for later tries. Default: 1 s.
+    /// Time for which a call waits for a connection to one server, including TLS and HTTP/2. A slow
+    /// handshake continues for later tries. Default: 1 s.
     pub connect_timeout: Duration,
     /// Interval between pings on an HTTP/2 connection. Default: 2 s.
     pub keep_alive_interval: Duration,

@@ -44,8 +44,8 @@ const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 /// Flow-control window of a whole HTTP/2 connection, in bytes.
 const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
 
-/// Time for which a handshake continues, as at the server. Calls stop waiting for it earlier. If the handshake ended with
-/// them, an overloaded server would begin ever new ones and finish none.
+/// Time for which a handshake continues, as at the server. Calls stop waiting for it earlier. If
+/// the handshake ended with them, an overloaded server would begin ever new ones and finish none.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for which the name lookup and the TCP handshake continue in the same way. Resolvers usually
 /// wait 5 s for each name server that is down.
@@ -336,7 +336,8 @@ impl tower::Service<Request<Body>> for Http2Connection {
                 Some((dialer, heard)) => match heard.refusal.get() {
                     Some(refusal) => Some(refusal.clone()),
                     None if heard.any_data.load(Ordering::Relaxed) => None,
-                    // A server that is only slow has refused nothing, and another handshake would slow it further.
+                    // A server that is only slow has refused nothing, and another handshake would
+                    // slow it further.
                     None if failed.error().is_timeout() => None,
                     None => dialer.diagnose(&fixed.server).await,
                 },

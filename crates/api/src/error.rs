@@ -131,8 +131,8 @@ pub struct Unavailable {
     /// Whether the requested change may have been made or may still be made, because a server may
     /// have received the request and its response is missing. Always false for reads. To learn the
     /// outcome, repeat the call with the same request id. This needs an id from
-    /// [`Client::fresh_request_id`](crate::Client::fresh_request_id): the error does not contain an id
-    /// that the library generated.
+    /// [`Client::fresh_request_id`](crate::Client::fresh_request_id): the error does not contain an
+    /// id that the library generated.
     pub outcome_unknown: bool,
 }
 

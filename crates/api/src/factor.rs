@@ -34,8 +34,8 @@ impl Client {
         self.send_factor_reset(account, request, false).await
     }
 
-    /// Like [`reset_factors`](Self::reset_factors), before an invitation. A user whom a change of domain has locked out
-    /// gets no email about the reset, because the invitation explains it.
+    /// Like [`reset_factors`](Self::reset_factors), before an invitation. A user whom a change of
+    /// domain has locked out gets no email about the reset, because the invitation explains it.
     pub async fn reset_factors_to_reinvite(
         &self,
         account: &AccountName,

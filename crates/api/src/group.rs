@@ -73,8 +73,8 @@ pub struct NewGroup {
     pub attributes: Vec<Attribute>,
     /// Whether to assign the directory's next POSIX number to the group. Only for admins.
     pub assign_posix_number: bool,
-    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
-    /// share. With `None`, the library generates one.
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all
+    /// retries share. With `None`, the library generates one.
     pub request_id: Option<Uuid>,
 }
 
@@ -89,8 +89,8 @@ pub struct UpdateGroup {
     /// Edits of the group's attributes, applied in this order. An edit of the attribute
     /// `group_name` renames the group.
     pub edits: Vec<AttributeEdit>,
-    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
-    /// share. With `None`, the library generates one.
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all
+    /// retries share. With `None`, the library generates one.
     pub request_id: Option<Uuid>,
 }
 
@@ -115,8 +115,8 @@ pub struct ChangeMembers {
     pub add: Vec<MemberName>,
     /// Members to remove from the group.
     pub remove: Vec<MemberName>,
-    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
-    /// share. With `None`, the library generates one.
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all
+    /// retries share. With `None`, the library generates one.
     pub request_id: Option<Uuid>,
 }
 
@@ -145,8 +145,8 @@ pub struct DeleteGroup {
     /// Expected etag of the group. The call fails with `ETAG_MISMATCH` if the group has another
     /// etag.
     pub etag: Option<String>,
-    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
-    /// share. With `None`, the library generates one.
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all
+    /// retries share. With `None`, the library generates one.
     pub request_id: Option<Uuid>,
 }
 
@@ -231,8 +231,8 @@ impl Client {
         self.create_group_with_members(group, Vec::new()).await
     }
 
-    /// Creates a group together with its members, and returns it with its id. If a member is refused, no group is
-    /// created.
+    /// Creates a group together with its members, and returns it with its id. If a member is
+    /// refused, no group is created.
     pub async fn create_group_with_members(
         &self,
         group: NewGroup,
@@ -257,7 +257,8 @@ impl Client {
             .await
     }
 
-    /// Changes attributes and members of a group, and returns its new state. If a part is refused, nothing is changed.
+    /// Changes attributes and members of a group, and returns its new state. If a part is refused,
+    /// nothing is changed.
     pub async fn update_group_with_members(
         &self,
         change: UpdateGroup,
@@ -309,7 +310,8 @@ impl Client {
         self.write(request).await
     }
 
-    /// Adds members to a group until a time, or makes their memberships permanent. Supports [dry runs](Self::dry_run).
+    /// Adds members to a group until a time, or makes their memberships permanent. Supports [dry
+    /// runs](Self::dry_run).
     pub async fn add_timed_members(&self, change: AddTimedMembers) -> Result<Group, Error> {
         let request = crate::proto::AddTimedMembersRequest {
             name: change.group.to_string(),

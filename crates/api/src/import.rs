@@ -11,7 +11,8 @@ use crate::{
 };
 
 impl Client {
-    /// Creates a user with second factors and links, in one change. A dry run validates only the account.
+    /// Creates a user with second factors and links, in one change. A dry run validates only the
+    /// account.
     pub async fn create_with_credentials(
         &self,
         account: NewAccount,
@@ -43,7 +44,8 @@ impl Client {
         self.write(request).await
     }
 
-    /// Gives an app a client secret of at least 32 random characters. Succeeds if the app has it already.
+    /// Gives an app a client secret of at least 32 random characters. Succeeds if the app has it
+    /// already.
     pub async fn import_client_secret(
         &self,
         app: &AccountName,
@@ -59,7 +61,8 @@ impl Client {
         self.import_client_secret_with(request).await
     }
 
-    /// Like [`import_client_secret`](Self::import_client_secret), for a secret that expires or is short.
+    /// Like [`import_client_secret`](Self::import_client_secret), for a secret that expires or is
+    /// short.
     pub async fn import_client_secret_with(
         &self,
         request: ImportClientSecretRequest,

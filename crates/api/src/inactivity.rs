@@ -8,7 +8,8 @@ use crate::{
 };
 
 impl Client {
-    /// Lists the users who have not logged in for the time `after`, or else for that in the setting `dormant_after`.
+    /// Lists the users who have not logged in for the time `after`, or else for that in the setting
+    /// `dormant_after`.
     pub async fn list_dormant_accounts(
         &self,
         after: Option<Duration>,

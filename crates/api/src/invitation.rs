@@ -59,8 +59,8 @@ impl Invitation {
         format!("{PREFIX}{}", BASE64_URL_SAFE_NO_PAD.encode(bytes))
     }
 
-    /// Parses the invitation token in a text. The token may be broken into lines, quoted as in an email, or have text
-    /// around it, such as the command that it was printed with.
+    /// Parses the invitation token in a text. The token may be broken into lines, quoted as in an
+    /// email, or have text around it, such as the command that it was printed with.
     pub fn parse(token: &str) -> Result<Self, InvalidToken> {
         /// Maximum number of characters after a token that look like a part of it.
         const WORDS_CHARS_MAX: usize = 200;
@@ -69,7 +69,8 @@ impl Invitation {
         let (_, rest) = text.split_once(PREFIX).ok_or(InvalidToken::Other)?;
         let is_base64 = |c: &char| c.is_ascii_alphanumeric() || "-_".contains(*c);
         let rest: String = rest.chars().take_while(is_base64).collect();
-        // Words that follow the token look like more of it. Only the right end has a valid checksum.
+        // Words that follow the token look like more of it. Only the right end has a valid
+        // checksum.
         let mut ends = (1..=rest.len()).rev().take(WORDS_CHARS_MAX);
         ends.find_map(|end| Self::from_base64(&rest[..end]).ok())
             .ok_or(InvalidToken::Damaged)

@@ -26,7 +26,8 @@ impl Client {
         self.read(read, request).await
     }
 
-    /// Streams the pages of the recent logins of all accounts. For auditors, user managers and admins.
+    /// Streams the pages of the recent logins of all accounts. For auditors, user managers and
+    /// admins.
     pub fn all_logins(
         &self,
         only_failed: bool,

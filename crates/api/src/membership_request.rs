@@ -10,7 +10,8 @@ use crate::{
 };
 
 impl Client {
-    /// Asks the owners of a group to add the client's account. The reason is one line of up to 256 bytes.
+    /// Asks the owners of a group to add the client's account. The reason is one line of up to 256
+    /// bytes.
     pub async fn request_membership(&self, group: &GroupName, reason: &str) -> Result<(), Error> {
         let request = RequestMembershipRequest {
             name: group.to_string(),
@@ -47,7 +48,8 @@ impl Client {
         self.write(answer(group, account, false)).await
     }
 
-    /// Returns the client's own requests, then the open ones for the groups that it owns or manages.
+    /// Returns the client's own requests, then the open ones for the groups that it owns or
+    /// manages.
     pub async fn membership_requests(
         &self,
         read: Read,

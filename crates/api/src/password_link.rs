@@ -24,14 +24,15 @@ pub struct NewPasswordLink {
     /// Whether the page that the link opens also asks for the owner's full name and username.
     /// Meant for new accounts.
     pub with_names: bool,
-    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
-    /// share. With `None`, the library generates one. If an earlier call with this id has created
-    /// the link, the call fails with `REQUEST_REUSED`: the link cannot be returned again.
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all
+    /// retries share. With `None`, the library generates one. If an earlier call with this id has
+    /// created the link, the call fails with `REQUEST_REUSED`: the link cannot be returned again.
     pub request_id: Option<Uuid>,
 }
 
 impl NewPasswordLink {
-    /// Creates the parameters of a password link for `account`, with the default lifetime of one day.
+    /// Creates the parameters of a password link for `account`, with the default lifetime of one
+    /// day.
     #[must_use]
     pub fn of(account: AccountName) -> Self {
         Self {

@@ -105,8 +105,9 @@ fn read(what: &'static str, path: &Path) -> Result<Vec<u8>, PemError> {
     Ok(pem)
 }
 
-/// Returns the PEM text in a file without what editors and deployment tools add: byte order marks, the zero bytes of
-/// UTF-16, indentation, and line breaks that are written as the two characters `\n`.
+/// Returns the PEM text in a file without what editors and deployment tools add: byte order marks,
+/// the zero bytes of UTF-16, indentation, and line breaks that are written as the two characters
+/// `\n`.
 fn text(file: &[u8]) -> Vec<u8> {
     let ascii = file.iter().filter(|byte| (1..0x80).contains(*byte));
     let text: String = ascii.copied().map(char::from).collect();

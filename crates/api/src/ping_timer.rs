@@ -1,8 +1,9 @@
-//! The timer for the pings of a client's connections. Under load, it keeps them from making things worse.
+//! The timer for the pings of a client's connections. Under load, it keeps them from making things
+//! worse.
 //!
-//! `hyper` checks the time limit of a ping before it reads from the socket. In a program whose threads are behind, it
-//! would close connections whose answers have long arrived. And a ping costs a server about as much as a lookup, so a
-//! client that is asked to stay away sends none.
+//! `hyper` checks the time limit of a ping before it reads from the socket. In a program whose
+//! threads are behind, it would close connections whose answers have long arrived. And a ping costs
+//! a server about as much as a lookup, so a client that is asked to stay away sends none.
 //!
 //! On a slow link, a ping or its answer is queued behind other data. So no sleep ends while bytes
 //! arrive, and a call can suspend the pings for its upload.

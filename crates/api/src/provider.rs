@@ -19,7 +19,8 @@ impl Client {
             .providers)
     }
 
-    /// Adds a provider, or replaces all its settings. An empty secret keeps the stored one. Only for admins.
+    /// Adds a provider, or replaces all its settings. An empty secret keeps the stored one. Only
+    /// for admins.
     pub async fn save_provider(
         &self,
         settings: ProviderSettings,
@@ -29,13 +30,15 @@ impl Client {
             settings: Some(settings),
             client_secret: client_secret.to_owned(),
         };
-        // The server answers after the provider has. A retry stores the same settings, so it needs no request id.
+        // The server answers after the provider has. A retry stores the same settings, so it needs
+        // no request id.
         let plan = self.long_call_plan(CallTargetServers::Leader, true);
         self.call(&plan, request, &mut FailedCallTries::default())
             .await
     }
 
-    /// Lets the leader fetch the documents of a provider. The inner error says why that has failed. Only for admins.
+    /// Lets the leader fetch the documents of a provider. The inner error says why that has failed.
+    /// Only for admins.
     pub async fn test_provider(&self, name: &str) -> Result<Result<(), String>, Error> {
         let request = TestProviderRequest {
             name: name.to_owned(),
@@ -61,7 +64,8 @@ impl Client {
         Ok(self.read(read, request).await?.links)
     }
 
-    /// Removes the link of an account to the provider with this id, and ends the account's sessions. Returns the other links.
+    /// Removes the link of an account to the provider with this id, and ends the account's
+    /// sessions. Returns the other links.
     pub async fn remove_provider_link(
         &self,
         account: &AccountName,

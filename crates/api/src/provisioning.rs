@@ -41,8 +41,8 @@ impl Client {
         self.write(request).await
     }
 
-    /// Lets the leader send a request that changes nothing at a target. The inner error says why that has failed. Only for
-    /// admins.
+    /// Lets the leader send a request that changes nothing at a target. The inner error says why
+    /// that has failed. Only for admins.
     pub async fn test_receiver(
         &self,
         app: &AccountName,
@@ -76,7 +76,8 @@ impl Client {
         self.preview(app, protocol, false)
     }
 
-    /// Streams the local users with an active user at an app's SCIM target that is not managed from here. Only for admins.
+    /// Streams the local users with an active user at an app's SCIM target that is not managed from
+    /// here. Only for admins.
     pub fn existing_users(
         &self,
         app: &AccountName,
@@ -105,8 +106,9 @@ impl Client {
         })
     }
 
-    /// Returns which targets have confirmed the present state of an account. Waits up to `wait` while one may still do so,
-    /// also through a change of the leader. For user managers and admins.
+    /// Returns which targets have confirmed the present state of an account. Waits up to `wait`
+    /// while one may still do so, also through a change of the leader. For user managers and
+    /// admins.
     pub async fn receipt(&self, account: &AccountName, wait: Duration) -> Result<Receipt, Error> {
         self.wait_for_receipt(account, wait, false).await
     }
@@ -120,8 +122,8 @@ impl Client {
         self.wait_for_receipt(account, wait, true).await
     }
 
-    /// States that a local user who is disabled, expired or deleted is out of an app. `is_done = false` takes that back. For user
-    /// managers and admins.
+    /// States that a local user who is disabled, expired or deleted is out of an app.
+    /// `is_done = false` takes that back. For user managers and admins.
     pub async fn tick_off(
         &self,
         account: &AccountName,

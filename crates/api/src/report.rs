@@ -17,7 +17,8 @@ use crate::{
     rpc::UnaryRpcRequest,
 };
 
-/// Changes that a client has [collected](Client::drafting) instead of making them. Clones share them.
+/// Changes that a client has [collected](Client::drafting) instead of making them. Clones share
+/// them.
 #[derive(Clone, Default)]
 pub struct Draft(Arc<Mutex<Collected>>);
 
@@ -45,7 +46,8 @@ impl Draft {
         self.lock().bytes == 0
     }
 
-    /// Whether the changes exceed [`BYTES_MAX`](Self::BYTES_MAX). Such a draft takes no more, and a server refuses it.
+    /// Whether the changes exceed [`BYTES_MAX`](Self::BYTES_MAX). Such a draft takes no more, and a
+    /// server refuses it.
     pub fn is_too_large(&self) -> bool {
         self.lock().bytes > Self::BYTES_MAX
     }
@@ -99,7 +101,8 @@ impl Client {
         })
     }
 
-    /// Returns who would gain and lose access by the changes of a draft. Fails as the first refused change would.
+    /// Returns who would gain and lose access by the changes of a draft. Fails as the first refused
+    /// change would.
     pub async fn preview_access(&self, draft: &Draft) -> Result<AccessEffects, Error> {
         let request = draft.lock().request.clone();
         self.report(request).await

@@ -12,8 +12,8 @@ use crate::{
     session::RevisionsSeenByClient,
 };
 
-/// A change that gets its id when it is first sent, from a fresh revision. An id from an old one may have expired, and
-/// cannot be replaced once a try has gone unanswered.
+/// A change that gets its id when it is first sent, from a fresh revision. An id from an old one
+/// may have expired, and cannot be replaced once a try has gone unanswered.
 pub(crate) struct WithLateId<'a, R> {
     request: &'a R,
     session: &'a RevisionsSeenByClient,

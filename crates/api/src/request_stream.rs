@@ -245,7 +245,8 @@ fn failure(status: &Status, sent: bool) -> CallTryFailure {
 /// Cancels a request on the stream if it is dropped before the response arrives.
 struct CancelRequestOnDrop {
     id: u64,
-    /// The stream that carries this request and others; `None` once this request's response has arrived.
+    /// The stream that carries this request and others; `None` once this request's response has
+    /// arrived.
     shared: Option<Arc<SharedRequestStreamState>>,
 }
 

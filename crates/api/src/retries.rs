@@ -159,7 +159,8 @@ impl RetryingRpcSender {
                 Err(failure) => failure,
             };
             limits.record(&server.endpoint, &failure);
-            // The call's deadline may leave its last try too little time. That must not hide what the server said before.
+            // The call's deadline may leave its last try too little time. That must not hide what
+            // the server said before.
             let is_cut_short = attempt.until >= deadline && failure.obstacle() == Obstacle::Silent;
             if !(is_cut_short && trail.has_answer_of(&server)) {
                 trail.note(message.name(), &server, &failure);

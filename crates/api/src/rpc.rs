@@ -56,7 +56,8 @@ pub(crate) trait UnaryRpcRequest: Clone + Send + Sync {
     ) -> impl Future<Output = RpcResponseWithRevision<Self::Answer>> + Send;
 }
 
-/// A request without its type, so that the retry loop is compiled once and not for each call of the API.
+/// A request without its type, so that the retry loop is compiled once and not for each call of the
+/// API.
 pub(crate) trait AnyRequest: Sync {
     fn name(&self) -> &'static str;
 

@@ -13,8 +13,8 @@ use crate::{
 pub struct NewAttribute {
     /// Definition of the new attribute. The server sets the fields `number` and `bytes_max`.
     pub attribute: AttributeDefinition,
-    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
-    /// share. With `None`, the library generates one.
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all
+    /// retries share. With `None`, the library generates one.
     pub request_id: Option<Uuid>,
 }
 

@@ -117,7 +117,8 @@ impl ServerConnectionPool {
         self.dialer.pings.pause(time);
     }
 
-    /// Records that a connection to this server ended, or that a call was abandoned because it did not respond.
+    /// Records that a connection to this server ended, or that a call was abandoned because it did
+    /// not respond.
     pub(crate) fn note_unresponsive(&self) {
         self.failed_at.store(self.age_ms() + 1, Ordering::Relaxed);
     }

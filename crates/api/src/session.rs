@@ -16,8 +16,8 @@ use tonic::metadata::MetadataMap;
 /// the response was made.
 const REVISION_KEY: &str = "quorid-revision";
 
-/// Time for which the revision of a response is good for new request ids. No cluster executes more than a small part of
-/// their 262,144 revisions in this time.
+/// Time for which the revision of a response is good for new request ids. No cluster executes more
+/// than a small part of their 262,144 revisions in this time.
 const FRESH_FOR: Duration = Duration::from_secs(2);
 
 /// Highest revision in any response to a client and its clones, and the revision in the latest

@@ -9,8 +9,8 @@ use crate::{
 };
 
 impl Client {
-    /// Returns the configuration of single sign-on. Its issuer is empty if single sign-on is not set
-    /// up. Only for admins.
+    /// Returns the configuration of single sign-on. Its issuer is empty if single sign-on is not
+    /// set up. Only for admins.
     pub async fn sso(&self) -> Result<SsoConfiguration, Error> {
         self.read(Read::Linearizable, GetSsoRequest {}).await
     }

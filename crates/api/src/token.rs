@@ -28,9 +28,9 @@ pub struct NewToken {
     pub label: String,
     /// Time until the token expires, in whole seconds. With `None`, it does not expire.
     pub lifetime: Option<Duration>,
-    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all retries
-    /// share. With `None`, the library generates one. If an earlier call with this id has created
-    /// the token, the call fails with `REQUEST_REUSED`: its text cannot be returned again.
+    /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all
+    /// retries share. With `None`, the library generates one. If an earlier call with this id has
+    /// created the token, the call fails with `REQUEST_REUSED`: its text cannot be returned again.
     pub request_id: Option<Uuid>,
 }
 
@@ -63,9 +63,9 @@ impl Client {
         self.create_token_for(new, "").await
     }
 
-    /// Creates a client secret, with which an app proves its identity in single sign-on. The account
-    /// is the app's service account; the scope has no effect. Only this response contains the text
-    /// of the secret. Only for admins.
+    /// Creates a client secret, with which an app proves its identity in single sign-on. The
+    /// account is the app's service account; the scope has no effect. Only this response contains
+    /// the text of the secret. Only for admins.
     pub async fn create_client_secret(&self, new: NewToken) -> Result<CreateTokenResponse, Error> {
         self.create_token_for(new, CLIENT_SECRET).await
     }
@@ -119,8 +119,8 @@ impl Client {
         self.tokens_for("grant", of, read)
     }
 
-    /// Streams the grants that have ended, but whose apps may still have a session of their own, like
-    /// [`app_grants`](Self::app_grants).
+    /// Streams the grants that have ended, but whose apps may still have a session of their own,
+    /// like [`app_grants`](Self::app_grants).
     pub fn ended_app_grants(
         &self,
         of: Option<&AccountName>,

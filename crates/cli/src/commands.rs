@@ -211,7 +211,8 @@ pub(crate) enum CliCommand {
 }
 
 impl CliCommand {
-    /// `outer` are the options before the command's name. `definition` makes the definition of the whole command line.
+    /// `outer` are the options before the command's name. `definition` makes the definition of the
+    /// whole command line.
     pub(crate) fn run(
         self,
         outer: ConnectionOptions,

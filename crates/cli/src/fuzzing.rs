@@ -1,5 +1,6 @@
-//! Fuzz targets for the files and options that the command line reads, and for servers' answers that it shows. Tests
-//! replay the inputs that the fuzzer has found. `quorid_corpus` explains what a target is.
+//! Fuzz targets for the files and options that the command line reads, and for servers' answers
+//! that it shows. Tests replay the inputs that the fuzzer has found. `quorid_corpus` explains what
+//! a target is.
 
 pub use crate::commands::import::fuzzing as import_files;
 pub mod invitations;

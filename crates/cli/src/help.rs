@@ -38,8 +38,8 @@ pub(crate) const SHORT_FORMS: &str = "create lookup reverse-lookup modify disabl
 const OPTIONS: &str = "  -h, --help      Print help; after a command, its options and examples
   -V, --version   Print version";
 
-/// Changes the text of `quorid --help`: commands are listed under headings, and paragraphs fill the width of the
-/// terminal.
+/// Changes the text of `quorid --help`: commands are listed under headings, and paragraphs fill the
+/// width of the terminal.
 pub(crate) fn arranged(cli: Command) -> Command {
     let cli = with_paragraphs(cli);
     let header = *cli.get_styles().get_header();
@@ -64,8 +64,8 @@ pub(crate) fn arranged(cli: Command) -> Command {
     cli.help_template(text)
 }
 
-/// Joins the lines of each paragraph at the end of a help text, because the line breaks are those of the source code.
-/// Indented lines, such as examples, stay as they are.
+/// Joins the lines of each paragraph at the end of a help text, because the line breaks are those
+/// of the source code. Indented lines, such as examples, stay as they are.
 fn with_paragraphs(command: Command) -> Command {
     let help = command.get_after_help().map(ToString::to_string);
     let command = command.mut_subcommands(with_paragraphs);

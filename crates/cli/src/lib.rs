@@ -1,6 +1,7 @@
 //! The command line of Quorid.
 //!
-//! This file parses the arguments. `commands` has the commands, and `shared` what several of them need.
+//! This file parses the arguments. `commands` has the commands, and `shared` what several of them
+//! need.
 
 mod commands;
 #[cfg(any(test, feature = "fuzzing"))]
@@ -75,8 +76,8 @@ pub fn main() -> ExitCode {
     cli.command.run(cli.options, command)
 }
 
-/// Prints the help, the version, or the error of an invalid command line, and returns the exit code. The error is JSON
-/// if the command line asks for that.
+/// Prints the help, the version, or the error of an invalid command line, and returns the exit
+/// code. The error is JSON if the command line asks for that.
 fn usage(error: &clap::Error) -> ExitCode {
     let shows_help = matches!(
         error.kind(),
@@ -85,7 +86,8 @@ fn usage(error: &clap::Error) -> ExitCode {
             | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand
     );
     if shows_help || !json_is_asked_for() {
-        // An error of writing the help text or the message is ignored, because it cannot be reported anywhere.
+        // An error of writing the help text or the message is ignored, because it cannot be
+        // reported anywhere.
         if !error.use_stderr() {
             let _ = error.print();
             return ExitCode::SUCCESS;
@@ -94,8 +96,8 @@ fn usage(error: &clap::Error) -> ExitCode {
         let _ = write!(anstream::stderr(), "{text}");
         return ExitCode::from(CliExitCode::Usage as u8);
     }
-    // JSON output has only the first paragraph of the command-line parser's error. The rest, such as the usage, is for
-    // people.
+    // JSON output has only the first paragraph of the command-line parser's error. The rest, such
+    // as the usage, is for people.
     let text = plain(&error.render().to_string());
     let message = text.split("\n\n").next().unwrap_or_default();
     let message = message.trim_start_matches("error: ").trim();

@@ -1,4 +1,5 @@
-//! Suggestions for invalid command lines: for commands that only other programs have, and for missing quotes.
+//! Suggestions for invalid command lines: for commands that only other programs have, and for
+//! missing quotes.
 
 use clap::{
     Command, Error,
@@ -110,7 +111,8 @@ const OPTIONS: [(&str, &str); 12] = [
     ("unanswered", "pending"),
 ];
 
-/// Rows of `SUGGESTIONS`, each with the parent command, the words that users type, and the command to suggest.
+/// Rows of `SUGGESTIONS`, each with the parent command, the words that users type, and the command
+/// to suggest.
 fn rows() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
     SUGGESTIONS.lines().filter_map(|row| {
         let (words, meant) = row.split_once(" = ")?;
@@ -119,7 +121,8 @@ fn rows() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
     })
 }
 
-/// Adds suggestions to the error of an invalid command line. `words` are the arguments of the program.
+/// Adds suggestions to the error of an invalid command line. `words` are the arguments of the
+/// program.
 pub(crate) fn explain(error: &mut Error, cli: &Command, words: &[String]) {
     let place = |kind| match error.get(kind) {
         // An option on the command line may be followed by `=` and its value.
@@ -147,7 +150,8 @@ pub(crate) fn explain(error: &mut Error, cli: &Command, words: &[String]) {
     if tips.is_empty() {
         return;
     }
-    // The command-line parser suggests names that only look similar, so its suggestions are removed.
+    // The command-line parser suggests names that only look similar, so its suggestions are
+    // removed.
     error.remove(ContextKind::SuggestedSubcommand);
     error.remove(ContextKind::SuggestedArg);
     let tips = tips.into_iter().map(StyledStr::from).collect();
@@ -162,8 +166,8 @@ pub(crate) fn tips(error: &Error) -> Vec<String> {
     }
 }
 
-/// Finds the `quorid` command that the words of a command line name. Returns it with the number of words up to the end
-/// of its name.
+/// Finds the `quorid` command that the words of a command line name. Returns it with the number of
+/// words up to the end of its name.
 fn named<'a>(cli: &'a Command, words: &[String]) -> (&'a Command, usize) {
     let begin = (cli, 0);
     words.iter().zip(1..).fold(begin, |found, (word, count)| {
@@ -172,7 +176,8 @@ fn named<'a>(cli: &'a Command, words: &[String]) -> (&'a Command, usize) {
     })
 }
 
-/// Suggests commands that the user may have meant. The first word in `wrong` is not a command of Quorid.
+/// Suggests commands that the user may have meant. The first word in `wrong` is not a command of
+/// Quorid.
 fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
     let [word, rest @ ..] = wrong else {
         return Vec::new();
@@ -244,8 +249,8 @@ fn first_example(cli: &Command, words: &[String]) -> Option<String> {
     Some(format!("quorid {example}"))
 }
 
-/// Explains why an argument is missing after `--password`: its value is optional, so the parser took the next word for
-/// the password.
+/// Explains why an argument is missing after `--password`: its value is optional, so the parser
+/// took the next word for the password.
 fn taken_for_password(words: &[String]) -> Option<String> {
     let is_option = |word: &String| ["--password", "--new-password"].contains(&word.as_str());
     let at = words.iter().position(is_option)?;

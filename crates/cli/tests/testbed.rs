@@ -1,5 +1,5 @@
-//! Tests of the library that starts clusters of real servers for tests: the servers answer requests, and end with the
-//! test.
+//! Tests of the library that starts clusters of real servers for tests: the servers answer
+//! requests, and end with the test.
 
 use std::{
     fs::DirEntry,
@@ -33,8 +33,8 @@ async fn with_a_stopped_server() -> Testbed {
     cluster
 }
 
-/// Command that starts the test cluster's server as a separate process. The server ends when its standard input is
-/// closed.
+/// Command that starts the test cluster's server as a separate process. The server ends when its
+/// standard input is closed.
 fn serve(cluster: &Testbed) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorid"));
     command
@@ -150,7 +150,8 @@ async fn a_server_that_cannot_start_is_reported_with_the_end_of_its_log() {
     assert!(told, "{error}");
 }
 
-/// Test of the messages to systemd. The test receives them as systemd does for a service with `Type=notify`.
+/// Test of the messages to systemd. The test receives them as systemd does for a service with
+/// `Type=notify`.
 #[tokio::test(flavor = "multi_thread")]
 async fn the_service_manager_is_informed_of_start_leadership_and_stop() {
     let cluster = with_a_stopped_server().await;
@@ -242,7 +243,8 @@ async fn health_reports_whether_a_server_is_ready_and_why_not() {
     );
 }
 
-/// Test of a server whose parent process was killed and so cannot stop the server: it ends by itself.
+/// Test of a server whose parent process was killed and so cannot stop the server: it ends by
+/// itself.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_ends_when_its_standard_input_is_closed() {
     let cluster = with_a_stopped_server().await;

@@ -1,11 +1,12 @@
 //! The rules of the Quorid directory, as pure functions: no I/O, no clock, no randomness.
 //!
-//! [`decide`] takes a [`StateView`] of the state and a [`Command`]. It returns the [`CommandOutcome`] for the client and
-//! the [`StateChangeEvent`]s to store. Servers that store the events of the same commands in the same order have identical states,
-//! byte for byte, because times and ids are part of each command.
+//! [`decide`] takes a [`StateView`] of the state and a [`Command`]. It returns the
+//! [`CommandOutcome`] for the client and the [`StateChangeEvent`]s to store. Servers that store the
+//! events of the same commands in the same order have identical states, byte for byte, because
+//! times and ids are part of each command.
 //!
-//! Values are parsed once, where they enter the server ([`Username::parse`] and similar functions). The parsed types
-//! are valid by construction.
+//! Values are parsed once, where they enter the server ([`Username::parse`] and similar functions).
+//! The parsed types are valid by construction.
 
 mod accounts;
 mod apps;

@@ -36,7 +36,8 @@ use std::{
 
 use self::id::ObjectId;
 
-/// A revision of the directory: the log index of the last command that changed it. It is 0 before the first command.
+/// A revision of the directory: the log index of the last command that changed it. It is 0 before
+/// the first command.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Revision(pub u64);
 
@@ -76,7 +77,8 @@ impl Time {
     }
 }
 
-/// Formats the time by RFC 3339 in UTC, such as `2026-12-19T18:26:38Z`. Milliseconds are omitted if they are zero.
+/// Formats the time by RFC 3339 in UTC, such as `2026-12-19T18:26:38Z`. Milliseconds are omitted if
+/// they are zero.
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         /// End of the year 9999, the last year that RFC 3339 can express.
@@ -97,7 +99,8 @@ pub struct ClientAddress(String);
 impl ClientAddress {
     /// Maximum length of a client address in bytes.
     pub const BYTES_MAX: usize = 64;
-    /// No client has this address, because that of a connection always has a port. Stored records depend on the text.
+    /// No client has this address, because that of a connection always has a port. Stored records
+    /// depend on the text.
     const SERVER: &str = "127.0.0.1";
 
     /// Parses a client's network address. Checks only its length and characters.
@@ -117,7 +120,8 @@ impl ClientAddress {
         with_port.or_else(|_| self.0.parse()).ok()
     }
 
-    /// The address as people read it. The port tells them nothing, and is 0 behind most reverse proxies.
+    /// The address as people read it. The port tells them nothing, and is 0 behind most reverse
+    /// proxies.
     pub fn without_port(&self) -> String {
         self.ip()
             .map_or_else(|| self.0.clone(), |ip| ip.to_string())
@@ -137,7 +141,8 @@ impl ClientAddress {
         Self("-".to_owned())
     }
 
-    /// Marks a command that a server proposes for no client. Its principal is unauthenticated, so it has no permissions.
+    /// Marks a command that a server proposes for no client. Its principal is unauthenticated, so
+    /// it has no permissions.
     pub fn server() -> Self {
         Self(Self::SERVER.to_owned())
     }
@@ -177,8 +182,9 @@ pub enum InvalidClientAddress {
     },
 }
 
-/// A stored password hash: `$argon2id$v=19$...`, or a hash from another program, such as `$6$...` or `{SSHA}...`. It
-/// has 1 to 256 bytes of printable ASCII. The `Debug` output does not contain it.
+/// A stored password hash: `$argon2id$v=19$...`, or a hash from another program, such as `$6$...`
+/// or `{SSHA}...`. It has 1 to 256 bytes of printable ASCII. The `Debug` output does not contain
+/// it.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct StoredHash(String);
 
@@ -186,8 +192,8 @@ impl StoredHash {
     /// Maximum length of a password hash in bytes.
     pub const BYTES_MAX: usize = 256;
 
-    /// Parses a password hash. Checks its length, its characters and how it begins, but not whether the server supports
-    /// the hash algorithm.
+    /// Parses a password hash. Checks its length, its characters and how it begins, but not whether
+    /// the server supports the hash algorithm.
     pub fn parse(text: &str) -> Result<Self, InvalidStoredPasswordHash> {
         if text.is_empty() || text.len() > Self::BYTES_MAX {
             return Err(InvalidStoredPasswordHash::Length { bytes: text.len() });
@@ -242,7 +248,8 @@ pub enum InvalidStoredPasswordHash {
     },
 }
 
-/// Common name of a certificate's subject: at most 64 characters (X.520), without control characters.
+/// Common name of a certificate's subject: at most 64 characters (X.520), without control
+/// characters.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CommonName(String);
 
@@ -250,8 +257,8 @@ impl CommonName {
     /// Maximum length of a common name in characters.
     pub const CHARS_MAX: usize = 64;
 
-    /// Converts the common name in a certificate. A long name is truncated and control characters are replaced. That is
-    /// safe because the name is only displayed and grants no permissions.
+    /// Converts the common name in a certificate. A long name is truncated and control characters
+    /// are replaced. That is safe because the name is only displayed and grants no permissions.
     pub fn of_certificate(common_name: &str) -> Self {
         let shown = common_name.chars().take(Self::CHARS_MAX);
         let shown = shown.map(|c| if c.is_control() { '\u{fffd}' } else { c });
@@ -273,7 +280,8 @@ impl fmt::Display for CommonName {
 /// The author of a change.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ChangeAuthor {
-    /// The author is an unauthenticated client, or the server: see [`ChangeMetadata::is_by_server`].
+    /// The author is an unauthenticated client, or the server: see
+    /// [`ChangeMetadata::is_by_server`].
     Unauthenticated,
     /// The author is an admin with a client certificate of this name.
     Admin(CommonName),
@@ -299,7 +307,8 @@ pub struct ChangeMetadata {
     pub time: Time,
     /// Author of the change, as stored. Readers get [`Self::author`].
     pub actor: ChangeAuthor,
-    /// Network address of the client that requested the change, as stored. Readers get [`Self::address`].
+    /// Network address of the client that requested the change, as stored. Readers get
+    /// [`Self::address`].
     pub client: ClientAddress,
 }
 

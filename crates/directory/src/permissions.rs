@@ -1,8 +1,10 @@
-//! Permissions of clients. Groups grant roles to their members, and roles grant permissions. The check uses the groups and roles
-//! in the state to which a command is applied, so a revoked right has no effect on later commands.
+//! Permissions of clients. Groups grant roles to their members, and roles grant permissions. The
+//! check uses the groups and roles in the state to which a command is applied, so a revoked right
+//! has no effect on later commands.
 //!
-//! An object is *privileged* if it is a group with a role, or a member of one, directly or through other groups. So
-//! are the groups that may join a privileged one, their members, and its [owners](crate::groups::delegation). All other objects are *ordinary*.
+//! An object is *privileged* if it is a group with a role, or a member of one, directly or through
+//! other groups. So are the groups that may join a privileged one, their members, and its
+//! [owners](crate::groups::delegation). All other objects are *ordinary*.
 //!
 //! | | admin | user manager | help desk | the account itself | anyone |
 //! | --- | --- | --- | --- | --- | --- |
@@ -26,28 +28,31 @@
 //! | read changes | yes | yes | | of itself | |
 //! | change the cluster | yes | | | | |
 //!
-//! A user manager that provisioned a user via SCIM also adds and lifts its own [hold](crate::Hold) if the user is privileged.
+//! A user manager that provisioned a user via SCIM also adds and lifts its own [hold](crate::Hold)
+//! if the user is privileged.
 //!
 //! An auditor reads changes as a user manager does, and has no other right in this table.
 //!
-//! An account with a second factor or a link to a provider counts as having a password. One with a second factor cannot
-//! delete itself. Links are removed like second factors.
+//! An account with a second factor or a link to a provider counts as having a password. One with a
+//! second factor cannot delete itself. Links are removed like second factors.
 //!
-//! Only admins give a first password or a token to an account that is [bound](crate::providers::bound_to) to a provider.
+//! Only admins give a first password or a token to an account that is
+//! [bound](crate::providers::bound_to) to a provider.
 //!
-//! In the first and the last column, an account is a user: user managers create services, and unauthenticated clients
-//! cannot change them.
+//! In the first and the last column, an account is a user: user managers create services, and
+//! unauthenticated clients cannot change them.
 //!
-//! Only admins change the username of a privileged account, although its owner can change other attributes of that
-//! kind. A directory is open if the server's configuration has `access = "open"`. In a closed directory, the server
-//! itself refuses what needs an open directory, and what the last column allows, because
-//! the state does not contain that configuration.
+//! Only admins change the username of a privileged account, although its owner can change other
+//! attributes of that kind. A directory is open if the server's configuration has
+//! `access = "open"`. In a closed directory, the server itself refuses what needs an open
+//! directory, and what the last column allows, because the state does not contain that
+//! configuration.
 //!
-//! A client with a token has the permissions of the token's account, as far as the token's scope allows.
-//! An API token that a password alone has created carries no role. No token can change the password
-//! of its own account, create other tokens or delete its own account, because the effect would
-//! outlive the token. But a user without a password sets one, and creates tokens, in a session
-//! that has just begun.
+//! A client with a token has the permissions of the token's account, as far as the token's scope
+//! allows. An API token that a password alone has created carries no role. No token can change the
+//! password of its own account, create other tokens or delete its own account, because the effect
+//! would outlive the token. But a user without a password sets one, and creates tokens, in a
+//! session that has just begun.
 
 mod admins;
 mod by_token;
@@ -97,7 +102,8 @@ use crate::{
 pub enum Role {
     /// The role whose members can read attributes with the `read_by` value `staff`.
     Reader,
-    /// The role whose members can also read the history, logins and reports about access. It changes nothing.
+    /// The role whose members can also read the history, logins and reports about access. It
+    /// changes nothing.
     Auditor,
     /// The role whose members can set the passwords of accounts that have no role.
     HelpDesk,
@@ -127,7 +133,8 @@ impl Role {
         self.into()
     }
 
-    /// The role with this name, as the attribute `role` contains it; `None` if no role has the name.
+    /// The role with this name, as the attribute `role` contains it; `None` if no role has the
+    /// name.
     pub fn parse(text: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|role| role.as_str() == text)
     }
@@ -169,7 +176,8 @@ pub enum Action<'a> {
     ReadHistory(Option<ObjectId>),
     /// Reading the present access of one account, and the reasons for its refusals.
     ExplainAccess,
-    /// Requesting or cancelling invitations. Each account also needs the right to create a password link for it.
+    /// Requesting or cancelling invitations. Each account also needs the right to create a password
+    /// link for it.
     Invite,
     /// Reading the invitations of all accounts.
     ReadInvitations,
@@ -198,8 +206,9 @@ impl From<&HashChange> for PasswordAction {
     }
 }
 
-/// Checks whether `principal` has the right to do `action` in the current state. `now` is the time on the directory's
-/// clock. The outer error means that the state could not be read; the inner error is the rejection.
+/// Checks whether `principal` has the right to do `action` in the current state. `now` is the time
+/// on the directory's clock. The outer error means that the state could not be read; the inner
+/// error is the rejection.
 pub fn authorize<O: ObjectView>(
     objects: &O,
     now: Time,
@@ -213,12 +222,12 @@ pub fn authorize<O: ObjectView>(
     }
 }
 
-/// The roles of an object: those that the groups which contain it grant, directly or through other groups, and for a
-/// group also those that it grants itself.
+/// The roles of an object: those that the groups which contain it grant, directly or through other
+/// groups, and for a group also those that it grants itself.
 ///
-/// A user manager can add an account to very many groups, which must not make every request of that account slow. So
-/// for members of many groups, the search starts from the groups with roles and follows their nested groups. Only
-/// admins create groups with roles, so there are few.
+/// A user manager can add an account to very many groups, which must not make every request of that
+/// account slow. So for members of many groups, the search starts from the groups with roles and
+/// follows their nested groups. Only admins create groups with roles, so there are few.
 pub fn roles_of<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<Role>, O::Error> {
     let groups = match few_groups_of(objects, id) {
         Ok(groups) => groups,
@@ -270,7 +279,8 @@ enum GroupRoleLookupError<E> {
     Many,
 }
 
-/// All groups that contain an object, or an error if there are more than [`DirectoryLimit::GroupsOfOne`].
+/// All groups that contain an object, or an error if there are more than
+/// [`DirectoryLimit::GroupsOfOne`].
 fn few_groups_of<O: ObjectView>(
     objects: &O,
     id: &ObjectId,
@@ -362,8 +372,8 @@ fn check_roles<O: ObjectView>(
         Action::Create(_, edits) if asking.has(Role::UserManager) => {
             check_edits(schema, asking.most(), edits)
         }
-        // A server proposes the creation of an account by an unauthenticated client only if its configuration has
-        // `access = "open"`.
+        // A server proposes the creation of an account by an unauthenticated client only if its
+        // configuration has `access = "open"`.
         Action::Create(ObjectKind::User, edits) if asking == ClientWithRoles::Anyone => {
             check_edits(schema, ObjectAccessLevel::Owner, edits)
         }
@@ -391,8 +401,9 @@ fn check_roles<O: ObjectView>(
             if level == ObjectAccessLevel::Owner && renames && is_privileged(objects, &target.id)? {
                 return Err(needed_for(schema.name(LOGIN_NAME), Role::Operator));
             }
-            // Groups grant scopes and roles by the name of the service. One that its clients know by an address or an
-            // alias would keep working under the name of another, with the grants for that one.
+            // Groups grant scopes and roles by the name of the service. One that its clients know
+            // by an address or an alias would keep working under the name of another, with the
+            // grants for that one.
             let has_other_name = is_api(target) || !target.values(CLIENT_ALIAS).is_empty();
             if level < ObjectAccessLevel::Admin && renames && has_other_name {
                 return Err(needed_for(schema.name(LOGIN_NAME), Role::Operator));
@@ -420,8 +431,8 @@ fn check_roles<O: ObjectView>(
                 ObjectKind::User | ObjectKind::Group => (ObjectAccessLevel::Admin, Role::Operator),
             };
             match purpose {
-                // An unauthenticated client may request a password reset link, but never sees it: a server sends the
-                // link to the account's email address.
+                // An unauthenticated client may request a password reset link, but never sees it: a
+                // server sends the link to the account's email address.
                 TokenPurpose::PasswordLink
                     if asking == ClientWithRoles::Anyone
                         && target.kind == ObjectKind::User
@@ -535,7 +546,8 @@ enum ObjectAccessLevel {
     Nothing,
     /// The client can set the password of the object.
     Password,
-    /// The client can change the attributes that owners change, set or remove the password, and delete the object.
+    /// The client can change the attributes that owners change, set or remove the password, and
+    /// delete the object.
     Owner,
     /// The client can also change the attributes that user managers change.
     Manager,
@@ -544,8 +556,9 @@ enum ObjectAccessLevel {
 }
 
 impl ClientWithRoles {
-    /// Determines the roles of `principal`. Rejects an account whose password has changed since the server checked it,
-    /// or that is disabled, expired or not valid yet. Tokens must be checked before this call.
+    /// Determines the roles of `principal`. Rejects an account whose password has changed since the
+    /// server checked it, or that is disabled, expired or not valid yet. Tokens must be checked
+    /// before this call.
     fn resolve<O: ObjectView>(
         objects: &O,
         now: Time,
@@ -610,7 +623,8 @@ impl ClientWithRoles {
         self.level_of(target, || is_privileged(objects, &target.id))
     }
 
-    /// Whether a refusal may reveal that its target has a role, and so is in a group that the client may not see.
+    /// Whether a refusal may reveal that its target has a role, and so is in a group that the
+    /// client may not see.
     fn may_learn_roles<O: ObjectView>(&self, objects: &O) -> Result<bool, O::Error> {
         Ok(match self {
             Self::Account(_, roles) if roles.is_empty() => {
@@ -630,7 +644,8 @@ impl ClientWithRoles {
         let account = target.kind.is_account();
         let by_role = match self {
             Self::Admin => return Ok(ObjectAccessLevel::Admin),
-            // Otherwise the app, or a user manager, could end its deliveries unnoticed, or enable a provider.
+            // Otherwise the app, or a user manager, could end its deliveries unnoticed, or enable a
+            // provider.
             _ if is_for_admins(target) && self.is(&target.id) => {
                 return Ok(ObjectAccessLevel::Password);
             }
@@ -653,13 +668,15 @@ fn is_for_admins(object: &DirectoryObject) -> bool {
     is_provider(object) || has_provisioning_target(object)
 }
 
-/// Whether an object has a role, or can get one by joining groups. Only admins change such an object.
+/// Whether an object has a role, or can get one by joining groups. Only admins change such an
+/// object.
 pub fn is_privileged<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<bool, O::Error> {
     joining::can_reach_role(objects, id)
 }
 
-/// Whether a deleted object would have a role after a restore. Roles of its former groups count even if these groups
-/// are deleted, because they may be restored later. An object with too many former groups is treated as if it had one.
+/// Whether a deleted object would have a role after a restore. Roles of its former groups count
+/// even if these groups are deleted, because they may be restored later. An object with too many
+/// former groups is treated as if it had one.
 fn was_privileged<O: ObjectView>(objects: &O, gone: &DirectoryObject) -> Result<bool, O::Error> {
     let mut next = vec![gone.clone()];
     let mut known = BTreeSet::from([gone.id]);
@@ -711,8 +728,9 @@ fn check_edits<E>(
     Ok(())
 }
 
-/// The rejection for a client without permissions on an object. An unauthenticated client is asked for the password, if the
-/// account has one. For any other client, the rejection names the missing role.
+/// The rejection for a client without permissions on an object. An unauthenticated client is asked
+/// for the password, if the account has one. For any other client, the rejection names the missing
+/// role.
 fn refused<O: ObjectView>(
     objects: &O,
     asking: &ClientWithRoles,

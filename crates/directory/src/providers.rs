@@ -1,13 +1,15 @@
 //! Other providers, by which users log in and workloads prove their identity.
 //!
-//! A provider is a service account with a `provider_issuer`. A server verifies its tokens, and proposes a [`Step`] with the
-//! provider's secret as the principal. The rules decide which account that opens.
+//! A provider is a service account with a `provider_issuer`. A server verifies its tokens, and
+//! proposes a [`Step`] with the provider's secret as the principal. The rules decide which account
+//! that opens.
 //!
-//! **Invariant:** only a [`Link`] leads from a provider to an account. No step compares names or email addresses.
+//! **Invariant:** only a [`Link`] leads from a provider to an account. No step compares names or
+//! email addresses.
 //!
-//! **Invariant:** only an admin gives an account that a provider has created a way to log in without it
-//! (`providers/binding.rs`). A name that a stranger chose gets no SSH key before it is confirmed (`name_confirmation.rs`).
-//! docs/decisions/sso.md has the reasons.
+//! **Invariant:** only an admin gives an account that a provider has created a way to log in
+//! without it (`providers/binding.rs`). A name that a stranger chose gets no SSH key before it is
+//! confirmed (`name_confirmation.rs`). docs/decisions/sso.md has the reasons.
 
 mod binding;
 mod link;

@@ -1,17 +1,20 @@
 //! Deliveries of changes to apps, by SCIM and by webhooks.
 //!
-//! An app with a `scim_address` or a `webhook_address` has a [`ProvisioningTarget`] for each. There is no queue: the leader reads the
-//! history after the target's cursor. For SCIM, it compares the directory with the [`RemoteCopy`] of each object.
+//! An app with a `scim_address` or a `webhook_address` has a [`ProvisioningTarget`] for each. There
+//! is no queue: the leader reads the history after the target's cursor. For SCIM, it compares the
+//! directory with the [`RemoteCopy`] of each object.
 //!
-//! **Invariant:** a copy is stored as [`CopyState::Unknown`] before a request can change it at the target. So whatever a
-//! leader had begun, the next one finds it, and a copy in another state is what the target has confirmed.
+//! **Invariant:** a copy is stored as [`CopyState::Unknown`] before a request can change it at the
+//! target. So whatever a leader had begun, the next one finds it, and a copy in another state is
+//! what the target has confirmed.
 //!
-//! A leader that finds an unknown copy sends the object at once and again after a minute, because no sender can keep a
-//! deposed leader's request from arriving late.
+//! A leader that finds an unknown copy sends the object at once and again after a minute, because
+//! no sender can keep a deposed leader's request from arriving late.
 //!
-//! **Invariant:** a deprovisioning status says that a user is out only if her copy is `checked` after her departure and after the
-//! last restore. [`Deprovisioning`] says what that takes. A deprovisioning status follows from the copies and her
-//! checklist alone, so every server can give it.
+//! **Invariant:** a deprovisioning status says that a user is out only if her copy is `checked`
+//! after her departure and after the last restore. [`Deprovisioning`] says what that takes. A
+//! deprovisioning status follows from the copies and her checklist alone, so every server can give
+//! it.
 
 mod checklist;
 mod consequences;
@@ -106,7 +109,8 @@ pub struct TargetId {
 pub struct ProvisioningTarget {
     /// App and protocol.
     pub id: TargetId,
-    /// Revision that added the target. Its copies are stored under it, so another SCIM address begins without any.
+    /// Revision that added the target. Its copies are stored under it, so another SCIM address
+    /// begins without any.
     pub since: Revision,
     /// Revision of the last change by an admin. The leader begins its work anew after one.
     pub version: Revision,
@@ -114,7 +118,8 @@ pub struct ProvisioningTarget {
     pub revision: Revision,
     /// Reason why nothing is sent.
     pub pause: Option<Pause>,
-    /// The bearer token or signing key, and the one that it has replaced, both encrypted with the cluster secret.
+    /// The bearer token or signing key, and the one that it has replaced, both encrypted with the
+    /// cluster secret.
     pub secrets: Vec<Vec<u8>>,
     /// Time at which the first secret was set.
     pub secret_set: Time,
@@ -146,7 +151,8 @@ pub enum Pause {
 /// How far the deliveries to a target have come.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// Last change that the target has confirmed. For SCIM, objects of earlier changes may still have failed copies.
+    /// Last change that the target has confirmed. For SCIM, objects of earlier changes may still
+    /// have failed copies.
     pub cursor: Revision,
     /// All changes that were not sent as webhooks are after this revision.
     pub lost_after: Revision,
@@ -174,7 +180,8 @@ pub struct Progress {
     pub held_creations: u64,
     /// Number of creations that an admin has allowed to the next comparison.
     pub allowed_creations: u64,
-    /// Revision of the backup from which the cluster was restored. The former cluster may have sent more afterwards.
+    /// Revision of the backup from which the cluster was restored. The former cluster may have sent
+    /// more afterwards.
     pub restored: Revision,
     /// Whether the target has ever shown a user by id. Only then does a 404 prove anything.
     pub shows_by_id: bool,
@@ -227,16 +234,19 @@ pub struct RemoteCopy {
     pub failures: u32,
     /// The last of these failures.
     pub error: String,
-    /// Revision after which the target has shown that the local user has no active user; 0 if it has not.
+    /// Revision after which the target has shown that the local user has no active user; 0 if it
+    /// has not.
     pub checked: Revision,
-    /// The target's id of an active user with the local user's name or address that is not managed from here, or empty.
+    /// The target's id of an active user with the local user's name or address that is not managed
+    /// from here, or empty.
     pub namesake: String,
     /// Whether the target has rejected a creation with 409, and has not shown the account since.
     pub has_conflict: bool,
-    /// A name that was free at the target when a creation with an unknown outcome was sent, or empty. It identifies the
-    /// result where `externalId` is not kept.
+    /// A name that was free at the target when a creation with an unknown outcome was sent, or
+    /// empty. It identifies the result where `externalId` is not kept.
     pub claim: String,
-    /// A bit for each attribute whose value at the target is not from here: none was sent, or the target ignores it.
+    /// A bit for each attribute whose value at the target is not from here: none was sent, or the
+    /// target ignores it.
     pub unowned: u32,
     /// The target's ids of all other accounts that were ever found for the user.
     pub others: Vec<String>,
@@ -255,7 +265,8 @@ impl RemoteCopy {
         }
     }
 
-    /// Whether the copy only records what was read: the target has no user from here, and no request is open.
+    /// Whether the copy only records what was read: the target has no user from here, and no
+    /// request is open.
     fn is_only_noted(&self) -> bool {
         self.id.is_empty() && self.state == CopyState::Inactive && self.due.is_none()
     }
@@ -287,7 +298,8 @@ pub enum Control {
     Resume,
     /// Reads a SCIM target's lists now, and repairs the differences.
     Compare,
-    /// Allows the deactivations and creations that the threshold holds, if they are no more than this number.
+    /// Allows the deactivations and creations that the threshold holds, if they are no more than
+    /// this number.
     Approve(u64),
     /// Sets the cursor of webhooks. Changes after it are sent again, or those before it skipped.
     Rewind(Revision),
@@ -330,7 +342,8 @@ pub struct CopyChange {
     pub copy: Option<RemoteCopy>,
 }
 
-/// An admin's request to change a target. It changes nothing if the app has no address for the protocol.
+/// An admin's request to change a target. It changes nothing if the app has no address for the
+/// protocol.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ControlRequest {
     /// The app's service account.

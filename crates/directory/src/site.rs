@@ -1,11 +1,14 @@
-//! Settings that hold for all servers: email, scheduled backups, certificates, and the site's own texts.
+//! Settings that hold for all servers: email, scheduled backups, certificates, and the site's own
+//! texts.
 //!
-//! All but the certificates are stored with single sign-on, whose cluster secret encrypts their secrets.
+//! All but the certificates are stored with single sign-on, whose cluster secret encrypts their
+//! secrets.
 //!
-//! A server tries new settings before it stores them, and reads the present ones at each use. docs/decisions/backups.md
-//! has the reasons.
+//! A server tries new settings before it stores them, and reads the present ones at each use.
+//! docs/decisions/backups.md has the reasons.
 //!
-//! **Invariant:** a server's file wins over the site's settings, and these win over the file's table `fallback`.
+//! **Invariant:** a server's file wins over the site's settings, and these win over the file's
+//! table `fallback`.
 
 pub(crate) mod acme;
 pub(crate) mod certificates;
@@ -16,7 +19,8 @@ use strum::IntoStaticStr;
 
 use crate::model::{Revision, Time};
 
-/// Email, backups and former names of a site. A server's configuration file overrides email and backups.
+/// Email, backups and former names of a site. A server's configuration file overrides email and
+/// backups.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Site {
     /// The SMTP server; `None` if the site has none.
@@ -25,7 +29,8 @@ pub struct Site {
     pub backups: BackupSchedule,
     /// A backup of an earlier revision is outdated, however young it is.
     pub backup_due: Option<Revision>,
-    /// The hosts that the issuer had, the oldest first. At most [`FORMER_HOSTS_MAX`](Self::FORMER_HOSTS_MAX).
+    /// The hosts that the issuer had, the oldest first. At most
+    /// [`FORMER_HOSTS_MAX`](Self::FORMER_HOSTS_MAX).
     pub former_hosts: Vec<FormerHost>,
 }
 

@@ -1,11 +1,13 @@
-//! The protocols of second factors, as functions without I/O or clock. Times and secrets are arguments.
+//! The protocols of second factors, as functions without I/O or clock. Times and secrets are
+//! arguments.
 //!
-//! - [`TotpSeed`] computes and checks the one-time codes of an authenticator app (RFC 6238). [`QrCodeImage`] shows the
-//!   seed to the app.
+//! - [`TotpSeed`] computes and checks the one-time codes of an authenticator app (RFC 6238).
+//!   [`QrCodeImage`] shows the seed to the app.
 //! - [`RecoveryCode`] is the replacement for a lost factor.
 //! - [`RelyingParty`] registers passkeys and verifies logins with them (WebAuthn).
 //!
-//! The crate keeps no state. The caller must accept each time step, recovery code and challenge only once.
+//! The crate keeps no state. The caller must accept each time step, recovery code and challenge
+//! only once.
 
 mod passkey;
 mod qr_code;

@@ -1,7 +1,8 @@
-//! Passkeys: the relying party of W3C Web Authentication Level 3. Section numbers refer to that specification.
+//! Passkeys: the relying party of W3C Web Authentication Level 3. Section numbers refer to that
+//! specification.
 //!
-//! Registration and login each have two steps. `begin_*` returns options for the browser and a state; `finish_*` checks
-//! the browser's response against that state.
+//! Registration and login each have two steps. `begin_*` returns options for the browser and a
+//! state; `finish_*` checks the browser's response against that state.
 
 mod authenticator_data;
 mod cbor;
@@ -28,7 +29,8 @@ use self::{
 };
 pub use self::{error::PasskeyError, imported::ImportedPasskey, response::PasskeyAssertion};
 
-/// Time that the browser gives a user to use an authenticator. It is the default that section 15.1 recommends.
+/// Time that the browser gives a user to use an authenticator. It is the default that section 15.1
+/// recommends.
 const TIMEOUT_MS: u32 = 300_000;
 
 /// The identity server as the website for which passkeys are registered.
@@ -52,19 +54,22 @@ pub struct PasskeyOwner<'a> {
 /// Result of the first step of a registration or login.
 #[derive(Debug, Clone)]
 pub struct PasskeyChallenge {
-    /// JSON for the browser: `PublicKeyCredentialCreationOptionsJSON` or `PublicKeyCredentialRequestOptionsJSON`.
+    /// JSON for the browser: `PublicKeyCredentialCreationOptionsJSON` or
+    /// `PublicKeyCredentialRequestOptionsJSON`.
     pub options: String,
-    /// Input of the second step: at most 49 bytes, and 32 for each listed passkey. The caller must protect it against
-    /// changes, let it expire, and accept it only once.
+    /// Input of the second step: at most 49 bytes, and 32 for each listed passkey. The caller must
+    /// protect it against changes, let it expire, and accept it only once.
     pub state: Vec<u8>,
 }
 
-/// Passkey whose registration passed all checks. The caller must refuse it if any account has its `id_digest`.
+/// Passkey whose registration passed all checks. The caller must refuse it if any account has its
+/// `id_digest`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RegisteredPasskey {
     /// SHA-256 of the credential id.
     pub id_digest: [u8; 32],
-    /// Record that later logins need. It has at most 4096 bytes, begins with a version byte and contains no secret.
+    /// Record that later logins need. It has at most 4096 bytes, begins with a version byte and
+    /// contains no secret.
     pub stored: Vec<u8>,
     /// Signature counter of the authenticator, or 0 if it has none.
     pub sign_count: u32,
@@ -75,13 +80,15 @@ pub struct RegisteredPasskey {
 /// Result of a login with a passkey that passed all checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct VerifiedPasskeyAssertion {
-    /// Signature counter of the authenticator, or 0 if it has none. The caller compares it with the previous one.
+    /// Signature counter of the authenticator, or 0 if it has none. The caller compares it with the
+    /// previous one.
     pub sign_count: u32,
 }
 
 impl RelyingParty {
-    /// Creates the relying party of an issuer such as `https://id.example.org`. Its host is the RP ID and must not be
-    /// an IP address. Only responses from this origin are accepted; for `localhost`, the port may differ.
+    /// Creates the relying party of an issuer such as `https://id.example.org`. Its host is the RP
+    /// ID and must not be an IP address. Only responses from this origin are accepted; for
+    /// `localhost`, the port may differ.
     pub fn new(issuer: &str, name: &str) -> Result<Self, PasskeyError> {
         Ok(Self {
             origin: WebOrigin::parse(issuer)?,
@@ -100,8 +107,8 @@ impl RelyingParty {
         self.registration(user, existing, challenge, false)
     }
 
-    /// Like [`begin_registration`](Self::begin_registration), for an account without a password. The passkey must work
-    /// alone, so the authenticator must store it and verify its user.
+    /// Like [`begin_registration`](Self::begin_registration), for an account without a password.
+    /// The passkey must work alone, so the authenticator must store it and verify its user.
     pub fn begin_passwordless_registration(
         &self,
         user: &PasskeyOwner<'_>,
@@ -162,9 +169,11 @@ impl RelyingParty {
         })
     }
 
-    /// Checks a new passkey (section 7.1). `response` is the JSON of `PublicKeyCredential.toJSON()`.
+    /// Checks a new passkey (section 7.1). `response` is the JSON of
+    /// `PublicKeyCredential.toJSON()`.
     ///
-    /// An attestation statement is ignored: none is requested, and no decision depends on the authenticator's model.
+    /// An attestation statement is ignored: none is requested, and no decision depends on the
+    /// authenticator's model.
     pub fn finish_registration(
         &self,
         state: &[u8],
@@ -196,7 +205,8 @@ impl RelyingParty {
         let passkey = StoredPasskey {
             user_handle: owner.to_vec(),
             is_backup_eligible: Some(data.is_backup_eligible()),
-            // Whoever finds a security key without a PIN can give it one, so its later verification proves nothing.
+            // Whoever finds a security key without a PIN can give it one, so its later verification
+            // proves nothing.
             needs_password: !data.is_backup_eligible() && !data.is_user_verified(),
             id: response.id,
             transports: response.transports,
@@ -212,9 +222,10 @@ impl RelyingParty {
 
     /// Begins a login with a challenge of random bytes.
     ///
-    /// If `allowed` is empty, the passkey is the only factor: the browser offers all discoverable passkeys, and user
-    /// verification is required. Otherwise the passkey is a second factor: `allowed` has the `stored` values of the
-    /// account's passkeys, and the user's presence is enough.
+    /// If `allowed` is empty, the passkey is the only factor: the browser offers all discoverable
+    /// passkeys, and user verification is required. Otherwise the passkey is a second factor:
+    /// `allowed` has the `stored` values of the account's passkeys, and the user's presence is
+    /// enough.
     pub fn begin_login(
         &self,
         allowed: &[&[u8]],
@@ -243,8 +254,8 @@ impl RelyingParty {
         })
     }
 
-    /// Checks a login with a passkey (section 7.2), except for the signature counter. `stored` is the record that the
-    /// caller found by [`PasskeyAssertion::id_digest`].
+    /// Checks a login with a passkey (section 7.2), except for the signature counter. `stored` is
+    /// the record that the caller found by [`PasskeyAssertion::id_digest`].
     pub fn finish_login(
         &self,
         state: &[u8],
@@ -289,7 +300,8 @@ impl RelyingParty {
         })
     }
 
-    /// Checks the browser's statement of the operation, the challenge and the page that requested it.
+    /// Checks the browser's statement of the operation, the challenge and the page that requested
+    /// it.
     fn check_client_data(
         &self,
         json: &[u8],
@@ -313,7 +325,8 @@ impl RelyingParty {
         Ok(())
     }
 
-    /// Checks the parts of the authenticator's statement that registration and login have in common.
+    /// Checks the parts of the authenticator's statement that registration and login have in
+    /// common.
     fn check_authenticator_data(
         &self,
         data: &PasskeyAuthenticatorData<'_>,
@@ -328,7 +341,8 @@ impl RelyingParty {
     }
 }
 
-/// Returns the descriptors of stored passkeys for the browser (section 5.8.3), and the digests of their ids.
+/// Returns the descriptors of stored passkeys for the browser (section 5.8.3), and the digests of
+/// their ids.
 fn describe(records: &[&[u8]]) -> Result<(Vec<Value>, Vec<[u8; 32]>), PasskeyError> {
     let describe_one = |record: &&[u8]| {
         let passkey = StoredPasskey::decode(record).ok_or(PasskeyError::InvalidRecord)?;
@@ -351,8 +365,8 @@ fn read_array<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     bytes.split_off(..N)?.try_into().ok()
 }
 
-/// Removes a field from the start of a slice and returns its content. A field begins with its length as a big-endian
-/// `u16`.
+/// Removes a field from the start of a slice and returns its content. A field begins with its
+/// length as a big-endian `u16`.
 fn read_field<'a>(bytes: &mut &'a [u8]) -> Option<&'a [u8]> {
     let length = u16::from_be_bytes(read_array(bytes)?);
     bytes.split_off(..usize::from(length))

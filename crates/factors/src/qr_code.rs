@@ -7,7 +7,8 @@ use qrcodegen::{QrCode, QrCodeEcc};
 /// Width in modules of the light border that scanners need around a QR code.
 const QUIET_ZONE: i32 = 4;
 
-/// QR code for an SVG image with a light background. `Debug` hides the path, because it may encode a secret.
+/// QR code for an SVG image with a light background. `Debug` hides the path, because it may encode
+/// a secret.
 pub struct QrCodeImage {
     /// Width and height of the image in modules, including the quiet zone.
     pub size: i32,

@@ -7,7 +7,8 @@ use zeroize::Zeroizing;
 
 use crate::{in_groups_of_four, typed};
 
-/// Douglas Crockford's base32 alphabet. It lacks i, l, o and u, so that no two characters look alike.
+/// Douglas Crockford's base32 alphabet. It lacks i, l, o and u, so that no two characters look
+/// alike.
 const ALPHABET: &str = "0123456789abcdefghjkmnpqrstvwxyz";
 const CHARACTERS: usize = 16;
 
@@ -21,7 +22,8 @@ impl RecoveryCode {
         Self(Zeroizing::new(bytes))
     }
 
-    /// Parses a typed code. Case, spaces and hyphens are ignored; `o` is read as `0`, `i` and `l` as `1`, `u` as `v`.
+    /// Parses a typed code. Case, spaces and hyphens are ignored; `o` is read as `0`, `i` and `l`
+    /// as `1`, `u` as `v`.
     pub fn parse(text: &str) -> Option<Self> {
         // Word processors replace hyphens with the dashes from U+2010 to U+2015.
         let is_separator = |c: char| matches!(c, '-' | '\u{2010}'..='\u{2015}');
@@ -53,8 +55,8 @@ impl RecoveryCode {
         in_groups_of_four(&text, '-')
     }
 
-    /// The SHA-256 digest that is stored in place of the code. The account id is its salt, so that a guess against
-    /// stolen digests tests the codes of one account only.
+    /// The SHA-256 digest that is stored in place of the code. The account id is its salt, so that
+    /// a guess against stolen digests tests the codes of one account only.
     pub fn digest(&self, account: &[u8; 16]) -> [u8; 32] {
         Sha256::new()
             .chain_update(b"quorid recovery code\0")

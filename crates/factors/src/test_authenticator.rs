@@ -5,9 +5,11 @@ use p256::ecdsa::{Signature, SigningKey, signature::Signer as _};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-/// Authenticator with one ES256 passkey, which is derived from a seed. A clone behaves like a copied key.
+/// Authenticator with one ES256 passkey, which is derived from a seed. A clone behaves like a
+/// copied key.
 ///
-/// It answers every request, including those that a browser would refuse, so that tests reach the server's checks.
+/// It answers every request, including those that a browser would refuse, so that tests reach the
+/// server's checks.
 #[derive(Debug, Clone)]
 pub struct TestAuthenticator {
     /// Whether responses claim user verification (flag UV). Initially true.
@@ -45,7 +47,8 @@ impl TestAuthenticator {
         }
     }
 
-    /// Returns the response of a browser at `origin` to the options of a registration. Panics if they are invalid.
+    /// Returns the response of a browser at `origin` to the options of a registration. Panics if
+    /// they are invalid.
     pub fn register(&mut self, origin: &str, options: &str) -> String {
         let options: Value = serde_json::from_str(options).expect("the options are JSON");
         self.user_handle = Some(text(&options, "/user/id").to_owned());
@@ -74,7 +77,8 @@ impl TestAuthenticator {
         }))
     }
 
-    /// Returns the response of a browser at `origin` to the options of a login. Panics if they are invalid.
+    /// Returns the response of a browser at `origin` to the options of a login. Panics if they are
+    /// invalid.
     pub fn assert(&mut self, origin: &str, options: &str) -> String {
         let options: Value = serde_json::from_str(options).expect("the options are JSON");
         self.sign_count = self.sign_count.saturating_add(self.counts.into());

@@ -1,5 +1,5 @@
-//! Time-based one-time codes (RFC 6238) with the parameters that every authenticator app supports: SHA-1, six digits
-//! and steps of 30 seconds.
+//! Time-based one-time codes (RFC 6238) with the parameters that every authenticator app supports:
+//! SHA-1, six digits and steps of 30 seconds.
 
 use std::fmt;
 
@@ -22,7 +22,8 @@ const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'_')
     .remove(b'~');
 
-/// Secret that the server shares with an authenticator app. It is wiped on drop, and `Debug` hides it.
+/// Secret that the server shares with an authenticator app. It is wiped on drop, and `Debug` hides
+/// it.
 #[derive(Clone)]
 pub struct TotpSeed(Zeroizing<Vec<u8>>);
 
@@ -32,7 +33,8 @@ impl TotpSeed {
         Self(Zeroizing::new(Zeroizing::new(bytes).to_vec()))
     }
 
-    /// Reads a stored or imported seed; `None` unless it has 10 to 64 bytes, as those of other servers do.
+    /// Reads a stored or imported seed; `None` unless it has 10 to 64 bytes, as those of other
+    /// servers do.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         (10..=64)
             .contains(&bytes.len())
@@ -53,13 +55,14 @@ impl TotpSeed {
         &self.0
     }
 
-    /// The seed in base32 and in groups of four characters, for a user to type into an authenticator app.
+    /// The seed in base32 and in groups of four characters, for a user to type into an
+    /// authenticator app.
     pub fn text(&self) -> Zeroizing<String> {
         in_groups_of_four(&self.base32(), ' ')
     }
 
-    /// The `otpauth://` URI that an authenticator app reads from a QR code. Colons in the names become spaces, because
-    /// apps split the label at a colon even if it is escaped.
+    /// The `otpauth://` URI that an authenticator app reads from a QR code. Colons in the names
+    /// become spaces, because apps split the label at a colon even if it is escaped.
     pub fn uri(&self, organisation: &str, username: &str) -> Zeroizing<String> {
         let escape = |name: &str| utf8_percent_encode(&name.replace(':', " "), ESCAPED).to_string();
         let (organisation, username) = (escape(organisation), escape(username));
@@ -75,9 +78,10 @@ impl TotpSeed {
         Zeroizing::new([head.as_str(), &self.base32(), &tail].concat())
     }
 
-    /// Returns the latest time step whose code is `code`, among the step of the Unix time `now_ms` and its two
-    /// neighbours. Spaces are ignored, and codes are compared in constant time. The caller must refuse a step that is
-    /// not later than the last accepted one (RFC 6238, section 5.2).
+    /// Returns the latest time step whose code is `code`, among the step of the Unix time `now_ms`
+    /// and its two neighbours. Spaces are ignored, and codes are compared in constant time. The
+    /// caller must refuse a step that is not later than the last accepted one (RFC 6238, section
+    /// 5.2).
     pub fn matching_step(&self, code: &str, now_ms: u64) -> Option<u64> {
         let typed = digits(code)?;
         let current = now_ms / STEP_MS;
@@ -117,7 +121,8 @@ impl fmt::Debug for TotpSeed {
     }
 }
 
-/// Returns true if the text has the form of a TOTP code: six digits of any script. Spaces are ignored.
+/// Returns true if the text has the form of a TOTP code: six digits of any script. Spaces are
+/// ignored.
 pub fn is_totp_code(text: &str) -> bool {
     digits(text).is_some()
 }

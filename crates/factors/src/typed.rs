@@ -1,6 +1,7 @@
 //! Codes as phones type and copy them, in any language.
 
-/// The zero of each set of decimal digits in Unicode 14 (category Nd). The other nine digits follow it.
+/// The zero of each set of decimal digits in Unicode 14 (category Nd). The other nine digits follow
+/// it.
 const ZEROS: &[u32] = &[
     0x30, 0x660, 0x6f0, 0x7c0, 0x966, 0x9e6, 0xa66, 0xae6, 0xb66, 0xbe6, 0xc66, 0xce6, 0xd66,
     0xde6, 0xe50, 0xed0, 0xf20, 0x1040, 0x1090, 0x17e0, 0x1810, 0x1946, 0x19d0, 0x1a80, 0x1a90,
@@ -10,8 +11,8 @@ const ZEROS: &[u32] = &[
     0x1d7ce, 0x1d7d8, 0x1d7e2, 0x1d7ec, 0x1d7f6, 0x1e140, 0x1e2f0, 0x1e950, 0x1fbf0,
 ];
 
-/// Returns the characters of a code with ASCII digits, and without spaces and the invisible marks that surround numbers
-/// in right-to-left text.
+/// Returns the characters of a code with ASCII digits, and without spaces and the invisible marks
+/// that surround numbers in right-to-left text.
 pub(crate) fn characters(text: &str) -> impl Iterator<Item = char> {
     let is_mark = |c| matches!(c, '\u{61c}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     text.chars()

@@ -20,8 +20,8 @@ use super::{
 /// Prefix of a reference that names its account by employee number. No username contains a space.
 pub const BY_EMPLOYEE_NUMBER: &str = "employee number ";
 
-/// Name of the attribute for POSIX numbers. With its value `auto`, an import file asks the server for the next free
-/// number.
+/// Name of the attribute for POSIX numbers. With its value `auto`, an import file asks the server
+/// for the next free number.
 pub const POSIX_NUMBER_NAME: &str = "posix_number";
 
 /// Whether an attribute of an import file is the POSIX number `auto`.
@@ -43,8 +43,8 @@ pub struct ParsedAccount {
     pub has_derived_name: bool,
     /// Full name of the account. `None` if the line of the import file has none.
     pub real_name: Option<String>,
-    /// Whether the account is a service account. `None` if the line of the import file does not state the kind of
-    /// account.
+    /// Whether the account is a service account. `None` if the line of the import file does not
+    /// state the kind of account.
     pub service: Option<bool>,
     /// Attributes of the account other than the username and the full name.
     pub attributes: Vec<Attribute>,
@@ -58,7 +58,8 @@ pub struct ParsedAccount {
     pub replaces_password: bool,
     /// Second factors and links. `None` leaves those of an existing account as they are.
     pub credentials: Option<Credentials>,
-    /// Whether the line is a record of another identity server. Its `former_subject` then selects the account.
+    /// Whether the line is a record of another identity server. Its `former_subject` then selects
+    /// the account.
     pub is_foreign: bool,
     /// Whether the user had a second factor there, which does not come along.
     pub has_lost_factor: bool,
@@ -109,8 +110,8 @@ impl fmt::Debug for Credentials {
 }
 
 impl ParsedAccount {
-    /// Checks an imported account after its last field was added. Fails if the account has both a password and a
-    /// password hash. Converts the POSIX number `auto` to `assign_posix_number`.
+    /// Checks an imported account after its last field was added. Fails if the account has both a
+    /// password and a password hash. Converts the POSIX number `auto` to `assign_posix_number`.
     pub fn whole(mut self) -> Result<Self, String> {
         if self.password.is_some() && self.password_hash.is_some() {
             return Err("password and password_hash are both given; specify only one".to_owned());
@@ -122,8 +123,8 @@ impl ParsedAccount {
         Ok(self)
     }
 
-    /// Adds the values of a field to an imported account. Several columns can provide values of one attribute. Fails if
-    /// a field that can have only one value gets a second one.
+    /// Adds the values of a field to an imported account. Several columns can provide values of one
+    /// attribute. Fails if a field that can have only one value gets a second one.
     pub fn put(&mut self, field: AccountField<'_>, values: Vec<String>) -> Result<(), String> {
         let single = |values: Vec<String>| match <[String; 1]>::try_from(values) {
             Ok([value]) => Ok(value),
@@ -238,7 +239,8 @@ impl ParsedAccount {
                 }
             }
             AccountField::Password => {
-                // Many programs keep the hash under this name. As a password, it would admit every reader of the file.
+                // Many programs keep the hash under this name. As a password, it would admit every
+                // reader of the file.
                 let text = single(values)?;
                 let earlier = if is_hash(&text) {
                     self.password_hash.replace(text.trim().to_owned())
@@ -264,8 +266,9 @@ impl ParsedAccount {
             .is_some_and(|manager| manager.starts_with(BY_EMPLOYEE_NUMBER))
     }
 
-    /// Converts the values of an attribute from the spellings of files. Invalid values of a descriptive attribute are
-    /// left out; the server refuses those of others, and with them the account.
+    /// Converts the values of an attribute from the spellings of files. Invalid values of a
+    /// descriptive attribute are left out; the server refuses those of others, and with them the
+    /// account.
     fn usable(&mut self, attribute: &SchemaAttribute, texts: Vec<String>) -> Vec<String> {
         let mut usable = Vec::new();
         for text in texts.iter().map(|text| values::usual(attribute, text)) {
@@ -284,8 +287,8 @@ impl ParsedAccount {
         usable
     }
 
-    /// Sets the attribute `disabled` or `expires`. Of several columns, the stricter one counts. An invalid value counts
-    /// before all, so that the server refuses it.
+    /// Sets the attribute `disabled` or `expires`. Of several columns, the stricter one counts. An
+    /// invalid value counts before all, so that the server refuses it.
     pub(super) fn limit_logins(&mut self, name: &str, value: String) {
         let leniency = |text: &str| {
             let value = Schema::builtin()
@@ -338,7 +341,8 @@ impl ParsedAccount {
                 .any(|name| name == "password")
     }
 
-    /// Returns a warning if the line is valid, but has something that users seldom intend and that is easy to overlook.
+    /// Returns a warning if the line is valid, but has something that users seldom intend and that
+    /// is easy to overlook.
     pub fn warning(&self) -> Option<&'static str> {
         let name = &self.login_name;
         if name.len() > 1 && name.starts_with('\'') && name.ends_with('\'') {
@@ -376,7 +380,8 @@ impl ParsedAccount {
             .unwrap_or_else(|| self.login_name.clone())
     }
 
-    /// Full name in the line of the file. If it has none, the given name and family name are joined.
+    /// Full name in the line of the file. If it has none, the given name and family name are
+    /// joined.
     pub fn stated_full_name(&self) -> Option<String> {
         if self.is_new_service() {
             return self.real_name.clone().or(Some(String::new()));

@@ -1,7 +1,7 @@
 //! Names that users and other programs give to the columns of files with accounts.
 
-/// Names of columns in the exports of Active Directory, Entra ID, Google Workspace, Keycloak and others, by the field
-/// that they provide. They are written as [`loosely`] returns them.
+/// Names of columns in the exports of Active Directory, Entra ID, Google Workspace, Keycloak and
+/// others, by the field that they provide. They are written as [`loosely`] returns them.
 const OTHER_NAMES: [(&str, &[&str]); 13] = [
     (
         "login_name",
@@ -156,7 +156,8 @@ const OTHER_ENDS: [&str; 8] = [
     "type",
 ];
 
-/// Converts a column's name to lower case, without spaces, hyphens and underscores: `Login Name` equals `login_name`.
+/// Converts a column's name to lower case, without spaces, hyphens and underscores: `Login Name`
+/// equals `login_name`.
 pub(super) fn loosely(name: &str) -> String {
     let kept = name
         .chars()
@@ -164,7 +165,8 @@ pub(super) fn loosely(name: &str) -> String {
     kept.flat_map(char::to_lowercase).collect()
 }
 
-/// Returns the name of the field that other programs mean by a column. A remark such as `[READ ONLY]` is ignored.
+/// Returns the name of the field that other programs mean by a column. A remark such as
+/// `[READ ONLY]` is ignored.
 pub(super) fn usual_field(column: &str) -> Option<&'static str> {
     let name = loosely(column.split('[').next().unwrap_or_default());
     let found = OTHER_NAMES
@@ -173,8 +175,8 @@ pub(super) fn usual_field(column: &str) -> Option<&'static str> {
     found.map(|(field, _)| *field)
 }
 
-/// Whether the name of a column suggests that it says who must not log in. Ignoring such a column could let in users
-/// who have left.
+/// Whether the name of a column suggests that it says who must not log in. Ignoring such a column
+/// could let in users who have left.
 pub fn may_limit_logins(column: &str) -> bool {
     may_be_status(column) || may_be_end_date(column)
 }

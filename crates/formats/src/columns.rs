@@ -113,7 +113,8 @@ impl<'s> AccountField<'s> {
         }
     }
 
-    /// Whether only one column may provide the field. Of several that limit logins, the strictest counts.
+    /// Whether only one column may provide the field. Of several that limit logins, the strictest
+    /// counts.
     pub(super) fn has_one_column(self) -> bool {
         self.is_single() && !["disabled", "expires"].contains(&self.name()) && self != Self::LastDay
     }
@@ -136,7 +137,8 @@ fn names(schema: &Schema) -> String {
     names.join(", ")
 }
 
-/// Import option `--map column=field`: a column of the file and the account field that the column provides.
+/// Import option `--map column=field`: a column of the file and the account field that the column
+/// provides.
 #[derive(Clone, Debug)]
 pub struct ImportColumnMapping {
     /// Name of the column in the import file, without surrounding white space.
@@ -145,8 +147,8 @@ pub struct ImportColumnMapping {
     name: String,
 }
 
-/// Parses `column=field`, the value of the import option `--map`. The last equals sign separates column and field,
-/// because field names contain none.
+/// Parses `column=field`, the value of the import option `--map`. The last equals sign separates
+/// column and field, because field names contain none.
 pub fn mapping(text: &str) -> Result<ImportColumnMapping, String> {
     let (column, name) = text
         .rsplit_once('=')
@@ -169,8 +171,8 @@ struct MappedColumn<'s> {
 }
 
 impl ImportColumnMapping {
-    /// Looks up the account field of a column mapping in the schema. The name of the field may have hyphens instead of
-    /// underscores.
+    /// Looks up the account field of a column mapping in the schema. The name of the field may have
+    /// hyphens instead of underscores.
     fn by(self, schema: &Schema) -> Result<MappedColumn<'_>, String> {
         let Self { column, name } = self;
         let named = |name: &str| AccountField::named(schema, name);
@@ -205,14 +207,16 @@ pub struct ImportColumnRules<'s> {
     ignored: Vec<String>,
     /// Unknown columns that the import has ignored so far. `None` if an unknown column is an error.
     others: Option<Arc<Mutex<BTreeSet<String>>>>,
-    /// Whether the import updates existing accounts. If so, the file may have account ids, and needs no full names.
+    /// Whether the import updates existing accounts. If so, the file may have account ids, and
+    /// needs no full names.
     pub update: bool,
     preset: Option<Arc<Layout>>,
     conventions: Arc<Conventions>,
 }
 
 impl<'s> ImportColumnRules<'s> {
-    /// Checks the import options `--map` and `--ignore`. The error says which options contradict each other.
+    /// Checks the import options `--map` and `--ignore`. The error says which options contradict
+    /// each other.
     pub fn new(
         schema: &'s Schema,
         mappings: Vec<ImportColumnMapping>,
@@ -316,8 +320,9 @@ impl<'s> ImportColumnRules<'s> {
         true
     }
 
-    /// Whether a column may provide the attribute whose name it has. With `--ignore-others`, only an export provides a
-    /// skipped attribute, unless the column is one that this option never skips.
+    /// Whether a column may provide the attribute whose name it has. With `--ignore-others`, only
+    /// an export provides a skipped attribute, unless the column is one that this option never
+    /// skips.
     pub(super) fn may_provide(
         &self,
         column: &str,
@@ -357,8 +362,8 @@ impl<'s> ImportColumnRules<'s> {
         self.ignored.iter().any(|ignored| same(ignored, column))
     }
 
-    /// Account fields that a column of an import file provides. Empty for a column that is ignored, `None` for an
-    /// unknown column.
+    /// Account fields that a column of an import file provides. Empty for a column that is ignored,
+    /// `None` for an unknown column.
     pub fn fields(&self, column: &str) -> Option<Vec<AccountField<'s>>> {
         self.fields_in(column, Origin::Export)
     }
@@ -369,7 +374,8 @@ impl<'s> ImportColumnRules<'s> {
             .or_else(|| self.usual_fields(column, origin))
     }
 
-    /// Account fields that users and other programs mean by a column, unless `--map` names another column for them.
+    /// Account fields that users and other programs mean by a column, unless `--map` names another
+    /// column for them.
     fn usual_fields(&self, column: &str, origin: Origin) -> Option<Vec<AccountField<'s>>> {
         if let Some(mut fields) = self.preset_fields(column) {
             fields.retain(|field| !(field.has_one_column() && self.maps_to(*field)));
@@ -719,7 +725,8 @@ const HEADER: &str = "the first line must name the columns, as in login_name,rea
 /// Maximum number of ignored columns whose names are kept for the report.
 const OTHERS_LISTED_MAX: usize = 100;
 
-/// Error message for unknown columns, keys or LDAP attributes. It advises ignoring only what cannot let users in.
+/// Error message for unknown columns, keys or LDAP attributes. It advises ignoring only what cannot
+/// let users in.
 pub(super) fn unknown_names(what: &str, unknown: &[&str]) -> String {
     let names = not_recognised(what, unknown);
     let Some(name) = unknown.iter().find(|column| may_limit_logins(column)) else {
@@ -743,7 +750,8 @@ pub(super) fn unknown_names(what: &str, unknown: &[&str]) -> String {
     )
 }
 
-/// Begins an error message about unknown names, for example ``columns not recognised: `one`, `two` ``.
+/// Begins an error message about unknown names, for example ``columns not recognised: `one`, `two`
+/// ``.
 pub(super) fn not_recognised(what: &str, names: &[&str]) -> String {
     let plural = if names.len() == 1 { "" } else { "s" };
     format!("{what}{plural} not recognized: `{}`", names.join("`, `"))
@@ -805,8 +813,8 @@ mod tests {
                     ("real_name", 3),
                 ],
             ),
-            // One column of an import file can provide two account fields. The option `--map` can also assign a column
-            // to another field than the one with the column's name.
+            // One column of an import file can provide two account fields. The option `--map` can
+            // also assign a column to another field than the one with the column's name.
             (
                 &[
                     "login_name=login_name",

@@ -12,7 +12,8 @@ pub const UNDECODABLE: &str = "the text is not valid UTF-8, or not in the specif
 pub struct Encoding(pub(super) &'static encoding_rs::Encoding);
 
 impl Encoding {
-    /// Names of the usual encodings other than UTF-8, each with the computers or languages that use it.
+    /// Names of the usual encodings other than UTF-8, each with the computers or languages that use
+    /// it.
     pub const USUAL: [(&str, &str); 11] = [
         ("windows-1252", "Western European"),
         ("windows-1250", "Central European"),

@@ -59,8 +59,8 @@ enum Origin {
     ActiveDirectory,
 }
 
-/// Converter from the entries of an LDIF file to accounts and groups. Entries refer to each other in any order, so
-/// references are resolved after the last entry.
+/// Converter from the entries of an LDIF file to accounts and groups. Entries refer to each other
+/// in any order, so references are resolved after the last entry.
 pub struct LdifImportConverter<'s> {
     names: AttributeMapping<'s>,
     accounts: CompressedImportLines,
@@ -68,7 +68,8 @@ pub struct LdifImportConverter<'s> {
     dns: LdifDnIndex,
     identities: Identities,
     namesakes: Namesakes,
-    /// For each account with a POSIX number (`uidNumber`), the key that its private group would have.
+    /// For each account with a POSIX number (`uidNumber`), the key that its private group would
+    /// have.
     private_groups: HashSet<NameDigest>,
     /// Primary groups of the accounts of the LDIF file, except private groups of their own.
     first_groups: Vec<PrimaryGroupMembership>,
@@ -162,8 +163,8 @@ impl LdifContent {
 }
 
 impl LdifAccounts {
-    /// Returns the accounts, with usernames instead of DNs in their references. DNs of unknown accounts stay, and the
-    /// import leaves them out.
+    /// Returns the accounts, with usernames instead of DNs in their references. DNs of unknown
+    /// accounts stay, and the import leaves them out.
     pub(super) fn into_lines(
         self,
     ) -> impl Iterator<Item = Result<ParsedImportLine, ImportReadError>> + Send {
@@ -188,7 +189,8 @@ impl LdifAccounts {
     }
 }
 
-/// Converts a username to the form in which accounts store it. An invalid name is returned unchanged.
+/// Converts a username to the form in which accounts store it. An invalid name is returned
+/// unchanged.
 #[must_use]
 pub fn normal_name(name: &str) -> String {
     Username::parse(name).map_or_else(|_| name.to_owned(), |login| login.as_str().to_owned())
@@ -200,8 +202,8 @@ pub struct LdifGroup {
     pub position: FilePosition,
     /// Name, attributes and members of the group.
     pub line: ParsedGroup,
-    /// DNs of an LDIF group's members. After `LdifImportConverter::finish`, only DNs that refer to no account or group. Empty
-    /// for groups of CSV and JSON files.
+    /// DNs of an LDIF group's members. After `LdifImportConverter::finish`, only DNs that refer to
+    /// no account or group. Empty for groups of CSV and JSON files.
     pub members: Vec<String>,
     /// The immutable ID of an LDAP entry; empty without one.
     pub key: String,
@@ -219,7 +221,8 @@ fn private_group_key(name: &str, number: &str) -> NameDigest {
 pub struct IgnoredLdifItemCounts {
     /// Number of ignored LDIF entries that are neither accounts nor groups.
     pub entries: u64,
-    /// Number of ignored LDIF values of accounts and groups, by a description such as "further values of cn".
+    /// Number of ignored LDIF values of accounts and groups, by a description such as "further
+    /// values of cn".
     pub values: BTreeMap<String, u64>,
 }
 
@@ -260,7 +263,8 @@ impl IgnoredLdifItemCounts {
 /// Entry of an LDIF file, with attribute names in lower case.
 struct ParsedLdifEntry<'e> {
     dn: &'e str,
-    /// First component of the entry's DN as a pair of attribute and value. `None` if the DN is invalid.
+    /// First component of the entry's DN as a pair of attribute and value. `None` if the DN is
+    /// invalid.
     own: Option<(String, String)>,
     below: Vec<(String, String)>,
     values: Vec<(String, Vec<&'e [u8]>)>,
@@ -307,8 +311,8 @@ impl<'e> ParsedLdifEntry<'e> {
         })
     }
 
-    /// Whether the LDIF entry is a service account. Some LDAP servers use the object class `account` for people too, so
-    /// the entry must also be below `ou=services`.
+    /// Whether the LDIF entry is a service account. Some LDAP servers use the object class
+    /// `account` for people too, so the entry must also be below `ou=services`.
     fn is_service(&self) -> bool {
         let is_unit = |(attribute, value): &(String, String)| {
             attribute == "ou" && value.eq_ignore_ascii_case("services")
@@ -317,8 +321,8 @@ impl<'e> ParsedLdifEntry<'e> {
         self.has_class(&["account"]) && !self.has_class(users) && self.below.iter().any(is_unit)
     }
 
-    /// Values of the LDIF attribute `name`. If the first component of the entry's DN has this attribute, its value
-    /// comes first.
+    /// Values of the LDIF attribute `name`. If the first component of the entry's DN has this
+    /// attribute, its value comes first.
     fn named_by(&self, name: &str) -> Vec<&str> {
         let own = self.own.iter().filter(|(attribute, _)| attribute == name);
         let own = own.map(|(_, value)| value.as_str());
@@ -334,7 +338,8 @@ fn parts(dn: &Dn) -> Vec<(String, String)> {
 }
 
 impl<'s> LdifImportConverter<'s> {
-    /// Creates a converter without any LDIF entries. Accounts wait in `storage` until the last entry was added.
+    /// Creates a converter without any LDIF entries. Accounts wait in `storage` until the last
+    /// entry was added.
     #[must_use]
     pub fn new(columns: ImportColumnRules<'s>, storage: Box<dyn ImportBlockStorage>) -> Self {
         Self {
@@ -461,8 +466,8 @@ impl<'s> LdifImportConverter<'s> {
                 _ => self.group_attribute(&mut line, attribute, texts.collect()),
             }
         }
-        // If an LDIF group has both `memberUid` and DNs of members, both lists contain the same people. Only the DNs
-        // are used, because they can also refer to groups.
+        // If an LDIF group has both `memberUid` and DNs of members, both lists contain the same
+        // people. Only the DNs are used, because they can also refer to groups.
         if !members.is_empty() {
             line.members.clear();
         }
@@ -502,8 +507,8 @@ impl<'s> LdifImportConverter<'s> {
         }
     }
 
-    /// Resolves the members of groups after the last entry. Fails if the file has unknown attributes, and names them
-    /// all.
+    /// Resolves the members of groups after the last entry. Fails if the file has unknown
+    /// attributes, and names them all.
     pub fn finish(mut self) -> Result<LdifContent, String> {
         if !self.unknown.is_empty() {
             let unknown: Vec<_> = self.unknown.iter().map(String::as_str).collect();
@@ -559,8 +564,9 @@ impl<'s> LdifImportConverter<'s> {
         }
     }
 
-    /// Adds accounts to their primary groups, whose LDIF entries do not list them as members. Private groups, which
-    /// have the name and number of their only member, are dropped, because Quorid stores that number with the account.
+    /// Adds accounts to their primary groups, whose LDIF entries do not list them as members.
+    /// Private groups, which have the name and number of their only member, are dropped, because
+    /// Quorid stores that number with the account.
     fn add_primary_group_members(&mut self) {
         let number = |group: &LdifGroup| {
             group

@@ -1,6 +1,8 @@
-//! The files of other servers: htpasswd, Authelia's users, and the JSON objects of Auth0, Okta and Keycloak.
+//! The files of other servers: htpasswd, Authelia's users, and the JSON objects of Auth0, Okta and
+//! Keycloak.
 //!
-//! Each account becomes a JSON object with the usual keys, so `--map` and `--ignore` work as for any other file.
+//! Each account becomes a JSON object with the usual keys, so `--map` and `--ignore` work as for
+//! any other file.
 
 mod authelia;
 mod htpasswd;
@@ -102,7 +104,8 @@ pub fn without_hashes(message: &str) -> String {
     let is_end = |c: char| c.is_whitespace() || "`'\":;".contains(c);
     let hide = |part: &str| {
         let word = part.trim_end_matches(is_end);
-        // A comma separates the parameters of Argon2 into columns, and its salt and digest stand in the last one.
+        // A comma separates the parameters of Argon2 into columns, and its salt and digest stand in
+        // the last one.
         let has_digest = word.matches('$').count() >= 2
             && word
                 .rsplit('$')

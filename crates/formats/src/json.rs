@@ -1,5 +1,5 @@
-//! Conversion of a JSON object in an import file to an account. The object's keys are column names, and so are the keys
-//! of its member `attributes`.
+//! Conversion of a JSON object in an import file to an account. The object's keys are column names,
+//! and so are the keys of its member `attributes`.
 
 use std::{collections::BTreeSet, fmt};
 
@@ -136,8 +136,8 @@ fn put<'s>(
     columns.put(line, field, values)
 }
 
-/// Adds the values of the JSON member `attributes` to an imported account. Unknown attribute names are passed on, and
-/// the server refuses them.
+/// Adds the values of the JSON member `attributes` to an imported account. Unknown attribute names
+/// are passed on, and the server refuses them.
 fn put_attributes(
     line: &mut Row,
     value: &Value,
@@ -184,8 +184,8 @@ fn put_attributes(
     Ok(())
 }
 
-/// Converts a JSON value to texts. It must be a string, an integer, a boolean, or an array of these. `null` yields no
-/// text.
+/// Converts a JSON value to texts. It must be a string, an integer, a boolean, or an array of
+/// these. `null` yields no text.
 fn texts(key: &str, value: &Value) -> Result<Vec<String>, String> {
     if let Some(values) = value.as_array() {
         let values = values.iter().map(|value| texts(key, value));
@@ -218,8 +218,8 @@ impl JsonObjectMembers {
 
 /// Creates the error for invalid JSON in an object that begins in line `line` of the import file.
 pub(super) fn bad_line(error: &serde_json::Error, line: u64) -> InvalidImportLine {
-    // serde_json counts lines from the beginning of the JSON object, so the number is converted to a line number in the
-    // import file.
+    // serde_json counts lines from the beginning of the JSON object, so the number is converted to
+    // a line number in the import file.
     let counted = format!("at line {} column", error.line());
     let place = match error.line() {
         0 | 1 => "at column".to_owned(),

@@ -1,10 +1,11 @@
-//! The files of `kc.sh export`: a realm with or without its users, several realms, or a part of a realm's users.
+//! The files of `kc.sh export`: a realm with or without its users, several realms, or a part of a
+//! realm's users.
 //!
-//! [`read`] streams the users, because they need not fit into memory. [`Site`] translates the rest of a realm, and
-//! [`TranslatedUser`] one user.
+//! [`read`] streams the users, because they need not fit into memory. [`Site`] translates the rest
+//! of a realm, and [`TranslatedUser`] one user.
 //!
-//! **Invariant:** nobody gets more than Keycloak gave. Each key is translated, known to be harmless (`keys.rs`), or
-//! reported. A client with a restriction that is not translated is closed.
+//! **Invariant:** nobody gets more than Keycloak gave. Each key is translated, known to be harmless
+//! (`keys.rs`), or reported. A client with a restriction that is not translated is closed.
 
 mod clients;
 mod credentials;

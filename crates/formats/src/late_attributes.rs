@@ -1,6 +1,8 @@
-//! Rules that keep a new built-in attribute from changing the meaning of existing files and scripts.
+//! Rules that keep a new built-in attribute from changing the meaning of existing files and
+//! scripts.
 //!
-//! An attribute is *late* if a released version skipped a column of its name under `--ignore-others`.
+//! An attribute is *late* if a released version skipped a column of its name under
+//! `--ignore-others`.
 
 use quorid_directory::{
     AttributeNumber, CLAIM, FORMER_SUBJECT, MANAGED_BY, SUBJECT, SchemaAttribute, WORKLOAD,
@@ -22,7 +24,8 @@ pub(crate) enum Origin {
 }
 
 impl Origin {
-    /// Recognises an export by names that every version writes, and that other programs do not combine.
+    /// Recognises an export by names that every version writes, and that other programs do not
+    /// combine.
     pub(crate) fn detect(has_column: impl Fn(&str) -> bool) -> Self {
         let has_accounts = has_column("has_password") && has_column("etag");
         let has_groups = has_column("member_groups") && has_column("id");
@@ -34,7 +37,8 @@ impl Origin {
     }
 }
 
-/// Whether a column of this attribute's name may mean something else. `former_subject` exists for imports alone.
+/// Whether a column of this attribute's name may mean something else. `former_subject` exists for
+/// imports alone.
 pub(crate) fn is_late(attribute: &SchemaAttribute) -> bool {
     let number = attribute.number;
     number > LAST_ALWAYS_READ && number != FORMER_SUBJECT && !number.is_site_attribute()
@@ -46,7 +50,8 @@ pub(crate) fn is_skipped(attribute: &SchemaAttribute) -> bool {
     is_appended(attribute) || COMMON_WORDS.contains(&attribute.number)
 }
 
-/// Whether the attribute's column follows all others in a CSV export, so that these keep their positions.
+/// Whether the attribute's column follows all others in a CSV export, so that these keep their
+/// positions.
 pub fn is_appended(attribute: &SchemaAttribute) -> bool {
     attribute.number > LAST_IN_PLACE && !attribute.number.is_site_attribute()
 }

@@ -14,8 +14,8 @@ pub use self::{
     root_dse::RootDse,
 };
 
-/// Value of `pwdAccountLockedTime` for an account that stays locked until an administrator unlocks it
-/// (draft-behera-ldap-password-policy-10).
+/// Value of `pwdAccountLockedTime` for an account that stays locked until an administrator unlocks
+/// it (draft-behera-ldap-password-policy-10).
 pub const LOCKED_FOR_GOOD: &str = "000001010000Z";
 
 /// LDAP format of the values of an attribute.
@@ -63,7 +63,8 @@ impl LdapValueFormat {
     }
 }
 
-/// Parses an LDAP generalized time. Minutes and seconds are optional, and fractions are ignored (RFC 4517, 3.3.13).
+/// Parses an LDAP generalized time. Minutes and seconds are optional, and fractions are ignored
+/// (RFC 4517, 3.3.13).
 pub fn parse_time(text: &str) -> Option<Time> {
     let zone = text.find(['Z', '+', '-'])?;
     let (digits, zone) = text.split_at(zone);

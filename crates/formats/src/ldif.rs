@@ -1,7 +1,7 @@
 //! Reader and writer for LDIF (RFC 2849), the text format of LDAP entries.
 //!
-//! Quorid's attributes and those of other LDAP servers differ. LDIF comments record the differences, because other
-//! servers ignore comments: see `HAS` and `LACKS`.
+//! Quorid's attributes and those of other LDAP servers differ. LDIF comments record the
+//! differences, because other servers ignore comments: see `HAS` and `LACKS`.
 
 mod reader;
 mod writer;
@@ -13,8 +13,8 @@ pub use self::{
 
 /// Prefix of an LDIF comment with an attribute of the entry that other LDAP servers do not know.
 const HAS: &str = "# quorid-has: ";
-/// Prefix of an LDIF comment with the name of an attribute that the entry lacks. The attribute was only written because
-/// other LDAP servers require it.
+/// Prefix of an LDIF comment with the name of an attribute that the entry lacks. The attribute was
+/// only written because other LDAP servers require it.
 const LACKS: &str = "# quorid-lacks: ";
 
 /// Entry of an LDIF file.
@@ -22,12 +22,14 @@ const LACKS: &str = "# quorid-lacks: ";
 pub struct LdifEntry {
     /// Distinguished name of the LDIF entry.
     pub dn: String,
-    /// Names and values of the entry's attributes, in their order. Names are stored without options such as `;binary`.
+    /// Names and values of the entry's attributes, in their order. Names are stored without options
+    /// such as `;binary`.
     pub attributes: Vec<(String, Vec<u8>)>,
 }
 
 impl LdifEntry {
-    /// Adds a value to an attribute of the LDIF entry. Options of the attribute name, such as `;binary`, are removed.
+    /// Adds a value to an attribute of the LDIF entry. Options of the attribute name, such as
+    /// `;binary`, are removed.
     pub fn add(&mut self, name: &str, value: impl Into<Vec<u8>>) {
         let name = name.split(';').next().unwrap_or_default();
         self.attributes.push((name.to_owned(), value.into()));

@@ -1,8 +1,8 @@
-//! Reading and writing of files with accounts and groups, for import and export: CSV, JSON and LDIF, and the files of other
-//! servers. `quorid import` and the web console use the same parsers.
+//! Reading and writing of files with accounts and groups, for import and export: CSV, JSON and
+//! LDIF, and the files of other servers. `quorid import` and the web console use the same parsers.
 //!
-//! The parsers for import files need only the schema of the directory. An invalid line yields an error with its line
-//! number, and the parser continues with the next line.
+//! The parsers for import files need only the schema of the directory. An invalid line yields an
+//! error with its line number, and the parser continues with the next line.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -47,8 +47,8 @@ pub use self::presets::Preset;
 use self::text::TextDecodingReader;
 pub use self::values::with_text_mark;
 
-/// Columns of an exported file that servers compute, so an import ignores them. `password` is not among them, because
-/// exports do not contain it.
+/// Columns of an exported file that servers compute, so an import ignores them. `password` is not
+/// among them, because exports do not contain it.
 pub const COMPUTED_COLUMNS: [&str; 9] = [
     "id",
     "create_time",
@@ -80,8 +80,8 @@ pub fn attributes(schema: &Schema) -> impl Iterator<Item = &SchemaAttribute> {
     writable.filter(of_accounts)
 }
 
-/// Whether a column or key of a file names an attribute that only the servers change, such as `second_factors`. Exports
-/// leave such an attribute out, and imports ignore it.
+/// Whether a column or key of a file names an attribute that only the servers change, such as
+/// `second_factors`. Exports leave such an attribute out, and imports ignore it.
 pub fn is_read_only_attribute(schema: &Schema, name: &str) -> bool {
     let mut read_only = schema.rows().iter().filter(|row| row.is_read_only());
     read_only.any(|row| row.name.eq_ignore_ascii_case(name.trim()))
@@ -90,7 +90,8 @@ pub fn is_read_only_attribute(schema: &Schema, name: &str) -> bool {
 /// Format of a file with accounts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum AccountFileFormat {
-    /// Comma-separated values by RFC 4180, with a header line; an import also reads semicolons or tabs as separators
+    /// Comma-separated values by RFC 4180, with a header line; an import also reads semicolons or
+    /// tabs as separators
     Csv,
     /// One JSON object on each line; an import also reads an array of objects
     Jsonl,
@@ -99,8 +100,8 @@ pub enum AccountFileFormat {
 }
 
 impl AccountFileFormat {
-    /// Detects the format of an import file from its extension: `.csv`; `.jsonl`, `.ndjson` and `.json`; `.ldif`,
-    /// `.ldf` and `.ldi`.
+    /// Detects the format of an import file from its extension: `.csv`; `.jsonl`, `.ndjson` and
+    /// `.json`; `.ldif`, `.ldf` and `.ldi`.
     #[must_use]
     pub fn from_path(path: &std::path::Path) -> Option<Self> {
         let extension = path.extension()?.to_str()?.to_ascii_lowercase();
@@ -122,8 +123,8 @@ pub struct FilePosition {
     pub bytes: u64,
 }
 
-/// Detects the format of an import file by its first characters: `{` or `[` for JSON, `dn:` for LDIF, anything else for
-/// CSV. `None` if the file has no text.
+/// Detects the format of an import file by its first characters: `{` or `[` for JSON, `dn:` for
+/// LDIF, anything else for CSV. `None` if the file has no text.
 pub fn format_of(
     input: &mut TextDecodingReader<impl BufRead>,
 ) -> io::Result<Option<AccountFileFormat>> {
@@ -139,8 +140,8 @@ pub fn format_of(
     }))
 }
 
-/// Returns the first line of an import file that is neither empty, a comment nor the LDIF version. `None` if `ahead` is
-/// too short to decide that.
+/// Returns the first line of an import file that is neither empty, a comment nor the LDIF version.
+/// `None` if `ahead` is too short to decide that.
 fn first_content_line(ahead: &[u8]) -> Option<&[u8]> {
     let mut lines = ahead.split_inclusive(|byte| *byte == b'\n');
     let says_nothing = |line: &&[u8]| {
@@ -154,8 +155,8 @@ fn first_content_line(ahead: &[u8]) -> Option<&[u8]> {
     is_enough.then(|| first.trim_ascii_start())
 }
 
-/// Parses a UUID in its hyphenated form. Other forms of UUIDs, such as those with braces, are refused because they are
-/// mostly typing errors.
+/// Parses a UUID in its hyphenated form. Other forms of UUIDs, such as those with braces, are
+/// refused because they are mostly typing errors.
 pub fn parse_uuid(text: &str) -> Result<Uuid, String> {
     let example = "an account's UUID looks like 0198f3a2-7c41-7d60-8a55-0d2f6b1c9e77";
     if text.len() != 36 {

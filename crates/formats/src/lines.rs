@@ -32,10 +32,12 @@ const TOTALS: [&str; 9] = [
     "gesamtergebnis",
 ];
 const EMPTY: &str = "it is empty: did the export fail?";
-/// Number of bytes that are skipped of a line that is too long, before the reader gives up on the whole file.
+/// Number of bytes that are skipped of a line that is too long, before the reader gives up on the
+/// whole file.
 pub(super) const SKIPPED_BYTES_MAX: usize = 4 << 20;
 
-/// Maximum length of a CSV record, of a line with a JSON object, or of an element of a JSON array in an import file.
+/// Maximum length of a CSV record, of a line with a JSON object, or of an element of a JSON array
+/// in an import file.
 #[derive(Clone, Copy, Debug)]
 pub struct ImportLineLengthLimit {
     pub(super) bytes: usize,
@@ -67,11 +69,12 @@ pub trait ImportLineParser: Clone {
     /// Interprets the header of a CSV file. Errors name unknown, duplicate and missing columns.
     fn of_header(&self, cells: &[String]) -> Result<CsvHeader<Self::Field>, String>;
 
-    /// Whether a column has this name. A line of a CSV file without any such name is a title, and no header.
+    /// Whether a column has this name. A line of a CSV file without any such name is a title, and
+    /// no header.
     fn knows(&self, column: &str) -> bool;
 
-    /// Whether a field says who must not log in. Lines of a CSV file with such a column must have all fields, because
-    /// a missing one moves the others.
+    /// Whether a field says who must not log in. Lines of a CSV file with such a column must have
+    /// all fields, because a missing one moves the others.
     fn limits_logins(_field: Self::Field) -> bool {
         false
     }
@@ -81,7 +84,8 @@ pub trait ImportLineParser: Clone {
         field
     }
 
-    /// Returns the values of a field in a CSV cell. A field with several values has one on each line of the cell.
+    /// Returns the values of a field in a CSV cell. A field with several values has one on each
+    /// line of the cell.
     fn values_in(field: Self::Field, cell: &str) -> Vec<String>;
 
     /// Adds the values of a field to the account or group that is being parsed.
@@ -137,8 +141,8 @@ pub struct CsvHeader<F> {
     /// Account or group fields that the CSV file provides, each with its column index, in column
     /// order.
     pub(super) fields: Vec<(F, usize)>,
-    /// Indexes of CSV columns without a name. Such columns come from separators at the end of each line and must be
-    /// empty.
+    /// Indexes of CSV columns without a name. Such columns come from separators at the end of each
+    /// line and must be empty.
     pub(super) unnamed: Vec<usize>,
     /// Index of the column with the username or the group name.
     pub(super) name: Option<usize>,
@@ -167,7 +171,8 @@ pub struct InvalidImportLine {
 }
 
 impl InvalidImportLine {
-    /// Creates the error for an invalid line of an import file. `username` is empty if it could not be read.
+    /// Creates the error for an invalid line of an import file. `username` is empty if it could not
+    /// be read.
     pub fn invalid(username: &str, message: impl Into<String>) -> Self {
         Self {
             login_name: username.to_owned(),
@@ -210,8 +215,8 @@ impl ImportReadError {
 /// Iterator over the accounts of an import file.
 pub type AccountImportFileReader<'s, R> = ImportFileReader<R, ImportColumnRules<'s>>;
 
-/// Iterator over the accounts or groups of an import file. It ends after the last line, or after an error that makes
-/// the rest of the file unreadable.
+/// Iterator over the accounts or groups of an import file. It ends after the last line, or after an
+/// error that makes the rest of the file unreadable.
 pub struct ImportFileReader<R, C: ImportLineParser> {
     format: FormatReader<R, C>,
     ended: bool,
@@ -244,7 +249,8 @@ enum FormatReader<R, C: ImportLineParser> {
         is_in_object: bool,
         columns: C,
     },
-    /// Accounts of an LDIF file. The entries of such a file refer to each other, so all of them were read before.
+    /// Accounts of an LDIF file. The entries of such a file refer to each other, so all of them
+    /// were read before.
     Entries(BoxedImportLines<C::Line>),
 }
 
@@ -267,7 +273,8 @@ impl<R> AccountImportFileReader<'_, R> {
 }
 
 impl<'s, R: BufRead> AccountImportFileReader<'s, R> {
-    /// Opens an import file. Reads the header of a CSV file, and all entries of an LDIF file into memory.
+    /// Opens an import file. Reads the header of a CSV file, and all entries of an LDIF file into
+    /// memory.
     pub fn open(
         input: TextDecodingReader<R>,
         format: AccountFileFormat,
@@ -277,7 +284,8 @@ impl<'s, R: BufRead> AccountImportFileReader<'s, R> {
         Self::open_with_storage(input, format, columns, storage)
     }
 
-    /// Opens an import file like [`open`](Self::open), but keeps the accounts of an LDIF file in `storage`.
+    /// Opens an import file like [`open`](Self::open), but keeps the accounts of an LDIF file in
+    /// `storage`.
     pub fn open_with_storage(
         mut input: TextDecodingReader<R>,
         format: AccountFileFormat,
@@ -320,8 +328,8 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
         })
     }
 
-    /// Opens a JSON file. Detects whether it has one object on each line, an array of objects, or an object with such an
-    /// array.
+    /// Opens a JSON file. Detects whether it has one object on each line, an array of objects, or
+    /// an object with such an array.
     pub fn open_json(mut input: TextDecodingReader<R>, columns: C) -> Result<Self, String> {
         check_single_bytes(&mut input)?;
         let failed = |error: io::Error| error.to_string();
@@ -519,9 +527,9 @@ fn read_entries<R: BufRead>(
 /// The cells of a CSV record.
 type CsvCells = Vec<Vec<u8>>;
 
-/// Reads the CSV record with the column names: the first one with a known name. Titles, empty rows and lines such as
-/// `version:v1.0` or `#TYPE` stand before it. If there is none, returns the first record with several names,
-/// and the record after it, which was read too.
+/// Reads the CSV record with the column names: the first one with a known name. Titles, empty rows
+/// and lines such as `version:v1.0` or `#TYPE` stand before it. If there is none, returns the first
+/// record with several names, and the record after it, which was read too.
 fn read_header<R: BufRead, C: ImportLineParser>(
     mut input: TextDecodingReader<R>,
     columns: &C,

@@ -4,7 +4,8 @@ use quorid_directory::{AttributeSyntax, SchemaAttribute, Time};
 
 use super::dates::{Boundary, Calendar};
 
-/// Words for true and false, in lower case. Spreadsheets translate `TRUE` and `FALSE` into the language of their user.
+/// Words for true and false, in lower case. Spreadsheets translate `TRUE` and `FALSE` into the
+/// language of their user.
 const TRUE: [&str; 15] = [
     "true",
     "yes",
@@ -29,7 +30,8 @@ const FALSE: [&str; 14] = [
 /// Characters with which a spreadsheet takes a cell for a formula.
 const FORMULA: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 
-/// Converts a value to the spelling that servers accept. A value that has no such spelling is only trimmed.
+/// Converts a value to the spelling that servers accept. A value that has no such spelling is only
+/// trimmed.
 pub(super) fn usual(attribute: &SchemaAttribute, text: &str) -> String {
     let text = text.trim();
     let converted = if attribute.syntax == AttributeSyntax::Flag {
@@ -43,7 +45,8 @@ pub(super) fn usual(attribute: &SchemaAttribute, text: &str) -> String {
     converted.unwrap_or_else(|| text.to_owned())
 }
 
-/// Marks a cell as text, by an apostrophe, if a spreadsheet would take it for a formula. An import removes the mark.
+/// Marks a cell as text, by an apostrophe, if a spreadsheet would take it for a formula. An import
+/// removes the mark.
 #[must_use]
 pub fn with_text_mark(cell: &str) -> String {
     if cell.trim_start_matches('\'').starts_with(FORMULA) {
@@ -53,7 +56,8 @@ pub fn with_text_mark(cell: &str) -> String {
     }
 }
 
-/// Removes what makes a spreadsheet keep a cell as text: the apostrophe before `=1+1`, or the formula `="007"`.
+/// Removes what makes a spreadsheet keep a cell as text: the apostrophe before `=1+1`, or the
+/// formula `="007"`.
 pub(super) fn without_text_mark(cell: &str) -> &str {
     let marked = cell.strip_prefix('\'');
     let marked = marked.filter(|rest| rest.trim_start_matches('\'').starts_with(FORMULA));
@@ -79,7 +83,8 @@ pub(super) fn is_disabled_by_account_control(text: &str) -> Result<bool, String>
     Ok(flags & ACCOUNT_DISABLE != 0)
 }
 
-/// Converts `accountExpires` of Active Directory, in units of 100 ns since 1601. `None` if the account never expires.
+/// Converts `accountExpires` of Active Directory, in units of 100 ns since 1601. `None` if the
+/// account never expires.
 pub(super) fn account_expires(text: &str) -> Result<Option<String>, String> {
     const MS_FROM_1601_TO_1970: u64 = 11_644_473_600_000;
     /// The end of the year 9999. Active Directory writes 0 or the highest number for "never".

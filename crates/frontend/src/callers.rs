@@ -32,8 +32,8 @@ pub fn caller(remote: &Remote, interface: Interface) -> Result<Caller, ServiceEr
     Ok(caller)
 }
 
-/// Identifies the client of a request from a browser or an app. Admins' certificates are ignored, because anybody at
-/// an unattended browser could use them.
+/// Identifies the client of a request from a browser or an app. Admins' certificates are ignored,
+/// because anybody at an unattended browser could use them.
 pub fn caller_without_certificate(remote: &Remote) -> Result<Caller, ServiceError> {
     Ok(caller(remote, Interface::Web)?.without_certificate())
 }
@@ -62,8 +62,8 @@ pub fn caller_of(
     Ok(caller)
 }
 
-/// Parses an `authorization` header: `Basic` with username and password, or `Bearer` with an access token. `Basic`
-/// may also have a token as the password.
+/// Parses an `authorization` header: `Basic` with username and password, or `Bearer` with an access
+/// token. `Basic` may also have a token as the password.
 pub fn login(header: &str) -> Result<LoginCredentials, AccessDenied> {
     let (scheme, credentials) = header.split_once(' ').ok_or(AccessDenied::MalformedLogin)?;
     if scheme.eq_ignore_ascii_case("bearer") {
@@ -85,8 +85,8 @@ pub fn login(header: &str) -> Result<LoginCredentials, AccessDenied> {
         Some((username.to_owned(), Zeroizing::new(password.to_owned())))
     };
     let (username, password) = decode().ok_or(AccessDenied::MalformedLogin)?;
-    // An invalid username or password cannot belong to an account, so the client gets the same error as for a wrong
-    // password.
+    // An invalid username or password cannot belong to an account, so the client gets the same
+    // error as for a wrong password.
     match (
         LoginCredentials::parse_name(&username),
         ClearTextPassword::presented(&password),

@@ -188,7 +188,8 @@ impl Frontend {
         Ok(())
     }
 
-    /// Returns this server's part of the status. Its reader adds the renewals, from a current state.
+    /// Returns this server's part of the status. Its reader adds the renewals, from a current
+    /// state.
     pub(crate) fn own_certificates(&self) -> ServerCertificates {
         let ports = self.entrance.ports.lock().clone();
         ServerCertificates {

@@ -1,7 +1,7 @@
 //! Middleware that wraps the requests of every client interface.
 //!
-//! It limits the concurrent requests of each client address and of the server, applies a time-out, and records
-//! traces, metrics and the debug log.
+//! It limits the concurrent requests of each client address and of the server, applies a time-out,
+//! and records traces, metrics and the debug log.
 
 use std::{pin::pin, time::Duration};
 

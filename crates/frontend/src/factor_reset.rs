@@ -1,4 +1,5 @@
-//! Reset of an account's second factors, with an email to its owner. The web console and the API share it.
+//! Reset of an account's second factors, with an email to its owner. The web console and the API
+//! share it.
 
 use quorid_directory::{ObjectSelector, RequestId};
 use quorid_outbound::email::{Email, EmailError};
@@ -29,7 +30,8 @@ enum NotifyError {
 }
 
 impl Frontend {
-    /// Resets the second factors of an account, and tells its owner. A reset stays valid if the email fails.
+    /// Resets the second factors of an account, and tells its owner. A reset stays valid if the
+    /// email fails.
     pub async fn reset_factors(
         &self,
         caller: &Caller,
@@ -45,7 +47,8 @@ impl Frontend {
         Ok((reset, outcome))
     }
 
-    /// Like [`Self::reset_factors`], but leaves it to the invitation to tell a user whom a new domain has locked out.
+    /// Like [`Self::reset_factors`], but leaves it to the invitation to tell a user whom a new
+    /// domain has locked out.
     pub async fn reset_factors_to_reinvite(
         &self,
         caller: &Caller,

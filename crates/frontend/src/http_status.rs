@@ -3,8 +3,9 @@
 use http::StatusCode;
 use tonic::Code;
 
-/// Returns the gRPC status code that corresponds to an HTTP status. Metrics and traces use gRPC codes for all
-/// interfaces. An interface may differ for single statuses, because released labels do not change.
+/// Returns the gRPC status code that corresponds to an HTTP status. Metrics and traces use gRPC
+/// codes for all interfaces. An interface may differ for single statuses, because released labels
+/// do not change.
 #[must_use]
 pub fn code(status: StatusCode) -> Code {
     match status {

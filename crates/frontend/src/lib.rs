@@ -1,7 +1,8 @@
-//! What the client interfaces (gRPC, LDAP, SCIM and the web) share: state, callers, the request envelope and metrics.
+//! What the client interfaces (gRPC, LDAP, SCIM and the web) share: state, callers, the request
+//! envelope and metrics.
 //!
-//! Each interface parses requests into the types of `quorid_directory`, calls the service, and encodes the response.
-//! The interfaces do not decide the rules for accounts and permissions.
+//! Each interface parses requests into the types of `quorid_directory`, calls the service, and
+//! encodes the response. The interfaces do not decide the rules for accounts and permissions.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -131,7 +132,8 @@ pub struct ClusterWideSettings {
     pub http: Option<ReverseProxyPortSettings>,
     /// Whether the server has a setting that only makes sense behind a load balancer.
     pub has_load_balancer: bool,
-    /// Address at which browsers and apps reach all servers, spelled as an issuer; none if it is not set.
+    /// Address at which browsers and apps reach all servers, spelled as an issuer; none if it is
+    /// not set.
     pub url: Option<String>,
     /// Tag of the default language of pages and emails.
     pub language: &'static str,

@@ -9,12 +9,13 @@ use super::Frontend;
 
 /// URL path of the web console page that sets a new password.
 pub const NEW_PASSWORD: &str = "new-password";
-/// URL path of the web console page for the owner of a new account, who also enters their name there.
+/// URL path of the web console page for the owner of a new account, who also enters their name
+/// there.
 pub const WELCOME: &str = "welcome";
 
 impl Frontend {
-    /// URL of the web console page that sets a new password with a one-time code. With `with_names`, the URL is for the
-    /// owner of a new account, who also enters their name there.
+    /// URL of the web console page that sets a new password with a one-time code. With
+    /// `with_names`, the URL is for the owner of a new account, who also enters their name there.
     pub fn password_link(&self, code: &str, with_names: bool) -> String {
         let path = if with_names { WELCOME } else { NEW_PASSWORD };
         self.console_link(&format!("{path}/{code}"))

@@ -57,8 +57,8 @@ impl MethodLabel {
         call.starts_with("List")
     }
 
-    /// Returns true for requests that do not wait behind lookups and changes: logins, pages, and what a client needs to
-    /// find the leader and to reach it, such as StartTLS.
+    /// Returns true for requests that do not wait behind lookups and changes: logins, pages, and
+    /// what a client needs to find the leader and to reach it, such as StartTLS.
     #[must_use]
     pub fn is_urgent(self) -> bool {
         let (service, call) = self.0.split_once('/').unwrap_or_default();

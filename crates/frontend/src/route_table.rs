@@ -1,12 +1,12 @@
-//! HTTP routes of a client interface. The same table lists the routes and finds the route of a request, so the list
-//! contains every route that the server answers.
+//! HTTP routes of a client interface. The same table lists the routes and finds the route of a
+//! request, so the list contains every route that the server answers.
 
 /// HTTP methods of one path, with the handler for each method.
 pub type HttpHandlersByMethod<T> = &'static [(&'static str, T)];
 
-/// HTTP paths, each with its methods and the handler for each method. A path segment in braces, as in `accounts/{id}`,
-/// matches any text. A path has one such segment at most, and is listed after paths with a fixed segment at the same
-/// position.
+/// HTTP paths, each with its methods and the handler for each method. A path segment in braces, as
+/// in `accounts/{id}`, matches any text. A path has one such segment at most, and is listed after
+/// paths with a fixed segment at the same position.
 pub struct HttpRouteTable<T: 'static>(pub &'static [(&'static str, HttpHandlersByMethod<T>)]);
 
 /// Reason why no route matches an HTTP request.
@@ -14,14 +14,15 @@ pub struct HttpRouteTable<T: 'static>(pub &'static [(&'static str, HttpHandlersB
 pub enum HttpRouteError {
     /// No route has the path of the HTTP request.
     Path,
-    /// The path of the request does not support its HTTP method. The field lists the supported methods, such as `GET,
-    /// POST`.
+    /// The path of the request does not support its HTTP method. The field lists the supported
+    /// methods, such as `GET, POST`.
     Method(String),
 }
 
 impl<T: Copy> HttpRouteTable<T> {
-    /// Finds the route of a path, which is given by its segments. Also returns the text that the path has in place of a
-    /// segment in braces, such as `{id}`. The text is empty if the route has no such segment.
+    /// Finds the route of a path, which is given by its segments. Also returns the text that the
+    /// path has in place of a segment in braces, such as `{id}`. The text is empty if the route has
+    /// no such segment.
     pub fn find<'a>(
         &self,
         method: &str,
@@ -39,7 +40,8 @@ impl<T: Copy> HttpRouteTable<T> {
         })
     }
 
-    /// Returns the HTTP methods of all routes with their paths, to which the path `root` is prepended.
+    /// Returns the HTTP methods of all routes with their paths, to which the path `root` is
+    /// prepended.
     pub fn list(&self, root: &str) -> Vec<(&'static str, String)> {
         let listed = self.0.iter().flat_map(|(path, methods)| {
             let path = format!("{root}/{path}");
@@ -52,8 +54,8 @@ impl<T: Copy> HttpRouteTable<T> {
     }
 }
 
-/// Returns the text that the path has in place of the route's segment in braces, such as `{id}`. `None` if the path
-/// does not match the route.
+/// Returns the text that the path has in place of the route's segment in braces, such as `{id}`.
+/// `None` if the path does not match the route.
 fn matched<'a>(path: &str, steps: &[&'a str]) -> Option<&'a str> {
     let mut parameter = "";
     let mut given = steps.iter();

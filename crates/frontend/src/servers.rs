@@ -1,5 +1,5 @@
-//! Status of all servers in the Raft cluster, for `quorid cluster status` and the web console. Every server can report
-//! it.
+//! Status of all servers in the Raft cluster, for `quorid cluster status` and the web console.
+//! Every server can report it.
 
 mod messages;
 
@@ -15,8 +15,8 @@ use tokio::{sync::Mutex, time::Instant};
 pub use self::messages::view;
 use super::Frontend;
 
-/// Maximum age of the cached server status. Other servers get one status request in this time, however many clients ask
-/// for the status.
+/// Maximum age of the cached server status. Other servers get one status request in this time,
+/// however many clients ask for the status.
 pub const FRESH: Duration = Duration::from_secs(1);
 
 /// Cache of the last status of all servers in the cluster.
@@ -123,7 +123,8 @@ impl Frontend {
         &self,
         age_max: Duration,
     ) -> Result<Arc<ClusterStatusReport>, ServiceError> {
-        // The lock is held during the status requests, so that concurrent callers wait for one result.
+        // The lock is held during the status requests, so that concurrent callers wait for one
+        // result.
         let mut last = self.servers.0.lock().await;
         let cluster = Arc::clone(&self.service.cluster().watch().borrow());
         let is_fresh = |report: &&Arc<ClusterStatusReport>| {

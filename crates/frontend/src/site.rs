@@ -1,4 +1,5 @@
-//! Reads, tries and changes the site's settings for email and backups. The web console and the API share this.
+//! Reads, tries and changes the site's settings for email and backups. The web console and the API
+//! share this.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,7 +19,8 @@ use zeroize::Zeroizing;
 
 use crate::{Frontend, backups};
 
-/// Time limit for trying an SMTP server or a bucket. Both together stay below a client's default deadline.
+/// Time limit for trying an SMTP server or a bucket. Both together stay below a client's default
+/// deadline.
 const TEST_TIMEOUT: Duration = Duration::from_secs(12);
 
 impl Frontend {
@@ -184,7 +186,8 @@ impl Frontend {
         Ok(schedule)
     }
 
-    /// Returns the given secret or else the kept one, in the clear and encrypted. An equal secret is no change.
+    /// Returns the given secret or else the kept one, in the clear and encrypted. An equal secret
+    /// is no change.
     pub(crate) fn secret(
         &self,
         given: &str,

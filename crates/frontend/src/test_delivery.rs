@@ -1,4 +1,5 @@
-//! Test messages, by which admins check a provisioning target. The web console and the API share them.
+//! Test messages, by which admins check a provisioning target. The web console and the API share
+//! them.
 
 use quorid_directory::{ObjectSelector, provisioning::Protocol};
 use quorid_outbound::provisioning::{Findings, TestError};
@@ -7,7 +8,8 @@ use quorid_service::{Caller, provisioning::Error};
 use super::Frontend;
 
 impl Frontend {
-    /// Tests a target for an admin, without a retry. The inner error says why the target has not accepted it.
+    /// Tests a target for an admin, without a retry. The inner error says why the target has not
+    /// accepted it.
     pub async fn test_receiver(
         &self,
         caller: &Caller,

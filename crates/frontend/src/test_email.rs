@@ -1,4 +1,5 @@
-//! Test email, by which admins check the email settings of a server. The web console and the API share it.
+//! Test email, by which admins check the email settings of a server. The web console and the API
+//! share it.
 
 use std::time::Duration;
 
@@ -10,7 +11,8 @@ use tracing::{info, warn};
 
 use super::Frontend;
 
-/// Time limit for a test email. It is shorter than a client's default deadline, so that the reason reaches the admin.
+/// Time limit for a test email. It is shorter than a client's default deadline, so that the reason
+/// reaches the admin.
 const SENT_WITHIN: Duration = Duration::from_secs(25);
 
 /// Why a test email was not sent.
@@ -31,7 +33,8 @@ pub enum TestEmailError {
 }
 
 impl Frontend {
-    /// Sends one email for an admin, without a retry. The inner error says why the SMTP server has not accepted it.
+    /// Sends one email for an admin, without a retry. The inner error says why the SMTP server has
+    /// not accepted it.
     pub async fn send_test_mail(
         &self,
         caller: &Caller,

@@ -9,7 +9,8 @@ use crate::errors::CallError;
 /// Result of a unary gRPC call. The revision becomes a header of the response.
 pub(super) type GrpcResult<T> = Result<AtRevision<T>, CallError>;
 
-/// A unary gRPC call of one client. Each unary method of the API is a method of this type, in the file of its service.
+/// A unary gRPC call of one client. Each unary method of the API is a method of this type, in the
+/// file of its service.
 #[derive(Clone, Copy)]
 pub(super) struct GrpcCall<'a> {
     pub(super) frontend: &'a Frontend,
@@ -26,9 +27,9 @@ impl<'a> GrpcCall<'a> {
         }
     }
 
-    /// Returns a schema for a request that names these attributes. If this server's schema lacks one of them, or a
-    /// custom attribute may just have taken its name, the current schema is read. The caller still has to check whether
-    /// that has all of them.
+    /// Returns a schema for a request that names these attributes. If this server's schema lacks
+    /// one of them, or a custom attribute may just have taken its name, the current schema is read.
+    /// The caller still has to check whether that has all of them.
     pub(super) async fn schema_with(
         self,
         mut names: impl Iterator<Item = &str>,
@@ -48,8 +49,9 @@ impl<'a> GrpcCall<'a> {
     }
 }
 
-/// Implements a gRPC service trait. Each listed unary method calls the method of [`GrpcCall`] with the same
-/// name. Other methods, such as streams, are written out after the list and copied unchanged.
+/// Implements a gRPC service trait. Each listed unary method calls the method of [`GrpcCall`] with
+/// the same name. Other methods, such as streams, are written out after the list and copied
+/// unchanged.
 macro_rules! grpc_service {
     ($Service:ident {
         $($method:ident($Request:ty) -> $Response:ty;)*

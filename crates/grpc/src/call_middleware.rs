@@ -1,5 +1,5 @@
-//! Middleware for gRPC calls: time limits, metrics, traces and the header with the revision of the directory. It also
-//! converts decoding errors of the gRPC library.
+//! Middleware for gRPC calls: time limits, metrics, traces and the header with the revision of the
+//! directory. It also converts decoding errors of the gRPC library.
 
 use std::{sync::Arc, time::Duration};
 
@@ -21,10 +21,11 @@ use super::{REVISION_HEADER, errors};
 
 /// Maximum time for a gRPC call. A deadline from the client can only shorten the time.
 pub(super) const DEADLINE_MAX: Duration = Duration::from_secs(60);
-/// Maximum time for a gRPC call that changes the members of the Raft cluster. A new server receives the whole directory
-/// in this time.
+/// Maximum time for a gRPC call that changes the members of the Raft cluster. A new server receives
+/// the whole directory in this time.
 const MEMBERS_DEADLINE_MAX: Duration = Duration::from_secs(120);
-/// gRPC methods that change the members of the Raft cluster. A test checks that they exist in the API.
+/// gRPC methods that change the members of the Raft cluster. A test checks that they exist in the
+/// API.
 const MEMBERS_METHODS: [&str; 4] = [
     "/quorid.v1.Cluster/AddServer",
     "/quorid.v1.Cluster/MoveServer",
@@ -107,8 +108,8 @@ fn deadline_max(path: &str) -> Duration {
     }
 }
 
-/// Parses the `grpc-timeout` header: up to eight digits and a unit. Returns `max` if the header is missing or invalid,
-/// or has a longer time.
+/// Parses the `grpc-timeout` header: up to eight digits and a unit. Returns `max` if the header is
+/// missing or invalid, or has a longer time.
 pub(super) fn deadline(headers: &HeaderMap, max: Duration) -> Duration {
     let parse = || {
         let text = headers.get("grpc-timeout")?.to_str().ok()?;

@@ -121,8 +121,9 @@ struct WatchChangesStreamState {
     watch: ChangeSubscription,
 }
 
-/// Returns the next message of a `WatchChanges` gRPC stream. Changes are read only when the client can receive them.
-/// When the server shuts down, the stream ends with an error that makes the client use another server.
+/// Returns the next message of a `WatchChanges` gRPC stream. Changes are read only when the client
+/// can receive them. When the server shuts down, the stream ends with an error that makes the
+/// client use another server.
 async fn next_changes(
     following: Option<WatchChangesStreamState>,
 ) -> Option<(

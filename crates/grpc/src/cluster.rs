@@ -1,5 +1,5 @@
-//! gRPC service `quorid.v1.Cluster`: status and membership of the Raft cluster, settings, certificate revocations and
-//! backups.
+//! gRPC service `quorid.v1.Cluster`: status and membership of the Raft cluster, settings,
+//! certificate revocations and backups.
 
 use std::{pin::Pin, sync::Arc};
 
@@ -239,8 +239,9 @@ struct WatchClusterStreamState {
     last_view: Option<ClusterView>,
 }
 
-/// Returns the next message of a `WatchCluster` gRPC stream, which is sent when the members or the leader of the
-/// cluster change. When the server shuts down, the stream ends with an error that makes the client use another server.
+/// Returns the next message of a `WatchCluster` gRPC stream, which is sent when the members or the
+/// leader of the cluster change. When the server shuts down, the stream ends with an error that
+/// makes the client use another server.
 async fn next_view(
     watch: Option<WatchClusterStreamState>,
 ) -> Option<(Result<ClusterView, Status>, Option<WatchClusterStreamState>)> {

@@ -1,5 +1,5 @@
-//! Conversion between gRPC messages and types of the directory. This module detects all errors in the content of
-//! messages.
+//! Conversion between gRPC messages and types of the directory. This module detects all errors in
+//! the content of messages.
 
 mod changes;
 mod deleted;
@@ -266,7 +266,8 @@ fn value(attribute: &SchemaAttribute, text: &str) -> Result<AttributeValue, Requ
     })
 }
 
-/// Removes the password from a gRPC message, so that the message keeps no copy. `None` if the field is empty.
+/// Removes the password from a gRPC message, so that the message keeps no copy. `None` if the field
+/// is empty.
 fn password(field: &mut String) -> Result<Option<ClearTextPassword>, RequestError> {
     take_password(field, ClearTextPassword::parse)
 }
@@ -289,8 +290,8 @@ fn take_password(
         .map_err(|error| RequestError::Password(error.to_string()))
 }
 
-/// Parses a password hash that another program computed. `None` if the gRPC request has no hash. Fails if the request
-/// also has a clear-text password.
+/// Parses a password hash that another program computed. `None` if the gRPC request has no hash.
+/// Fails if the request also has a clear-text password.
 fn password_hash(password: &str, field: &mut String) -> Result<Option<StoredHash>, RequestError> {
     let hash = std::mem::take(field);
     match (password, hash.as_str()) {
@@ -308,7 +309,8 @@ pub(super) fn needed_password(field: &mut String) -> Result<ClearTextPassword, R
         .ok_or_else(|| RequestError::Password("the password is missing".to_owned()))
 }
 
-/// Parses a request id, by which the server recognizes a repeated request. `None` if the client sent none.
+/// Parses a request id, by which the server recognizes a repeated request. `None` if the client
+/// sent none.
 pub(super) fn request_id(field: &str) -> Result<Option<RequestId>, RequestError> {
     if field.is_empty() {
         return Ok(None);
@@ -316,8 +318,8 @@ pub(super) fn request_id(field: &str) -> Result<Option<RequestId>, RequestError>
     Ok(Some(field.parse()?))
 }
 
-/// Parses an etag to the version that the object must have. `None` if the etag is empty. The etag may have quotes, as
-/// in HTTP headers.
+/// Parses an etag to the version that the object must have. `None` if the etag is empty. The etag
+/// may have quotes, as in HTTP headers.
 pub(super) fn expected_version(etag: &str) -> Result<Option<Revision>, RequestError> {
     if etag.is_empty() {
         return Ok(None);
@@ -368,8 +370,8 @@ pub(super) fn filter(schema: &Schema, text: &str) -> Result<Option<SearchFilter>
     }
 }
 
-/// Converts the account fields that the field mask of an update request selects. Without a mask, all fields that are
-/// not empty are selected (AIP-134).
+/// Converts the account fields that the field mask of an update request selects. Without a mask,
+/// all fields that are not empty are selected (AIP-134).
 fn update(
     schema: &Schema,
     account: &proto::Account,
@@ -484,8 +486,8 @@ fn actors(shown: &VisibleObject) -> Vec<proto::ReferencedAccount> {
     named.collect()
 }
 
-/// Returns the accounts to which attributes of an object refer, with their usernames. Accounts that no longer exist
-/// are left out.
+/// Returns the accounts to which attributes of an object refer, with their usernames. Accounts that
+/// no longer exist are left out.
 fn referenced(shown: &VisibleObject) -> Vec<proto::ReferencedAccount> {
     let accounts = shown.referenced.iter();
     accounts
@@ -513,7 +515,8 @@ fn other_attributes(shown: &VisibleObject) -> Vec<proto::Attribute> {
         .collect()
 }
 
-/// Client address from which an object was created or changed. Empty if there is none that the reader may see.
+/// Client address from which an object was created or changed. Empty if there is none that the
+/// reader may see.
 fn address(shown: &VisibleObject, stamp: &ChangeMetadata) -> String {
     match stamp.address() {
         Some(address) if shown.addresses => address.to_string(),

@@ -1,4 +1,5 @@
-//! Mapping from the server's errors to gRPC codes, reasons and metadata. docs/reference/api.md lists them for clients.
+//! Mapping from the server's errors to gRPC codes, reasons and metadata. docs/reference/api.md
+//! lists them for clients.
 
 mod rejections;
 
@@ -27,7 +28,8 @@ pub const DOMAIN: &str = "quorid";
 /// Delay after which a client should retry a request that failed with the gRPC error reason `BUSY`.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
-/// Error for a request that is invalid, so that it would fail again if the client repeated it unchanged.
+/// Error for a request that is invalid, so that it would fail again if the client repeated it
+/// unchanged.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[allow(
     missing_docs,
@@ -144,7 +146,8 @@ impl From<RequestError> for Status {
     }
 }
 
-/// Error of a unary call. It lets `?` convert the errors of other crates, which cannot be converted into `Status` itself.
+/// Error of a unary call. It lets `?` convert the errors of other crates, which cannot be converted
+/// into `Status` itself.
 pub(crate) struct CallError(Status);
 
 impl CallError {
@@ -214,7 +217,8 @@ pub(crate) fn to_status(error: ServiceError) -> Status {
         }
         ServiceError::Password(PasswordHashingError::Fault(fault)) | ServiceError::Fault(fault) => {
             if fault.is_final() {
-                // A fatal fault stops this server, so `UNAVAILABLE` tells the client to try another one.
+                // A fatal fault stops this server, so `UNAVAILABLE` tells the client to try another
+                // one.
                 info(Code::Unavailable, Reason::Fault)
             } else {
                 info(Code::Internal, Reason::Fault)
@@ -286,7 +290,8 @@ impl From<SsoUpdateError> for CallError {
     }
 }
 
-/// The part of a gRPC error that programs read: its code, and the content of `google.rpc.ErrorInfo`.
+/// The part of a gRPC error that programs read: its code, and the content of
+/// `google.rpc.ErrorInfo`.
 struct GrpcErrorInfo {
     code: Code,
     reason: Reason,
@@ -342,12 +347,13 @@ pub(crate) fn deadline_exceeded(deadline: Duration) -> Status {
     info(Code::DeadlineExceeded, Reason::DeadlineExceeded).status(message)
 }
 
-/// Converts an error of the gRPC library about an invalid message to `INVALID_ARGUMENT`. `None` for all other errors.
+/// Converts an error of the gRPC library about an invalid message to `INVALID_ARGUMENT`. `None` for
+/// all other errors.
 ///
 /// Such a status can only be recognized by its text, because tonic adds no source to it:
-/// <https://github.com/hyperium/tonic/blob/v0.14.2/tonic-prost/src/codec.rs> (`from_decode_error`) and
-/// <https://github.com/hyperium/tonic/blob/v0.14.2/tonic/src/codec/decode.rs>. A test of the client port sends such
-/// messages and fails if tonic changes these texts.
+/// <https://github.com/hyperium/tonic/blob/v0.14.2/tonic-prost/src/codec.rs> (`from_decode_error`)
+/// and <https://github.com/hyperium/tonic/blob/v0.14.2/tonic/src/codec/decode.rs>. A test of the
+/// client port sends such messages and fails if tonic changes these texts.
 pub(crate) fn malformed_message(status: &Status) -> Option<Status> {
     let text = status.message();
     let code = status.code();
@@ -413,7 +419,8 @@ fn unavailable_as(unavailable: &ServerUnavailable) -> GrpcErrorInfo {
             .with("wanted_revision", wanted)
             .with("applied_revision", applied),
         ServerUnavailable::ShuttingDown => info(Reason::ShuttingDown),
-        // This server stops after a fault, so the client must ask another server whether its change was made.
+        // This server stops after a fault, so the client must ask another server whether its change
+        // was made.
         ServerUnavailable::Fault(_) => info(Reason::Fault),
     }
 }
@@ -441,7 +448,8 @@ pub(crate) fn busy(message: String) -> Status {
     retry_after(Reason::Busy, message, RETRY_AFTER)
 }
 
-/// Creates the gRPC error `BUSY` for a client address that exceeds its share of concurrent requests.
+/// Creates the gRPC error `BUSY` for a client address that exceeds its share of concurrent
+/// requests.
 pub(super) fn too_many_requests() -> Status {
     busy("too many requests from your address are still being processed".to_owned())
 }

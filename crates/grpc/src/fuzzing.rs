@@ -1,4 +1,5 @@
-//! Fuzz target for messages and headers of gRPC clients. The first byte of the input selects the message type.
+//! Fuzz target for messages and headers of gRPC clients. The first byte of the input selects the
+//! message type.
 
 use std::collections::BTreeMap;
 
@@ -34,8 +35,8 @@ const PAGE: &str = include_str!("../../../docs/reference/api.md");
 /// Maximum total size in bytes of response headers that common gRPC clients accept.
 const HEADERS_MAX: usize = 8 << 10;
 
-/// Fuzz check for gRPC: decodes and converts a message. All errors must be documented, and names and page tokens must
-/// not change when they are written and parsed again.
+/// Fuzz check for gRPC: decodes and converts a message. All errors must be documented, and names
+/// and page tokens must not change when they are written and parsed again.
 pub fn check(data: &[u8]) {
     let Some((kind, bytes)) = data.split_first() else {
         return;
@@ -43,8 +44,8 @@ pub fn check(data: &[u8]) {
     match decode(*kind, bytes) {
         Ok(Ok(())) => {}
         Ok(Err(refusal)) => assert_documented(&refusal),
-        // In production, the gRPC library reports a message that cannot be decoded as a status. The test converts a
-        // status with the same text.
+        // In production, the gRPC library reports a message that cannot be decoded as a status. The
+        // test converts a status with the same text.
         Err(error) => {
             let status = Status::internal(format!("failed to decode Protobuf message: {error}"));
             let told = errors::malformed_message(&status);
@@ -108,7 +109,8 @@ fn decode(kind: u8, bytes: &[u8]) -> Result<Result<(), Status>, DecodeError> {
     })
 }
 
-/// Checks a request from a stream of requests. It is decoded like the same request in a separate gRPC call.
+/// Checks a request from a stream of requests. It is decoded like the same request in a separate
+/// gRPC call.
 fn exchange(request: ExchangeRequest) -> Result<(), Status> {
     let (kind, bytes) = match request.request {
         Some(Asked::GetAccount(asked)) => (0, asked.encode_to_vec()),
@@ -169,8 +171,8 @@ fn lists_of_groups(request: &ListMembersRequest) -> Result<(), Status> {
     Ok(())
 }
 
-/// Checks that a page token is valid for only one kind of list, and equals the token that the server generates for the
-/// same position.
+/// Checks that a page token is valid for only one kind of list, and equals the token that the
+/// server generates for the same position.
 fn lists_of_deleted(request: &ListReservedNamesRequest) -> Result<(), Status> {
     let token = &request.page_token;
     if let Ok(Some(from)) = pages::RESERVED_NAMES.start(token) {
@@ -185,7 +187,8 @@ fn lists_of_deleted(request: &ListReservedNamesRequest) -> Result<(), Status> {
     Ok(())
 }
 
-/// Checks that the page token of a change history equals the token that the server generates for the same position.
+/// Checks that the page token of a change history equals the token that the server generates for
+/// the same position.
 fn history(request: &ListHistoryRequest) -> Result<(), Status> {
     convert::object_name(&request.name)?;
     if let Some(from) = pages::HISTORY.start(&request.page_token)? {
@@ -217,7 +220,8 @@ fn list(request: &ListAccountsRequest) -> Result<(), Status> {
             is_vouched: None,
             attributes: BTreeMap::new(),
         };
-        // A filter that requires a certain value of a unique attribute must not match an account without attributes.
+        // A filter that requires a certain value of a unique attribute must not match an account
+        // without attributes.
         let Ok(fits) = filter.matches(&MemoryState::new(), &somebody);
         assert!(!fits || filter.unique_key(Schema::builtin()).is_none());
     }
@@ -249,7 +253,8 @@ fn password(mut request: CheckPasswordRequest) -> Result<(), Status> {
     Ok(())
 }
 
-/// Parses the fuzz input as an `authorization` header, both unchanged and encoded as `Basic` credentials.
+/// Parses the fuzz input as an `authorization` header, both unchanged and encoded as `Basic`
+/// credentials.
 fn login(bytes: &[u8]) -> Result<(), Status> {
     let encoded = format!("Basic {}", STANDARD.encode(bytes));
     let written = std::str::from_utf8(bytes).map(quorid_frontend::login);
@@ -283,7 +288,8 @@ fn page_of(bytes: &[u8]) {
     }
 }
 
-/// Checks that docs/reference/api.md lists the reason of a gRPC error, and that the error fits into response headers.
+/// Checks that docs/reference/api.md lists the reason of a gRPC error, and that the error fits into
+/// response headers.
 fn assert_documented(status: &Status) {
     let info = status.get_details_error_info().expect("a reason");
     assert_eq!(info.domain, errors::DOMAIN);

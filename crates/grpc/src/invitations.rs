@@ -1,5 +1,5 @@
-//! gRPC service `quorid.v1.Invitations`, which relays messages between the command that invites a machine and that
-//! machine.
+//! gRPC service `quorid.v1.Invitations`, which relays messages between the command that invites a
+//! machine and that machine.
 
 use quorid_api::proto::{
     HoldRequest, HoldResponse, SharedMailSettings, SharedSettings, TakeRequest, TakeResponse,
@@ -52,7 +52,8 @@ impl Invitations for GrpcApiServices {
             .submit_request(&caller, &id, asked.request);
         let taken = taken.map_err(to_status)?;
         let shared = &self.0.shared;
-        // This call needs no login, so addresses and email settings are sent only with the answer to an invitation.
+        // This call needs no login, so addresses and email settings are sent only with the answer
+        // to an invitation.
         let listening = match taken.answer {
             None => SharedSettings::default(),
             Some(_) => SharedSettings {
@@ -100,7 +101,8 @@ impl Invitations for GrpcApiServices {
     }
 }
 
-/// Converts email settings to those that a new server gets. Password and client secret are not among them.
+/// Converts email settings to those that a new server gets. Password and client secret are not
+/// among them.
 #[must_use]
 pub fn shared_email(email: &EmailSettings) -> SharedMailSettings {
     let authorities = email.authorities.as_ref();

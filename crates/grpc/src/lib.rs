@@ -1,4 +1,5 @@
-//! gRPC interface: the services of the package `quorid.v1`, the standard health service, and server reflection.
+//! gRPC interface: the services of the package `quorid.v1`, the standard health service, and server
+//! reflection.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -66,7 +67,8 @@ pub use self::local::local_client;
 /// Maximum size in bytes of a gRPC message from a client.
 const MESSAGE_BYTES_MAX: usize = 64 * 1024;
 
-/// Name of the gRPC response header with the revision of the directory. Error responses have the header too.
+/// Name of the gRPC response header with the revision of the directory. Error responses have the
+/// header too.
 const REVISION_HEADER: &str = "quorid-revision";
 
 /// Implementation of all gRPC services of the package `quorid.v1`.
@@ -161,7 +163,8 @@ async fn reject_other_protocols(
     (http::StatusCode::UNSUPPORTED_MEDIA_TYPE, text).into_response()
 }
 
-/// Identifies the client of a gRPC call by its certificate and its `authorization` header, or as a local one.
+/// Identifies the client of a gRPC call by its certificate and its `authorization` header, or as a
+/// local one.
 fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
     if let Some(local) = request.extensions().get::<Caller>() {
         return Ok(local.clone());

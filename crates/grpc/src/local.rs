@@ -1,7 +1,8 @@
-//! Clients of the API inside the server, with which the web console executes the plans of the command line.
+//! Clients of the API inside the server, with which the web console executes the plans of the
+//! command line.
 //!
-//! Such a client speaks HTTP/2 over a pipe in memory. So it gets the same checks, errors and retries as any other
-//! client, and has the permissions of the caller that it was made for.
+//! Such a client speaks HTTP/2 over a pipe in memory. So it gets the same checks, errors and
+//! retries as any other client, and has the permissions of the caller that it was made for.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -14,13 +15,15 @@ use quorid_service::Caller;
 use tower::ServiceExt as _;
 
 const PIPE_BYTES: usize = 64 * 1024;
-/// Time limit of a call with its retries. It covers an election, and ends before a browser's request does.
+/// Time limit of a call with its retries. It covers an election, and ends before a browser's
+/// request does.
 const DEADLINE: Duration = Duration::from_secs(20);
 
 /// Creates a client whose calls `router` answers for `caller`.
 #[must_use]
 pub fn local_client(router: Router, caller: Caller) -> Client {
-    // A pipe does not break, so a slow answer means a busy server, and no call is sent twice for that.
+    // A pipe does not break, so a slow answer means a busy server, and no call is sent twice for
+    // that.
     let config = ClientConfig {
         any_server: true,
         connector: Some(Arc::new(Pipe { router, caller })),

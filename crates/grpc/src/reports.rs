@@ -82,7 +82,8 @@ impl GrpcCall<'_> {
         .await
     }
 
-    /// Makes a message in the pool. A full page takes as long as a login, and would hold up all requests of this thread.
+    /// Makes a message in the pool. A full page takes as long as a login, and would hold up all
+    /// requests of this thread.
     async fn convert_page<T: Send + 'static, M: Send + 'static>(
         self,
         listed: AtRevision<Page<T>>,

@@ -1,7 +1,8 @@
 //! gRPC service `quorid.v1.Requests`, with which a client sends many unary calls on one stream.
 //!
-//! The HTTP library polls the stream of responses when the client can receive them. The server also reads new requests
-//! in this poll. So a client that reads slowly is served slowly, and all finished responses are sent in one write.
+//! The HTTP library polls the stream of responses when the client can receive them. The server also
+//! reads new requests in this poll. So a client that reads slowly is served slowly, and all
+//! finished responses are sent in one write.
 
 use std::{
     collections::HashMap,
@@ -49,11 +50,12 @@ use super::{
 
 /// Maximum number of unfinished requests on a gRPC stream. The server refuses further requests.
 const UNDER_WAY_MAX: usize = 1024;
-/// Maximum number of unfinished requests on a gRPC stream of a client without a certificate. The limit is lower than
-/// for other clients, so that clients at the same address can send requests too.
+/// Maximum number of unfinished requests on a gRPC stream of a client without a certificate. The
+/// limit is lower than for other clients, so that clients at the same address can send requests
+/// too.
 const UNAUTHENTICATED_MAX: usize = 256;
-/// Maximum number of refusals on a gRPC stream that wait to be sent. The server reads no more requests until the client
-/// has received these refusals.
+/// Maximum number of refusals on a gRPC stream that wait to be sent. The server reads no more
+/// requests until the client has received these refusals.
 const REFUSED_MAX: usize = 8;
 
 grpc_service!(Requests {
@@ -114,23 +116,26 @@ pub(super) struct MultiplexedResponseStream {
     asking: Arc<RequestStreamCallerInfo>,
     /// Incoming requests of the gRPC stream. `None` once the server accepts no more requests.
     requests: Option<Streaming<ExchangeRequest>>,
-    /// Future that completes with an error when the server shuts down or the client's certificate is revoked. The gRPC
-    /// stream accepts no more requests then.
+    /// Future that completes with an error when the server shuts down or the client's certificate
+    /// is revoked. The gRPC stream accepts no more requests then.
     closing: BoxFuture<'static, Status>,
     under_way: HashMap<u64, AbortHandle>,
-    /// Running requests of the gRPC stream. Each request counts towards the client's limit until its response is sent.
+    /// Running requests of the gRPC stream. Each request counts towards the client's limit until
+    /// its response is sent.
     calls: JoinSet<(ExchangeResponse, Option<ClientRequestPermit>)>,
     refused: Vec<ExchangeResponse>,
     idle_timer: StreamIdleTimer,
-    /// Error with which the gRPC stream ends after its last response. `None` if the stream ends normally.
+    /// Error with which the gRPC stream ends after its last response. `None` if the stream ends
+    /// normally.
     final_error: Option<Status>,
 }
 
-/// Timer for the idle time of a gRPC stream. A stream without requests ends after the same time as an idle connection.
+/// Timer for the idle time of a gRPC stream. A stream without requests ends after the same time as
+/// an idle connection.
 struct StreamIdleTimer {
     since: Instant,
-    /// Timer that ends an idle gRPC stream. It is not reset for each request: when the timer expires, it is restarted
-    /// if the client was active in the meantime.
+    /// Timer that ends an idle gRPC stream. It is not reset for each request: when the timer
+    /// expires, it is restarted if the client was active in the meantime.
     alarm: Pin<Box<Sleep>>,
 }
 
@@ -142,8 +147,8 @@ impl StreamIdleTimer {
         }
     }
 
-    /// Restarts the idle time of a gRPC stream. The stream calls this function for each request, and while a request is
-    /// unfinished.
+    /// Restarts the idle time of a gRPC stream. The stream calls this function for each request,
+    /// and while a request is unfinished.
     fn ends(&mut self) {
         self.since = Instant::now();
     }
@@ -165,8 +170,8 @@ impl Stream for MultiplexedResponseStream {
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         loop {
-            // The stream polls for a response before it reads requests, because a finished request makes room for a new
-            // one.
+            // The stream polls for a response before it reads requests, because a finished request
+            // makes room for a new one.
             let answered = self.poll_answered(context);
             let hears = self.read_requests(context);
             if let Poll::Ready(Some(answered)) = answered {
@@ -194,7 +199,8 @@ impl MultiplexedResponseStream {
     fn poll_answered(&mut self, context: &mut Context<'_>) -> Poll<Option<ExchangeResponse>> {
         loop {
             match ready!(self.calls.poll_join_next(context)) {
-                // If the id of a finished request is unknown, the client cancelled the request just before it finished.
+                // If the id of a finished request is unknown, the client cancelled the request just
+                // before it finished.
                 Some(Ok((answered, _under_way))) => {
                     if self.under_way.remove(&answered.id).is_some() {
                         return Poll::Ready(Some(answered));
@@ -202,7 +208,8 @@ impl MultiplexedResponseStream {
                 }
                 Some(Err(lost)) => {
                     if let Ok(panic) = lost.try_into_panic() {
-                        // A panic in a request ends the whole gRPC stream, as it would end a separate call.
+                        // A panic in a request ends the whole gRPC stream, as it would end a
+                        // separate call.
                         resume_unwind(panic);
                     }
                 }
@@ -211,16 +218,16 @@ impl MultiplexedResponseStream {
         }
     }
 
-    /// Starts all requests that have arrived on the gRPC stream. Returns true if the task will be woken for the next
-    /// request.
+    /// Starts all requests that have arrived on the gRPC stream. Returns true if the task will be
+    /// woken for the next request.
     fn read_requests(&mut self, context: &mut Context<'_>) -> bool {
         while let Some(requests) = &mut self.requests {
             if let Poll::Ready(why) = self.closing.poll_unpin(context) {
                 self.stop_reading(Some(why));
                 break;
             }
-            // Cancelled requests stay in `calls` until they have ended, so the size of `calls` can exceed the limit for
-            // unfinished requests.
+            // Cancelled requests stay in `calls` until they have ended, so the size of `calls` can
+            // exceed the limit for unfinished requests.
             if self.refused.len() == REFUSED_MAX || self.calls.len() >= 2 * UNDER_WAY_MAX {
                 return false;
             }
@@ -334,8 +341,8 @@ impl MultiplexedResponseStream {
 
 type GrpcCallFuture = BoxFuture<'static, Result<AtRevision<Answered>, Status>>;
 
-/// Starts a request from a gRPC stream. Returns the path of the equivalent gRPC method, for metrics, and the future
-/// response.
+/// Starts a request from a gRPC stream. Returns the path of the equivalent gRPC method, for
+/// metrics, and the future response.
 fn start_call(
     asked: Asked,
     asking: Arc<RequestStreamCallerInfo>,

@@ -1,11 +1,11 @@
 //! A bare replicated log, as the upper limit for creates in tools/benchmarks/compare.sh.
 //!
-//! A leader and two followers append records to files and sync them. A record is acknowledged when two of the three have
-//! it on disk. They are threads of this process, and talk over TCP on loopback. There is no TLS, no election, no encoding
-//! and no state.
+//! A leader and two followers append records to files and sync them. A record is acknowledged when
+//! two of the three have it on disk. They are threads of this process, and talk over TCP on
+//! loopback. There is no TLS, no election, no encoding and no state.
 //!
-//! Usage: `bare_log FOLDER CLIENTS SECONDS`. Prints the records per second, the number of failed ones, and the 99th
-//! percentile of their latency in microseconds.
+//! Usage: `bare_log FOLDER CLIENTS SECONDS`. Prints the records per second, the number of failed
+//! ones, and the 99th percentile of their latency in microseconds.
 
 use std::{
     collections::VecDeque,
@@ -77,7 +77,8 @@ fn main() -> io::Result<()> {
     writeln!(io::stdout(), "{per_second:.0} 0 {}", p99.as_micros())
 }
 
-/// Starts the logs of the three servers. Returns the queue of the leader's log, and the connections to the followers.
+/// Starts the logs of the three servers. Returns the queue of the leader's log, and the connections
+/// to the followers.
 fn start_logs(
     folder: &Path,
     events: &Sender<LeaderEvent>,
@@ -182,7 +183,8 @@ fn load(
     Ok(latencies)
 }
 
-/// Calls `arrived` with the number of complete units of `unit_bytes` after each read, until the connection ends.
+/// Calls `arrived` with the number of complete units of `unit_bytes` after each read, until the
+/// connection ends.
 fn read_units(
     mut from: TcpStream,
     unit_bytes: usize,

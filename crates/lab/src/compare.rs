@@ -1,7 +1,7 @@
 //! Benchmark that compares two kinds of requests: how much more one costs than the other.
 //!
-//! Both kinds run in turns on the same cluster within the same minutes, so other load on the machine affects both
-//! equally.
+//! Both kinds run in turns on the same cluster within the same minutes, so other load on the
+//! machine affects both equally.
 
 mod request;
 mod test_data;
@@ -36,10 +36,12 @@ pub enum ComparisonKind {
     Title,
 }
 
-/// Limit for the result of a comparison: how much more one kind of requests may cost than the other.
+/// Limit for the result of a comparison: how much more one kind of requests may cost than the
+/// other.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum BenchmarkRelativeCostLimit {
-    /// Maximum ratio between the times of the second and the first kind of requests, for equal numbers of requests.
+    /// Maximum ratio between the times of the second and the first kind of requests, for equal
+    /// numbers of requests.
     Ratio(f64),
     /// Maximum difference between the median latencies of the two compared kinds of requests.
     Extra(Duration),
@@ -57,8 +59,8 @@ impl ComparisonKind {
         }
     }
 
-    /// Default number of requests of each kind per round of a comparison. They take about half a second, which is long
-    /// enough for a comparison.
+    /// Default number of requests of each kind per round of a comparison. They take about half a
+    /// second, which is long enough for a comparison.
     pub fn usual_requests(self) -> u64 {
         match self {
             Self::Member => 5_000,
@@ -72,10 +74,11 @@ impl ComparisonKind {
         match self {
             Self::Member => BenchmarkRelativeCostLimit::Ratio(2.0),
             Self::Groups => BenchmarkRelativeCostLimit::Extra(Duration::from_millis(1)),
-            // A lookup by email address should cost the same as one by username. The limit is a tenth higher, because
-            // of noise on a busy machine.
+            // A lookup by email address should cost the same as one by username. The limit is a
+            // tenth higher, because of noise on a busy machine.
             Self::Email => BenchmarkRelativeCostLimit::Ratio(1.1),
-            // A search by title should cost as much as a lookup by email address, plus one more row of the index.
+            // A search by title should cost as much as a lookup by email address, plus one more row
+            // of the index.
             Self::Title => BenchmarkRelativeCostLimit::Ratio(1.2),
         }
     }
@@ -86,15 +89,16 @@ impl ComparisonKind {
 pub struct ComparisonBenchmarkOptions {
     /// The two kinds of requests to compare.
     pub pair: ComparisonKind,
-    /// Number of concurrent clients. Each has its own session and makes one request after the other.
-    /// [`ComparisonKind::Groups`] uses only one client, because it compares latencies and not throughput.
+    /// Number of concurrent clients. Each has its own session and makes one request after the
+    /// other. [`ComparisonKind::Groups`] uses only one client, because it compares latencies and
+    /// not throughput.
     pub clients: u32,
     /// Number of rounds of the comparison. Each kind of requests runs once per round.
     pub rounds: u32,
     /// Number of requests of each kind in a round of the comparison.
     pub requests: usize,
-    /// Number of accounts to prepare for the comparison: existing ones as members of the large group, or new ones with
-    /// email addresses or titles to look up.
+    /// Number of accounts to prepare for the comparison: existing ones as members of the large
+    /// group, or new ones with email addresses or titles to look up.
     pub accounts: usize,
     /// Prefix for the names of accounts and groups that the comparison creates.
     pub prefix: String,
@@ -104,17 +108,19 @@ pub struct ComparisonBenchmarkOptions {
 
 /// Result of a benchmark that compares two kinds of requests.
 pub struct ComparisonBenchmarkResult {
-    /// Measurements of the first kind of requests, then of the second kind, which is compared with it.
+    /// Measurements of the first kind of requests, then of the second kind, which is compared with
+    /// it.
     pub sides: [LoadTestResult; 2],
-    /// For each round of the comparison, the time of the second kind of requests divided by the time of the first.
-    /// Sorted, lowest first.
+    /// For each round of the comparison, the time of the second kind of requests divided by the
+    /// time of the first. Sorted, lowest first.
     pub ratios: Vec<f64>,
     /// Description of the test data, such as `a group of 100000 members`.
     pub setting: String,
 }
 
 impl ComparisonBenchmarkResult {
-    /// Median over all rounds of the ratio between the times of the second and the first kind of requests.
+    /// Median over all rounds of the ratio between the times of the second and the first kind of
+    /// requests.
     pub fn ratio(&self) -> f64 {
         let middle = self.ratios.len() / 2;
         let upper = self.ratios.get(middle).copied().unwrap_or(f64::NAN);
@@ -124,14 +130,16 @@ impl ComparisonBenchmarkResult {
         }
     }
 
-    /// Difference between the median latencies of two kinds of requests in ms: the second kind minus the first.
+    /// Difference between the median latencies of two kinds of requests in ms: the second kind
+    /// minus the first.
     pub fn extra_ms(&self) -> f64 {
         let [plain, other] = &self.sides;
         let median = |side: &LoadTestResult| side.latency.value_at_quantile(0.5) as f64 / 1_000.0;
         median(other) - median(plain)
     }
 
-    /// Whether the second kind of requests costs no more than the limit allows, relative to the first.
+    /// Whether the second kind of requests costs no more than the limit allows, relative to the
+    /// first.
     pub fn is_within(&self, bound: BenchmarkRelativeCostLimit) -> bool {
         match bound {
             BenchmarkRelativeCostLimit::Ratio(most) => self.ratio() <= most,
@@ -142,7 +150,8 @@ impl ComparisonBenchmarkResult {
     }
 }
 
-/// Prepares the test data and compares two kinds of requests. `progress` gets a description of each step.
+/// Prepares the test data and compares two kinds of requests. `progress` gets a description of each
+/// step.
 pub async fn run(
     options: &ComparisonBenchmarkOptions,
     connections: &LoadTestConnections,
@@ -179,8 +188,8 @@ pub async fn run(
     })
 }
 
-/// Sends all requests, one at a time per client. `sessions` are the clients, each with the thread that runs its
-/// connection. Stops at the first error.
+/// Sends all requests, one at a time per client. `sessions` are the clients, each with the thread
+/// that runs its connection. Stops at the first error.
 async fn send_all(
     sessions: &[(Client, Handle)],
     requests: Vec<BenchmarkedRequest>,

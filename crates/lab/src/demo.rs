@@ -104,7 +104,8 @@ async fn demonstrate(args: DemoCommandArgs, out: Printer) -> LabResult {
     if let Some(access) = args.access {
         builder = builder.setting("access", access.to_string());
     }
-    // The tour checks that the leader stays unless it fails, so a busy machine must not cause an election.
+    // The tour checks that the leader stays unless it fails, so a busy machine must not cause an
+    // election.
     if let Some(timing) = args.timing.or(args.tour.then_some(RaftTimingPreset::Busy)) {
         builder = builder.timing(timing);
     }

@@ -1,7 +1,7 @@
 //! Clusters of real servers for demonstrations, tests and measurements.
 //!
-//! [`testbed`] runs real servers that can be killed and cut off from the network. [`demo`] is the command `quorid
-//! demo`. [`load`] and [`compare`] make the requests of `quorid bench`.
+//! [`testbed`] runs real servers that can be killed and cut off from the network. [`demo`] is the
+//! command `quorid demo`. [`load`] and [`compare`] make the requests of `quorid bench`.
 
 pub mod compare;
 pub mod demo;

@@ -43,7 +43,8 @@ pub const QUANTILES: [(&str, f64); 5] = [
     ("p99.9", 0.999),
 ];
 
-/// A client of a load test that sends one request after the other, to Quorid or to a program that it is compared with.
+/// A client of a load test that sends one request after the other, to Quorid or to a program that
+/// it is compared with.
 pub trait LoadTestClient: Send + 'static {
     /// Sends a request that creates an account.
     fn create(
@@ -82,9 +83,11 @@ pub enum LoadTestRequestKind {
 pub struct LoadTestOptions {
     /// Kind of requests that the load test sends.
     pub kind: LoadTestRequestKind,
-    /// Number of concurrent clients. Each has its own session and sends one request after the other.
+    /// Number of concurrent clients. Each has its own session and sends one request after the
+    /// other.
     pub clients: u32,
-    /// Time during which the load test starts requests. Default: 10 s, or no limit if there is a `count`.
+    /// Time during which the load test starts requests. Default: 10 s, or no limit if there is a
+    /// `count`.
     pub duration: Option<Duration>,
     /// Number of requests that the load test sends. `None` for no limit.
     pub count: Option<u64>,
@@ -110,7 +113,8 @@ struct LoadTestPlan {
     /// Usernames of existing accounts, from which lookups choose.
     known: Vec<String>,
     pace: LoadTestProgress,
-    /// Measurements of all clients. A histogram for each would take gigabytes with thousands of clients.
+    /// Measurements of all clients. A histogram for each would take gigabytes with thousands of
+    /// clients.
     measured: Mutex<LoadTestResult>,
 }
 
@@ -210,8 +214,8 @@ impl LoadTestResult {
 }
 
 impl<S: LoadTestClient> PreparedLoadTest<S> {
-    /// Prepares a load test with connected clients. Each client runs on the given thread. Lookups choose from the usernames
-    /// in `known`.
+    /// Prepares a load test with connected clients. Each client runs on the given thread. Lookups
+    /// choose from the usernames in `known`.
     pub fn new(
         mut options: LoadTestOptions,
         sessions: Vec<(S, Handle)>,
@@ -237,8 +241,8 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
         })
     }
 
-    /// Runs the load test. Requests that are in progress at its end are completed and counted. `progress` gets a status
-    /// text four times per second.
+    /// Runs the load test. Requests that are in progress at its end are completed and counted.
+    /// `progress` gets a status text four times per second.
     pub async fn run(self, progress: impl Fn(String)) -> LabResult<LoadTestResult> {
         let began = Instant::now();
         let mut tasks = JoinSet::new();

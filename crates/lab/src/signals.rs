@@ -8,7 +8,8 @@ pub async fn interrupted() {
         signal(SignalKind::interrupt()),
         signal(SignalKind::terminate()),
     ) else {
-        // If signal handlers cannot be installed, the signals end the process directly, so this future never completes.
+        // If signal handlers cannot be installed, the signals end the process directly, so this
+        // future never completes.
         return std::future::pending().await;
     };
     tokio::select! {

@@ -16,8 +16,8 @@ impl TextTable {
     /// Creates an empty table whose header has these column names.
     pub fn new(columns: &[&str]) -> Self {
         let mut table = comfy_table::Table::new();
-        // Table cells are not wrapped, so that tools such as `awk` can read the table. A terminal wraps long lines
-        // itself.
+        // Table cells are not wrapped, so that tools such as `awk` can read the table. A terminal
+        // wraps long lines itself.
         table
             .load_style(presets::NOTHING)
             .set_content_arrangement(ContentArrangement::Disabled)
@@ -59,7 +59,8 @@ impl fmt::Display for TextTable {
 }
 
 /// Formats a size for people, such as `512 B` or `1.5 MiB`.
-// The crate `bytesize` is not used, because it formats 1048575 as `1024.0 KiB` and uses units beyond TiB.
+// The crate `bytesize` is not used, because it formats 1048575 as `1024.0 KiB` and uses units
+// beyond TiB.
 pub fn bytes(bytes: u64) -> String {
     const UNITS: [&str; 4] = ["KiB", "MiB", "GiB", "TiB"];
     if bytes < 1_024 {

@@ -70,8 +70,8 @@ use self::{
 const START_TIMEOUT: Duration = Duration::from_secs(90);
 /// Time limit for a server to end after SIGTERM. It is longer than the server's own limit.
 const STOP_TIMEOUT: Duration = Duration::from_secs(45);
-/// Number of attempts to start a new cluster. An attempt fails if another program takes a port after the testbed has
-/// released it and before the server listens on it.
+/// Number of attempts to start a new cluster. An attempt fails if another program takes a port
+/// after the testbed has released it and before the server listens on it.
 const START_TRIES: usize = 5;
 
 /// A test cluster whose servers can be started, killed, paused and cut off from the network.
@@ -117,8 +117,8 @@ impl Placement {
     }
 }
 
-/// Returns free ports of this machine, for servers that do not belong to a testbed. No testbed gets them until this
-/// process ends.
+/// Returns free ports of this machine, for servers that do not belong to a testbed. No testbed gets
+/// them until this process ends.
 pub fn free_ports(count: usize) -> io::Result<Vec<u16>> {
     let mut ports = ports::ReservedLoopbackPorts::reserve(count)?;
     ports.release();
@@ -163,7 +163,8 @@ impl Testbed {
         }
     }
 
-    /// Whether servers can be cut off from each other. That needs servers on hosts or in containers.
+    /// Whether servers can be cut off from each other. That needs servers on hosts or in
+    /// containers.
     pub fn has_network(&self) -> bool {
         matches!(self.machines, Placement::Stage(_))
     }
@@ -222,8 +223,8 @@ impl Testbed {
             .collect()
     }
 
-    /// Directory with the servers' logs. If the servers run on this machine, it also contains configuration,
-    /// certificates and data.
+    /// Directory with the servers' logs. If the servers run on this machine, it also contains
+    /// configuration, certificates and data.
     pub fn directory(&self) -> &Path {
         match &self.machines {
             Placement::Here(here) => here.layout.path(),
@@ -249,8 +250,8 @@ impl Testbed {
         self.machines.admin()
     }
 
-    /// Command that runs `quorid` as a client on the network of servers on other hosts or in containers. `None` if this
-    /// program can connect itself.
+    /// Command that runs `quorid` as a client on the network of servers on other hosts or in
+    /// containers. `None` if this program can connect itself.
     pub fn command(&self) -> Option<&[String]> {
         match &self.machines {
             Placement::Here(_) => None,
@@ -309,7 +310,8 @@ impl Testbed {
         Ok(())
     }
 
-    /// Sets the `quorid` program that a server on this machine runs from its next start on, such as another version.
+    /// Sets the `quorid` program that a server on this machine runs from its next start on, such as
+    /// another version.
     pub fn set_program(&mut self, server: usize, program: impl Into<PathBuf>) -> TestbedResult {
         match &mut self.machines {
             Placement::Here(here) => {
@@ -341,7 +343,8 @@ impl Testbed {
         }
     }
 
-    /// Kills all running servers with SIGKILL at the same time and waits until their processes have ended.
+    /// Kills all running servers with SIGKILL at the same time and waits until their processes have
+    /// ended.
     pub async fn kill9_all(&mut self) -> TestbedResult {
         match &mut self.machines {
             Placement::Here(here) => here.kill9_all(),
@@ -412,8 +415,8 @@ impl Testbed {
         self.stage()?.heal().await
     }
 
-    /// Stops all servers, also those that this testbed has not started, removes their data, and restores all network
-    /// connections.
+    /// Stops all servers, also those that this testbed has not started, removes their data, and
+    /// restores all network connections.
     pub async fn clear(&mut self) -> TestbedResult {
         match &mut self.machines {
             Placement::Here(here) => {
@@ -436,7 +439,8 @@ impl Testbed {
         Ok(events)
     }
 
-    /// Waits until a server logs an event that satisfies `wanted`, and returns the first such event since `since`.
+    /// Waits until a server logs an event that satisfies `wanted`, and returns the first such event
+    /// since `since`.
     pub async fn wait_event(
         &self,
         since: SystemTime,
@@ -459,8 +463,8 @@ impl Testbed {
         TestbedServerLogReader::at_end((0..self.len()).map(|server| self.log(server).to_owned()))
     }
 
-    /// Returns the indices and exit statuses of servers that ended by themselves. These servers no longer count as
-    /// running.
+    /// Returns the indices and exit statuses of servers that ended by themselves. These servers no
+    /// longer count as running.
     pub fn take_ended(&mut self) -> TestbedResult<Vec<(usize, ExitStatus)>> {
         match &mut self.machines {
             Placement::Here(here) => here.take_ended(),

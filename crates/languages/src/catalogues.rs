@@ -86,7 +86,8 @@ impl Catalogue {
     fn parse(source: &Source) -> Self {
         let locale = source.tag.parse().expect("the tags in SOURCES are valid");
         let mut bundle = FluentBundle::new_concurrent(vec![locale]);
-        // Fluent's isolation marks would become part of links in emails, and of values that users copy.
+        // Fluent's isolation marks would become part of links in emails, and of values that users
+        // copy.
         bundle.set_use_isolating(false);
         if source.tag == pseudo::TAG {
             bundle.set_transform(Some(pseudo::accented));

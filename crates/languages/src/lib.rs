@@ -1,7 +1,7 @@
 //! The texts of pages and emails in several languages, and the choice of a language.
 //!
-//! Messages are [Fluent](https://projectfluent.org) files in `catalogues/`, one for each language and topic. Results are
-//! plain text: a page escapes them after formatting.
+//! Messages are [Fluent](https://projectfluent.org) files in `catalogues/`, one for each language
+//! and topic. Results are plain text: a page escapes them after formatting.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -36,8 +36,8 @@ impl Language {
         (0..Self::PSEUDO.index).map(|index| Self { index })
     }
 
-    /// Finds the language for a tag of RFC 5646, whatever its region: `de-AT` gives German. The pseudo-language is found
-    /// by its whole tag only.
+    /// Finds the language for a tag of RFC 5646, whatever its region: `de-AT` gives German. The
+    /// pseudo-language is found by its whole tag only.
     #[must_use]
     pub fn find(tag: &str) -> Option<Self> {
         if tag.eq_ignore_ascii_case(Self::PSEUDO.tag()) {

@@ -8,7 +8,8 @@ const RANGES_MAX: usize = 32;
 /// The wishes for a language, strongest first. Each may be empty.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct Preferences<'a> {
-    /// An app's parameter `ui_locales`: tags with spaces between them (OpenID Connect Core, section 3.1.2.1).
+    /// An app's parameter `ui_locales`: tags with spaces between them (OpenID Connect Core, section
+    /// 3.1.2.1).
     pub ui_locales: &'a str,
     /// The account's attribute `locale`.
     pub account: &'a str,

@@ -89,7 +89,8 @@ fn variables(pattern: &Pattern<&str>) -> BTreeSet<String> {
     names
 }
 
-/// Returns the source and the templates of the crates that use the catalogues, without white space and unit tests.
+/// Returns the source and the templates of the crates that use the catalogues, without white space
+/// and unit tests.
 fn source() -> String {
     let folders = [
         "src",
@@ -156,7 +157,8 @@ fn every_message_is_used() {
     assert!(unused.is_empty(), "{:?}", unused.keys());
 }
 
-/// An id is a string literal of small words that begins with a topic, or the argument of a language's method.
+/// An id is a string literal of small words that begins with a topic, or the argument of a
+/// language's method.
 #[test]
 fn every_id_in_the_source_has_a_message() {
     /// Literals that only look like ids.

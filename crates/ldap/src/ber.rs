@@ -1,5 +1,6 @@
-//! Encoding of BER values (X.690) that `ldap3_proto` does not cover: values of controls, and entries that are sent in
-//! parts. Search results are encoded here too, because that crate allocates several times for each value.
+//! Encoding of BER values (X.690) that `ldap3_proto` does not cover: values of controls, and
+//! entries that are sent in parts. Search results are encoded here too, because that crate
+//! allocates several times for each value.
 
 use bytes::BytesMut;
 use ldap3_lber::{
@@ -22,7 +23,8 @@ const INTEGER: u8 = 0x02;
 /// Tag of an entry in search results (RFC 4511, 4.5.2).
 pub(super) const ENTRY: u8 = 0x64;
 
-/// Encodes the tag and length of a BER value. Both together always take six bytes, however short the value is.
+/// Encodes the tag and length of a BER value. Both together always take six bytes, however short
+/// the value is.
 pub(super) fn encode_header(tag: u8, length: u32) -> [u8; HEAD] {
     let [a, b, c, d] = length.to_be_bytes();
     [tag, 0x84, a, b, c, d]
@@ -166,8 +168,9 @@ pub(super) fn is_tagged(value: &StructureTag, id: u64) -> bool {
     value.class == TagClass::Context && value.id == id
 }
 
-/// Replaces each condition of a filter whose value is not UTF-8 by one for an unknown attribute. The result is then
-/// undefined (RFC 4511, 4.5.1.7), whereas `ldap3_proto` would refuse the whole message.
+/// Replaces each condition of a filter whose value is not UTF-8 by one for an unknown attribute.
+/// The result is then undefined (RFC 4511, 4.5.1.7), whereas `ldap3_proto` would refuse the whole
+/// message.
 pub(super) fn undefine_binary_conditions(filter: &mut StructureTag) {
     const NOT: u64 = 2;
     const EQUALITY: u64 = 3;

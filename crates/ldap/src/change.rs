@@ -30,12 +30,13 @@ use super::{
     tree::{DnTarget, OrgUnit},
 };
 
-/// Number of attempts at a modification if other changes of the entry intervene. Each failed attempt means that another
-/// change succeeded.
+/// Number of attempts at a modification if other changes of the entry intervene. Each failed
+/// attempt means that another change succeeded.
 const TRIES: usize = 64;
 
 impl LdapServerSession {
-    /// Creates an account or group for an LDAP add request. The result names the values that were left out.
+    /// Creates an account or group for an LDAP add request. The result names the values that were
+    /// left out.
     pub(super) async fn add(
         &self,
         asked: LdapAddRequest,
@@ -68,8 +69,8 @@ impl LdapServerSession {
         Ok((result, self.response_controls(before, &added.object).await))
     }
 
-    /// Returns the organizational unit, the name and the attributes of the entry in an add request. The value that the
-    /// DN has is the first of its attribute.
+    /// Returns the organizational unit, the name and the attributes of the entry in an add request.
+    /// The value that the DN has is the first of its attribute.
     fn new_entry(
         &self,
         asked: LdapAddRequest,
@@ -135,7 +136,8 @@ impl LdapServerSession {
         }
     }
 
-    /// Makes an account a member of its primary group. This is a second change, because it is one of the group.
+    /// Makes an account a member of its primary group. This is a second change, because it is one
+    /// of the group.
     async fn join(
         &self,
         group: Option<DirectoryObject>,
@@ -190,8 +192,8 @@ impl LdapServerSession {
             change.expected_version = before.version.or(change.expected_version);
             let group = self.primary_group(group).await?;
             match self.change_object(change).await {
-                // Another change intervened, so the modifications are applied to the entry as it is now. A request with
-                // controls leaves that decision to its client.
+                // Another change intervened, so the modifications are applied to the entry as it is
+                // now. A request with controls leaves that decision to its client.
                 Err(ServiceError::Rejected {
                     rejection: Rejection::VersionMismatch { .. },
                     ..
@@ -206,8 +208,8 @@ impl LdapServerSession {
         }
     }
 
-    /// Applies modifications to the stored entry. Returns the request for the differences, and the number of a primary
-    /// group that the account is to join.
+    /// Applies modifications to the stored entry. Returns the request for the differences, and the
+    /// number of a primary group that the account is to join.
     async fn plan(
         &self,
         unit: OrgUnit,
@@ -224,7 +226,8 @@ impl LdapServerSession {
             let draft = LdapMembersDraft::new(&reading, object.id, is_permissive);
             members = Some(draft.apply_all(tree, &asked.members).await?);
         }
-        // Adding and deleting single members needs no version, so that such requests do not wait for each other.
+        // Adding and deleting single members needs no version, so that such requests do not wait
+        // for each other.
         let replaces = |change: &LdapAttributeModification| {
             change.action == LdapModificationKind::Replace || change.values.is_empty()
         };
@@ -349,15 +352,16 @@ impl LdapServerSession {
         Ok(changed)
     }
 
-    /// Returns the organizational unit and name of the account or group to which a DN refers. The object need not
-    /// exist.
+    /// Returns the organizational unit and name of the account or group to which a DN refers. The
+    /// object need not exist.
     fn object(&self, dn: &str) -> Result<(OrgUnit, ObjectSelector), LdapError> {
         let tree = &self.ldap.settings.tree;
         tree.object(tree.entry_kind(&parse(dn)?))
     }
 
-    /// Returns the account or group to which a DN refers. Fails if a DN below `ou=people` has the username of a
-    /// service, or one below `ou=services` that of a user, because users and services share one set of usernames.
+    /// Returns the account or group to which a DN refers. Fails if a DN below `ou=people` has the
+    /// username of a service, or one below `ou=services` that of a user, because users and services
+    /// share one set of usernames.
     async fn resolve_dn(&self, dn: &str) -> Result<(OrgUnit, ObjectSelector), Failure> {
         let (unit, named) = self.object(dn)?;
         if unit != OrgUnit::Groups {

@@ -1,4 +1,5 @@
-//! Object classes of LDAP entries. They are not stored, but follow from the kind and the attributes of an object.
+//! Object classes of LDAP entries. They are not stored, but follow from the kind and the attributes
+//! of an object.
 
 use ldap3_proto::proto::LdapResultCode;
 use quorid_directory::{DirectoryObject, ObjectKind, POSIX_NUMBER, Schema};
@@ -49,8 +50,8 @@ pub(super) fn asks_for_number(kind: ObjectKind, changes: &[LdapAttributeModifica
     classes.any(|class| eq_normalized(class, posix(kind)[0]))
 }
 
-/// Refuses changes of `objectClass` that the entry would not show. `after` is the object with the other changes of the
-/// request.
+/// Refuses changes of `objectClass` that the entry would not show. `after` is the object with the
+/// other changes of the request.
 pub(super) fn check_changes(
     schema: &Schema,
     before: &DirectoryObject,
@@ -82,7 +83,8 @@ pub(super) fn check_changes(
                 dropped.extend(values);
             }
             LdapModificationKind::Delete | LdapModificationKind::Replace => {
-                // Programs list only the classes that they know. Only these two say that attributes are to go.
+                // Programs list only the classes that they know. Only these two say that attributes
+                // are to go.
                 dropped.extend([posix(before.kind)[0], SSH_KEYS]);
                 wanted = values;
             }

@@ -26,22 +26,26 @@ use zeroize::Zeroize as _;
 
 use super::{ber, controls::UndecodedLdapControl, results::LdapError, session::Failure};
 
-/// Maximum nesting depth of the BER values in an LDAP message. Each level of a search filter adds one.
+/// Maximum nesting depth of the BER values in an LDAP message. Each level of a search filter adds
+/// one.
 pub(super) const DEPTH_MAX: usize = 64;
-/// Maximum size in bytes of an LDAP message from an unauthenticated client. Larger messages, which need a login, first
-/// wait for a memory reservation.
+/// Maximum size in bytes of an LDAP message from an unauthenticated client. Larger messages, which
+/// need a login, first wait for a memory reservation.
 const SHORT_BYTES_MAX: usize = 32 * 1024;
-/// Maximum size in bytes of an LDAP message from an authenticated client. A large group with all its members fits.
+/// Maximum size in bytes of an LDAP message from an authenticated client. A large group with all
+/// its members fits.
 const LONG_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Maximum time from the first to the last byte of an LDAP message that a client sends.
 const ARRIVES_WITHIN: Duration = Duration::from_secs(60);
-/// Maximum time until an LDAP client accepts sent data. After this time, the server closes the connection.
+/// Maximum time until an LDAP client accepts sent data. After this time, the server closes the
+/// connection.
 const TAKEN_WITHIN: Duration = Duration::from_secs(60);
 /// Maximum size in bytes of a connection's buffer that is reused for the next LDAP request.
 const KEPT_BYTES_MAX: usize = 64 * 1024;
 /// OID of the Notice of Disconnection (RFC 4511, 4.4.1).
 const NOTICE_OF_DISCONNECTION: &str = "1.3.6.1.4.1.1466.20036";
-/// BER tags of all LDAP request types (RFC 4511, 4.2 to 4.14), and whether the request's value is constructed.
+/// BER tags of all LDAP request types (RFC 4511, 4.2 to 4.14), and whether the request's value is
+/// constructed.
 const REQUESTS: [(u64, bool); 10] = [
     (0, true),
     (2, false),
@@ -85,7 +89,8 @@ impl LdapMessageStream {
         }
     }
 
-    /// Sets whether the connection accepts long LDAP messages. Only authenticated clients may send them.
+    /// Sets whether the connection accepts long LDAP messages. Only authenticated clients may send
+    /// them.
     pub(super) fn allow_long_messages(&mut self, may_be_long: bool) {
         self.io.codec_mut().bytes_max = if may_be_long {
             LONG_BYTES_MAX
@@ -117,8 +122,8 @@ impl LdapMessageStream {
         }
     }
 
-    /// Waits for a memory reservation for a long LDAP request or response, unless the connection has one. The
-    /// reservation ends after the client has read the response.
+    /// Waits for a memory reservation for a long LDAP request or response, unless the connection
+    /// has one. The reservation ends after the client has read the response.
     pub(super) async fn reserve_memory(&mut self) {
         if self.held.is_none() {
             self.held = Some(self.remote.room(&self.all).await);
@@ -130,8 +135,9 @@ impl LdapMessageStream {
         !self.io.read_buffer().is_empty()
     }
 
-    /// Whether the client has closed its sending side of the connection. Such a client counts as disconnected, because
-    /// LDAP programs close both sides at once. While requests are unread, the closed side may go unnoticed.
+    /// Whether the client has closed its sending side of the connection. Such a client counts as
+    /// disconnected, because LDAP programs close both sides at once. While requests are unread, the
+    /// closed side may go unnoticed.
     pub(super) fn has_hung_up(&self) -> bool {
         match self.io.get_ref() {
             MaybeTlsStream::Left(encrypted) => encrypted.get_ref().0.has_hung_up(),
@@ -139,8 +145,9 @@ impl LdapMessageStream {
         }
     }
 
-    /// Returns the unencrypted connection for the TLS handshake after a StartTLS request. `None` if unencrypted data
-    /// follows the request, because this data must not count as part of the encrypted session.
+    /// Returns the unencrypted connection for the TLS handshake after a StartTLS request. `None` if
+    /// unencrypted data follows the request, because this data must not count as part of the
+    /// encrypted session.
     pub(super) fn into_stream(self) -> Option<BoxedIo> {
         let parts = self.io.into_parts();
         parts.read_buf.is_empty().then(|| match parts.io {
@@ -185,7 +192,8 @@ impl LdapMessageStream {
     }
 }
 
-/// Replaces a large, empty buffer by a small one, so that an idle connection does not keep the memory.
+/// Replaces a large, empty buffer by a small one, so that an idle connection does not keep the
+/// memory.
 fn give_back(buffer: &mut BytesMut) {
     if buffer.is_empty() && buffer.capacity() > KEPT_BYTES_MAX {
         *buffer = BytesMut::with_capacity(KEPT_BYTES_MAX / 8);
@@ -202,8 +210,8 @@ pub(super) enum LdapDecodeProgress {
     Whole(Box<LdapRequest>),
 }
 
-/// Decoder for LDAP messages that accepts only requests. The library `ldap3_proto` would print unexpected messages to
-/// standard output.
+/// Decoder for LDAP messages that accepts only requests. The library `ldap3_proto` would print
+/// unexpected messages to standard output.
 pub(super) struct LdapRequestDecoder {
     bytes_max: usize,
     /// Whether the decoder has already reported the start of the current LDAP message.
@@ -329,7 +337,8 @@ fn request(message: StructureTag) -> Option<LdapRequest> {
     })
 }
 
-/// Replaces values that LDAP defines as octets, but `ldap3_proto` reads as UTF-8, by texts with the same result.
+/// Replaces values that LDAP defines as octets, but `ldap3_proto` reads as UTF-8, by texts with the
+/// same result.
 fn replace_binary_values(request: &mut StructureTag) {
     const BIND: u64 = 0;
     const SEARCH: u64 = 3;
@@ -373,7 +382,8 @@ mod tests {
             for end in 0..=message.len() {
                 let decoded = decoded(&mut requests, &message[..end]).expect("a request");
                 let expected = match end {
-                    // The decoder reports the start of an LDAP message only once, at the first byte.
+                    // The decoder reports the start of an LDAP message only once, at the first
+                    // byte.
                     1 => matches!(decoded, Some(LdapDecodeProgress::Begun)),
                     end if end == message.len() => {
                         matches!(decoded, Some(LdapDecodeProgress::Whole(_)))

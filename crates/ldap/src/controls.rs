@@ -20,22 +20,27 @@ const PAGED_RESULTS: &str = "1.2.840.113556.1.4.319";
 /// OID of the LDAP control for server-side sorting (RFC 2891).
 const SORT: &str = "1.2.840.113556.1.4.473";
 const SORTED: &str = "1.2.840.113556.1.4.474";
-/// OID of the LDAP assertion control: the request fails unless the entry matches a filter (RFC 4528).
+/// OID of the LDAP assertion control: the request fails unless the entry matches a filter (RFC
+/// 4528).
 const ASSERTION: &str = "1.3.6.1.1.12";
-/// OIDs of the LDAP pre-read and post-read controls, which return an entry before and after its change (RFC 4527).
+/// OIDs of the LDAP pre-read and post-read controls, which return an entry before and after its
+/// change (RFC 4527).
 const PRE_READ: &str = "1.3.6.1.1.13.1";
 const POST_READ: &str = "1.3.6.1.1.13.2";
-/// OID of the LDAP matched values control. Its filter selects the attribute values that a search returns (RFC 3876).
+/// OID of the LDAP matched values control. Its filter selects the attribute values that a search
+/// returns (RFC 3876).
 const MATCHED_VALUES: &str = "1.2.826.0.1.3344810.2.3";
 /// OID of the LDAP password policy control, which gives the reason for a refused password
 /// (draft-behera-ldap-password-policy-10).
 const PASSWORD_POLICY: &str = "1.3.6.1.4.1.42.2.27.8.5.1";
-/// OID of OpenLDAP's dereference control, which returns attributes of referenced entries, such as a group's members.
+/// OID of OpenLDAP's dereference control, which returns attributes of referenced entries, such as a
+/// group's members.
 const DEREF: &str = "1.3.6.1.4.1.4203.666.5.16";
-/// OID of the LDAP control ManageDsaIT, which concerns referrals (RFC 3296). This server has no referrals, so the
-/// control has no effect.
+/// OID of the LDAP control ManageDsaIT, which concerns referrals (RFC 3296). This server has no
+/// referrals, so the control has no effect.
 const MANAGE_DSA_IT: &str = "2.16.840.1.113730.3.4.2";
-/// OID of Active Directory's control that allows adding a value that is there, and deleting one that is not.
+/// OID of Active Directory's control that allows adding a value that is there, and deleting one
+/// that is not.
 const PERMISSIVE_MODIFY: &str = "1.2.840.113556.1.4.1413";
 
 /// OIDs of all LDAP controls that this server supports.
@@ -54,7 +59,8 @@ pub(super) const SUPPORTED: [&str; 10] = [
 
 /// Maximum number of attributes whose references an LDAP dereference control can follow.
 const DEREFS_MAX: usize = 10;
-/// Maximum number of conditions in an LDAP matched values control. The server checks each condition for every value.
+/// Maximum number of conditions in an LDAP matched values control. The server checks each condition
+/// for every value.
 const VALUES_MAX: usize = 100;
 
 /// Control of an LDAP request. The control's value is not decoded yet.
@@ -70,19 +76,22 @@ pub(super) struct UndecodedLdapControl {
 pub(super) struct LdapRequestControls {
     pub(super) page: Option<LdapPagedResultsControl>,
     pub(super) order: Option<LdapSortControl>,
-    /// Filter of the LDAP assertion control. The request fails unless the entry matches this filter.
+    /// Filter of the LDAP assertion control. The request fails unless the entry matches this
+    /// filter.
     pub(super) assertion: Option<LdapFilter>,
     /// Attributes that the LDAP pre-read control returns, with their values before the change.
     pub(super) before: Option<AttributeSelection>,
     /// Attributes that the LDAP post-read control returns, with their values after the change.
     pub(super) after: Option<AttributeSelection>,
-    /// Conditions of the LDAP matched values control. A search returns an attribute value if it meets one of them.
+    /// Conditions of the LDAP matched values control. A search returns an attribute value if it
+    /// meets one of them.
     pub(super) values: Vec<LdapFilter>,
     pub(super) derefs: Vec<LdapDereferenceSpec>,
-    /// Whether the LDAP dereference control is critical. If so, the search fails when an entry has too many references.
+    /// Whether the LDAP dereference control is critical. If so, the search fails when an entry has
+    /// too many references.
     pub(super) needs_derefs: bool,
-    /// Whether the request has the LDAP password policy control. The response then includes the reason for a refused
-    /// password.
+    /// Whether the request has the LDAP password policy control. The response then includes the
+    /// reason for a refused password.
     pub(super) password_policy: bool,
     /// Whether the request has the permissive modify control.
     pub(super) is_permissive: bool,
@@ -96,16 +105,16 @@ pub(super) struct LdapPagedResultsControl {
     pub(super) cookie: Vec<u8>,
 }
 
-/// Part of an LDAP dereference control: an attribute that refers to other entries, such as `member`, and the attributes
-/// to return from those entries.
+/// Part of an LDAP dereference control: an attribute that refers to other entries, such as
+/// `member`, and the attributes to return from those entries.
 #[derive(Debug)]
 pub(super) struct LdapDereferenceSpec {
     pub(super) attribute: String,
     pub(super) wanted: AttributeSelection,
 }
 
-/// Error codes of the LDAP password policy control. Codes that would help an attacker, such as "password expired", are
-/// left out.
+/// Error codes of the LDAP password policy control. Codes that would help an attacker, such as
+/// "password expired", are left out.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum PolicyError {
     AccountLocked = 1,
@@ -174,7 +183,8 @@ impl UndecodedLdapControl {
 }
 
 impl LdapRequestControls {
-    /// Decodes the controls of an LDAP request. Unsupported controls are ignored, or refused if they are critical.
+    /// Decodes the controls of an LDAP request. Unsupported controls are ignored, or refused if
+    /// they are critical.
     pub(super) fn new(
         schema: &Schema,
         op: &LdapOp,
@@ -298,15 +308,16 @@ fn of_value(oid: &str, value: Vec<u8>) -> LdapControl {
     }
 }
 
-/// Creates the LDAP response control for paged results. An empty cookie tells the client that no page follows.
+/// Creates the LDAP response control for paged results. An empty cookie tells the client that no
+/// page follows.
 pub(super) fn next_page(cookie: Vec<u8>) -> LdapControl {
-    // In the response control for paged results, the size field is an optional estimate of the number of entries. 0
-    // means that there is no estimate.
+    // In the response control for paged results, the size field is an optional estimate of the
+    // number of entries. 0 means that there is no estimate.
     LdapControl::SimplePagedResults { size: 0, cookie }
 }
 
-/// Creates the LDAP response control for sorting, with a result code and, after a failure, the attribute that caused
-/// it.
+/// Creates the LDAP response control for sorting, with a result code and, after a failure, the
+/// attribute that caused it.
 pub(super) fn sort_response(code: LdapResultCode, attribute: Option<&str>) -> LdapControl {
     let attribute = attribute.map(|name| ber::tagged(0, ber::octets(name)));
     let code = ber::enumerated(code as i64);
@@ -314,13 +325,14 @@ pub(super) fn sort_response(code: LdapResultCode, attribute: Option<&str>) -> Ld
     answer(SORTED, ber::sequence(parts))
 }
 
-/// Creates the LDAP response control with an entry before or after its change (pre-read or post-read).
+/// Creates the LDAP response control with an entry before or after its change (pre-read or
+/// post-read).
 pub(super) fn entry_read(is_after: bool, entry: Tag) -> LdapControl {
     answer(if is_after { POST_READ } else { PRE_READ }, entry)
 }
 
-/// Creates the LDAP response control for dereferencing. `values` holds the encoded attributes of the referenced
-/// entries.
+/// Creates the LDAP response control for dereferencing. `values` holds the encoded attributes of
+/// the referenced entries.
 pub(super) fn deref_response(values: &[Vec<u8>]) -> LdapControl {
     let values = values.concat();
     let length = u32::try_from(values.len()).expect("they are bounded");
@@ -330,7 +342,8 @@ pub(super) fn deref_response(values: &[Vec<u8>]) -> LdapControl {
     )
 }
 
-/// Creates the LDAP response control for password policy. `error` is the reason for a refused password.
+/// Creates the LDAP response control for password policy. `error` is the reason for a refused
+/// password.
 pub(super) fn password_policy(error: Option<PolicyError>) -> LdapControl {
     let error = error.map(|error| ber::tagged(1, ber::enumerated(error as i64)));
     answer(PASSWORD_POLICY, ber::sequence(error.into_iter().collect()))

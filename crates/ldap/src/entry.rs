@@ -17,26 +17,28 @@ use super::{
     values,
 };
 
-/// Maximum number of group members that are loaded together with an LDAP entry. A longer member list is read while the
-/// entry is sent.
+/// Maximum number of group members that are loaded together with an LDAP entry. A longer member
+/// list is read while the entry is sent.
 const HELD_MAX: usize = 1_000;
 /// Maximum number of attribute names in an LDAP request.
 const ATTRIBUTES_MAX: usize = 1_000;
-/// Number of members of a large group that the server reads in one step while it sends the group's LDAP entry.
+/// Number of members of a large group that the server reads in one step while it sends the group's
+/// LDAP entry.
 const AT_ONCE: usize = 250;
 
 /// Selection of the LDAP attributes that a search returns.
 #[derive(Debug, Default, Clone)]
 pub(super) struct AttributeSelection {
-    /// Whether the client selected all user attributes: the LDAP request lists `*` or no attribute names.
+    /// Whether the client selected all user attributes: the LDAP request lists `*` or no attribute
+    /// names.
     all: bool,
     /// Whether the client selected all operational attributes: the LDAP request lists `+`.
     operational: bool,
     names: Vec<String>,
     /// Whether an LDAP search returns only attribute names, without values.
     only_types: bool,
-    /// Conditions of the LDAP matched values control. If there are none, all values of the selected attributes are
-    /// returned.
+    /// Conditions of the LDAP matched values control. If there are none, all values of the selected
+    /// attributes are returned.
     values: Vec<LdapFilter>,
     schema: Schema,
 }
@@ -44,7 +46,8 @@ pub(super) struct AttributeSelection {
 /// LDAP entry of an account or group.
 pub(super) struct ObjectEntry {
     pub(super) entry: LdapSearchResultEntry,
-    /// Member lists that are too long to hold in memory. They are read while the LDAP entry is sent.
+    /// Member lists that are too long to hold in memory. They are read while the LDAP entry is
+    /// sent.
     pub(super) lists: Vec<MemberList>,
 }
 
@@ -95,7 +98,8 @@ impl AttributeSelection {
         }
     }
 
-    /// Whether the client selected an attribute, by its name or with all user or all operational attributes.
+    /// Whether the client selected an attribute, by its name or with all user or all operational
+    /// attributes.
     pub(super) fn has(&self, name: &str, operational: bool) -> bool {
         let in_general = if operational {
             self.operational
@@ -172,8 +176,8 @@ impl<'a> LdapEntryBuilder<'a> {
         Ok(())
     }
 
-    /// Adds an attribute with the members of a group to its LDAP entry. `few` has all members, or is `None` for a large
-    /// group, whose members are sent later.
+    /// Adds an attribute with the members of a group to its LDAP entry. `few` has all members, or
+    /// is `None` for a large group, whose members are sent later.
     fn list(
         &mut self,
         tree: &LdapTreeLayout,
@@ -218,7 +222,8 @@ impl<'a> LdapEntryBuilder<'a> {
 /// Kind and name of a group member.
 type NamedMember = (ObjectKind, String);
 
-/// Formats a group member as a value of the LDAP attribute `attribute`: a username for `memberUid`, else a DN.
+/// Formats a group member as a value of the LDAP attribute `attribute`: a username for `memberUid`,
+/// else a DN.
 fn member_value(tree: &LdapTreeLayout, attribute: &str, (kind, name): &NamedMember) -> String {
     match attribute {
         "memberUid" => name.clone(),
@@ -227,8 +232,8 @@ fn member_value(tree: &LdapTreeLayout, attribute: &str, (kind, name): &NamedMemb
 }
 
 impl MemberList {
-    /// Reads the next members of a large group. Returns only the attribute values that the client selected, so the
-    /// result can be empty although more members follow.
+    /// Reads the next members of a large group. Returns only the attribute values that the client
+    /// selected, so the result can be empty although more members follow.
     pub(super) fn next(
         &self,
         reading: &Reader,
@@ -255,8 +260,8 @@ pub(super) fn entry(
     build_entry(reading, tree, object, wanted, false)
 }
 
-/// Like [`entry`], but a group with unsettled members counts as large. Its members are then read in steps, which
-/// matters if many of them were removed.
+/// Like [`entry`], but a group with unsettled members counts as large. Its members are then read in
+/// steps, which matters if many of them were removed.
 pub(super) fn entry_to_stream(
     reading: &Reader,
     tree: &LdapTreeLayout,
@@ -347,8 +352,8 @@ fn add_stored_attributes(
     Ok(())
 }
 
-/// Adds the LDAP attributes that an account's object classes require but the account lacks, with computed values. Also
-/// adds the attributes that mark a locked account.
+/// Adds the LDAP attributes that an account's object classes require but the account lacks, with
+/// computed values. Also adds the attributes that mark a locked account.
 fn account(
     reading: &Reader,
     object: &DirectoryObject,
@@ -366,8 +371,8 @@ fn account(
     filling.operational("pwdAccountLockedTime", || {
         Ok(kept_out.then_some(LOCKED_FOR_GOOD).into_iter().collect())
     })?;
-    // `shadowExpire` is the number of days from 1970 to the day when an account expires. Day 1 is long over, so POSIX
-    // systems refuse the account.
+    // `shadowExpire` is the number of days from 1970 to the day when an account expires. Day 1 is
+    // long over, so POSIX systems refuse the account.
     filling.user("shadowExpire", || {
         let posix = !object.values(POSIX_NUMBER).is_empty();
         Ok((kept_out && posix).then_some("1").into_iter().collect())
@@ -380,7 +385,8 @@ pub(super) fn default_value(object: &DirectoryObject, name: &str) -> Option<Stri
     let is = |other: &str| name.eq_ignore_ascii_case(other);
     let is_account = object.kind.is_account();
     let (attribute, rule) = match () {
-        // A stored family name may have several words, so the rest of the full name is not the given name then.
+        // A stored family name may have several words, so the rest of the full name is not the
+        // given name then.
         () if is("givenName") && lacks(GIVEN_NAME) && lacks(FAMILY_NAME) => DEFAULT_GIVEN_NAME,
         () if is("sn") && lacks(FAMILY_NAME) => DEFAULT_SURNAME,
         () if is("homeDirectory") && is_account && lacks(HOME) && !lacks(POSIX_NUMBER) => {

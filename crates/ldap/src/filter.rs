@@ -18,12 +18,14 @@ use super::{
     values,
 };
 
-/// OID of the LDAP matching rule `LDAP_MATCHING_RULE_IN_CHAIN`, which includes members of nested groups.
+/// OID of the LDAP matching rule `LDAP_MATCHING_RULE_IN_CHAIN`, which includes members of nested
+/// groups.
 const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
 
-/// Rules for the LDAP attributes `givenName`, `sn` and `homeDirectory` of accounts that have no stored value: the server
-/// computes the first two from the full name, and the last from the username. The object classes require `sn` and
-/// `homeDirectory`, and programs show `givenName` with `sn`.
+/// Rules for the LDAP attributes `givenName`, `sn` and `homeDirectory` of accounts that have no
+/// stored value: the server computes the first two from the full name, and the last from the
+/// username. The object classes require `sn` and `homeDirectory`, and programs show `givenName`
+/// with `sn`.
 pub(super) const DEFAULT_GIVEN_NAME: (AttributeNumber, DerivedAttributeTextRule) =
     (REAL_NAME, DerivedAttributeTextRule::WithoutLastWord);
 pub(super) const DEFAULT_SURNAME: (AttributeNumber, DerivedAttributeTextRule) =
@@ -33,8 +35,8 @@ pub(super) const DEFAULT_HOME: (AttributeNumber, DerivedAttributeTextRule) = (
     DerivedAttributeTextRule::WithPrefix(DEFAULT_HOME_PREFIX),
 );
 
-/// Attributes of password policies that no entry has, in lower case. A condition for them is false instead of undefined,
-/// so that `(!(pwdReset=TRUE))` finds everybody.
+/// Attributes of password policies that no entry has, in lower case. A condition for them is false
+/// instead of undefined, so that `(!(pwdReset=TRUE))` finds everybody.
 const WITHOUT_VALUES: [&str; 2] = ["pwdreset", "pwdchangedtime"];
 
 /// Comparison operator of a condition in an LDAP filter.
@@ -62,7 +64,8 @@ pub(super) struct LdapFilterConverter<'a> {
     /// Function that looks up an account or group. It returns `None` if the object does not exist.
     pub(super) find: &'a dyn Fn(&ObjectSelector) -> Result<Option<DirectoryObject>, ServiceError>,
     pub(super) now: Time,
-    /// Kinds of objects that the LDAP search can return. The filter considers only attributes of these kinds.
+    /// Kinds of objects that the LDAP search can return. The filter considers only attributes of
+    /// these kinds.
     pub(super) kinds: &'static [ObjectKind],
 }
 
@@ -81,8 +84,8 @@ impl LdapFilterConverter<'_> {
         };
         Ok(match filter {
             LdapFilter::And(filters) => {
-                // In LDAP, `cn` is the group name of a group, but the full name of a user. A condition for
-                // `objectClass` in the same filter decides which one is meant.
+                // In LDAP, `cn` is the group name of a group, but the full name of a user. A
+                // condition for `objectClass` in the same filter decides which one is meant.
                 let kinds = filters.iter().find_map(|filter| {
                     let LdapFilter::Equality(name, class) = filter else {
                         return None;
@@ -110,8 +113,8 @@ impl LdapFilterConverter<'_> {
         })
     }
 
-    /// Applies a filter condition to every stored attribute with the LDAP name `name`. There can be several: `cn` is a
-    /// different attribute for accounts and groups.
+    /// Applies a filter condition to every stored attribute with the LDAP name `name`. There can be
+    /// several: `cn` is a different attribute for accounts and groups.
     fn any(
         &self,
         name: &str,
@@ -161,8 +164,8 @@ impl LdapFilterConverter<'_> {
             | "hassubordinates" => SearchFilter::And(Vec::new()),
             "member" | "uniquemember" | "memberuid" => SearchFilter::Kinds(ObjectKind::GROUPS),
             "memberof" => SearchFilter::InAnyGroup,
-            // LDAP entries have `sn` and `homeDirectory` even if none is stored, because the server computes the values
-            // then.
+            // LDAP entries have `sn` and `homeDirectory` even if none is stored, because the server
+            // computes the values then.
             "sn" => SearchFilter::Kinds(ObjectKind::USERS),
             "homedirectory" => SearchFilter::Or(vec![
                 self.any(name, |row| SearchFilter::Present {
@@ -197,7 +200,8 @@ impl LdapFilterConverter<'_> {
         self.or_made(name, own, || like)
     }
 
-    /// Extends a filter condition to the computed values of the LDAP attributes `givenName`, `sn` and `homeDirectory`.
+    /// Extends a filter condition to the computed values of the LDAP attributes `givenName`, `sn`
+    /// and `homeDirectory`.
     fn or_made(
         &self,
         name: &str,
@@ -327,8 +331,9 @@ impl LdapFilterConverter<'_> {
         }
     }
 
-    /// Converts the comparison of an attribute with a value to a filter. If no object can have the value, the filter is
-    /// still valid, so that its negation matches: `(!(uidNumber=0))` finds all accounts with a number.
+    /// Converts the comparison of an attribute with a value to a filter. If no object can have the
+    /// value, the filter is still valid, so that its negation matches: `(!(uidNumber=0))` finds all
+    /// accounts with a number.
     fn value_filter(&self, row: &SchemaAttribute, text: &str, order: Comparison) -> SearchFilter {
         if row.syntax == AttributeSyntax::PosixNumber {
             let number = text.trim().parse().map(AttributeValue::Number);
@@ -401,8 +406,8 @@ impl LdapFilterConverter<'_> {
         ) {
             ("member" | "uniquemember", IN_CHAIN) => self.has_member(value, true),
             ("memberof", IN_CHAIN) => self.member_of(value),
-            // All comparisons of this server ignore case, so each of these LDAP matching rules is the same as a test
-            // for equality.
+            // All comparisons of this server ignore case, so each of these LDAP matching rules is
+            // the same as a test for equality.
             (
                 _,
                 ""
@@ -448,8 +453,8 @@ impl LdapFilterConverter<'_> {
     }
 }
 
-/// Kinds of objects with the LDAP object class `class`. `None` if the filter condition is not for `objectClass`, or the
-/// class does not narrow the kind.
+/// Kinds of objects with the LDAP object class `class`. `None` if the filter condition is not for
+/// `objectClass`, or the class does not narrow the kind.
 fn kinds_of(name: &str, class: &str) -> Option<&'static [ObjectKind]> {
     if !usual_attribute_name(name).eq_ignore_ascii_case("objectClass") {
         return None;

@@ -3,9 +3,11 @@
 use ldap3_proto::proto::LdapFilter;
 use quorid_formats::ldap::usual_attribute_name;
 
-/// Maximum cost of a filter. An operator and a comparison of a stored value for equality cost 1 each.
+/// Maximum cost of a filter. An operator and a comparison of a stored value for equality cost 1
+/// each.
 const COST_MAX: usize = 20_000;
-/// Cost of any other condition, which searches within texts or looks up another entry. So a filter can have 1,000.
+/// Cost of any other condition, which searches within texts or looks up another entry. So a filter
+/// can have 1,000.
 const EXPENSIVE: usize = 20;
 /// Attributes whose values refer to other entries, in lower case.
 const REFERENCES: [&str; 6] = [
@@ -47,8 +49,9 @@ fn cost(filter: &LdapFilter) -> usize {
     }
 }
 
-/// Moves the conditions that all alternatives share out of them: `(|(&A B)(&A C))` becomes `(&(|(&B)(&C))A)`. Nextcloud
-/// repeats its whole login filter for each member of a group, and the rest are then look-ups in an index.
+/// Moves the conditions that all alternatives share out of them: `(|(&A B)(&A C))` becomes
+/// `(&(|(&B)(&C))A)`. Nextcloud repeats its whole login filter for each member of a group, and the
+/// rest are then look-ups in an index.
 pub(super) fn factor(filter: &mut LdapFilter) {
     if let LdapFilter::And(filters) = filter {
         return filters.iter_mut().for_each(factor);

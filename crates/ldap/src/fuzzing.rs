@@ -31,8 +31,8 @@ use super::{
     tree::LdapTreeLayout,
 };
 
-/// Fuzz check for LDAP: decodes messages and converts their filters. A parsed DN must not change when it is written and
-/// parsed again.
+/// Fuzz check for LDAP: decodes messages and converts their filters. A parsed DN must not change
+/// when it is written and parsed again.
 pub fn check(data: &[u8]) {
     let tree = LdapTreeLayout::below("dc=example,dc=org").expect("a name");
     let mut bytes = BytesMut::from(data);
@@ -215,7 +215,8 @@ fn control_values() -> [Option<Vec<u8>>; SUPPORTED.len()] {
         size: 100,
         cookie: vec![7; 16],
     };
-    // The library encodes the whole LDAP control, but only its value is needed, which is the last part.
+    // The library encodes the whole LDAP control, but only its value is needed, which is the last
+    // part.
     let page = Tag::from(page);
     let Tag::Sequence(mut page) = page else {
         unreachable!("a control is a sequence")
@@ -240,7 +241,8 @@ fn control_values() -> [Option<Vec<u8>>; SUPPORTED.len()] {
     ]
 }
 
-/// Initial inputs for the LDAP fuzz target: requests of each type, typical searches, and all controls.
+/// Initial inputs for the LDAP fuzz target: requests of each type, typical searches, and all
+/// controls.
 pub fn seeds() -> Vec<Vec<u8>> {
     let searches = [
         "(&(uid=ana)(objectClass=posixAccount)(uid=*)(&(uidNumber=*)(!(uidNumber=0))))",
@@ -311,8 +313,8 @@ mod tests {
                 LdapRequestControls::new(Schema::builtin(), &request.op, &request.controls).is_ok();
             read += usize::from(understood && !request.controls.is_empty());
         }
-        // The test tries each LDAP control with a search and with a deletion, because some controls are valid for only
-        // one of the two.
+        // The test tries each LDAP control with a search and with a deletion, because some controls
+        // are valid for only one of the two.
         assert_eq!(read, 9);
     }
 }

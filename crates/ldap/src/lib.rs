@@ -1,6 +1,7 @@
 //! LDAP interface, for programs that authenticate users by LDAP.
 //!
-//! Every server answers every request and sends no referrals, because LDAP clients do not know the leader.
+//! Every server answers every request and sends no referrals, because LDAP clients do not know the
+//! leader.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -58,7 +59,8 @@ struct SharedLdapServerState {
     settings: LdapListenerSettings,
 }
 
-/// Creates the protocol handler for an LDAP port, which accepts both TLS from the first byte and StartTLS.
+/// Creates the protocol handler for an LDAP port, which accepts both TLS from the first byte and
+/// StartTLS.
 pub fn protocol(frontend: Arc<Frontend>, settings: LdapListenerSettings) -> PortProtocolConfig {
     let ldap = Arc::new(SharedLdapServerState { frontend, settings });
     PortProtocolConfig {

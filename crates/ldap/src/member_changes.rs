@@ -1,7 +1,8 @@
-//! Conversion of modifications of `member`, `uniqueMember` and `memberUid` to edits of a group's members.
+//! Conversion of modifications of `member`, `uniqueMember` and `memberUid` to edits of a group's
+//! members.
 //!
-//! `member` and `uniqueMember` have the direct members. `memberUid` also has the accounts of nested groups, which a
-//! change of it leaves where they are.
+//! `member` and `uniqueMember` have the direct members. `memberUid` also has the accounts of nested
+//! groups, which a change of it leaves where they are.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,9 +37,9 @@ const PLACEHOLDERS: [&str; 5] = [
     "null",
 ];
 
-/// Returns the accounts and groups that a modification names. The class `groupOfNames` requires a member, so programs
-/// write a placeholder into an empty group: an empty DN, or one such as `cn=empty-membership-placeholder`. These are
-/// left out.
+/// Returns the accounts and groups that a modification names. The class `groupOfNames` requires a
+/// member, so programs write a placeholder into an empty group: an empty DN, or one such as
+/// `cn=empty-membership-placeholder`. These are left out.
 pub(super) fn named_members(
     tree: &LdapTreeLayout,
     change: &LdapAttributeModification,
@@ -73,8 +74,8 @@ pub(super) struct LdapMembersDraft<'a> {
     is_permissive: bool,
     /// Whether each changed member is a direct member afterwards.
     direct: BTreeMap<ObjectSelector, bool>,
-    /// Whether an attribute has a value, if the request has changed that. A program may send one change by several
-    /// attributes, so each is checked on its own.
+    /// Whether an attribute has a value, if the request has changed that. A program may send one
+    /// change by several attributes, so each is checked on its own.
     shown: BTreeMap<(&'a str, ObjectSelector), bool>,
     /// Attributes whose stored values the request has replaced.
     replaced: BTreeSet<&'a str>,
@@ -201,8 +202,8 @@ impl<'a> LdapMembersDraft<'a> {
         self.shown
             .extend(missing.iter().map(|member| ((name, member.clone()), true)));
         let by_name = name == BY_NAME;
-        // A listed account must become a direct member if the request has added it by its DN, or removes a nested group
-        // that it may be in.
+        // A listed account must become a direct member if the request has added it by its DN, or
+        // removes a nested group that it may be in.
         let removes_group = self
             .direct
             .iter()

@@ -1,7 +1,7 @@
 //! Conversion of the attributes of an LDAP change request to edits of the directory.
 //!
-//! The modifications of a request are applied in their order to a draft of the entry (RFC 4511, 4.6). Then the
-//! differences from the stored object become edits.
+//! The modifications of a request are applied in their order to a draft of the entry (RFC 4511,
+//! 4.6). Then the differences from the stored object become edits.
 
 use std::collections::BTreeMap;
 
@@ -68,7 +68,8 @@ pub(super) struct LdapEntryChanges {
     pub(super) current_password: Option<ClearTextPassword>,
     /// Modifications of a group's members.
     pub(super) members: Vec<LdapAttributeModification>,
-    /// The `gidNumber` of an account that gets its POSIX number now, if it is the number of another group.
+    /// The `gidNumber` of an account that gets its POSIX number now, if it is the number of another
+    /// group.
     pub(super) primary_group: Option<AttributeValue>,
     /// Descriptions of the values that a new entry does not get.
     pub(super) left_out: Vec<String>,
@@ -85,8 +86,8 @@ pub(super) struct LdapEntryDraft<'a> {
     before: Option<&'a DirectoryObject>,
     /// Whether values may be added that are there, and deleted that are not.
     is_permissive: bool,
-    /// The changed attributes, the last changed one last. Two LDAP names of one stored attribute, such as `cn` and
-    /// `displayName`, are two attributes for a client, and so have an item each.
+    /// The changed attributes, the last changed one last. Two LDAP names of one stored attribute,
+    /// such as `cn` and `displayName`, are two attributes for a client, and so have an item each.
     attributes: Vec<DraftAttribute<'a>>,
     classes: Vec<LdapAttributeModification>,
     changes: LdapEntryChanges,
@@ -96,7 +97,8 @@ struct DraftAttribute<'a> {
     name: String,
     row: &'a SchemaAttribute,
     values: Vec<AttributeValue>,
-    /// Value that the entry shows because none is stored. A client can delete it, or add another one.
+    /// Value that the entry shows because none is stored. A client can delete it, or add another
+    /// one.
     default: Option<AttributeValue>,
 }
 
@@ -231,7 +233,8 @@ impl<'a> LdapEntryDraft<'a> {
         Ok(())
     }
 
-    /// Removes an attribute from the draft in order to change it. It has the stored values at first.
+    /// Removes an attribute from the draft in order to change it. It has the stored values at
+    /// first.
     fn take(&mut self, name: &str) -> Result<DraftAttribute<'a>, LdapError> {
         if let Some(at) = self
             .attributes
@@ -298,7 +301,8 @@ impl<'a> LdapEntryDraft<'a> {
         };
         let group_number = self.attributes.iter().position(is_group_number);
         let group_number = group_number.map(|at| self.attributes.remove(at).values);
-        // If a request uses two names of an attribute, the later change counts, unless it is empty or changes nothing.
+        // If a request uses two names of an attribute, the later change counts, unless it is empty
+        // or changes nothing.
         let mut values: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for attribute in &self.attributes {
             let says_nothing = attribute.values.is_empty()
@@ -376,8 +380,8 @@ impl<'a> LdapEntryDraft<'a> {
         Err(LdapError::new(LdapResultCode::NotALlowedOnRDN, why))
     }
 
-    /// Gives a new user whose `cn` is blank a full name. Stores the given name that an entry shows, if a new family
-    /// name would hide it.
+    /// Gives a new user whose `cn` is blank a full name. Stores the given name that an entry shows,
+    /// if a new family name would hide it.
     fn complete_names(&self, values: &mut BTreeMap<AttributeNumber, Vec<AttributeValue>>) {
         let text = |attribute| Some(values.get(&attribute)?.first()?.to_string());
         let (attribute, text) = match self.before {
@@ -429,8 +433,8 @@ impl LdapEntryChanges {
         }
     }
 
-    /// Converts a change of the LDAP attribute `userPassword`. Clients send either the new password alone, or the
-    /// removal of the old password and then the new one.
+    /// Converts a change of the LDAP attribute `userPassword`. Clients send either the new password
+    /// alone, or the removal of the old password and then the new one.
     fn add_password_change(&mut self, change: &LdapAttributeModification) -> Result<(), LdapError> {
         let given = change.values.first();
         match (change.action, given) {
@@ -452,8 +456,8 @@ impl LdapEntryChanges {
     }
 }
 
-/// Parses a password hash that another program computed, such as `{SSHA}…`. `None` if the text is a clear-text
-/// password.
+/// Parses a password hash that another program computed, such as `{SSHA}…`. `None` if the text is a
+/// clear-text password.
 pub(super) fn hash(text: &str) -> Result<Option<StoredHash>, LdapError> {
     let hash = has_hash_scheme(text).then(|| given_hash(text)).transpose();
     hash.map_err(|error| invalid("userPassword", &error))
@@ -467,7 +471,8 @@ pub(super) fn invalid(name: &str, why: &impl std::fmt::Display) -> LdapError {
     LdapError::new(INVALID, format!("{name}: {why}"))
 }
 
-/// Converts an attribute of an LDAP add request to a modification with text values. Fails if a value is not UTF-8.
+/// Converts an attribute of an LDAP add request to a modification with text values. Fails if a
+/// value is not UTF-8.
 pub(super) fn added(
     schema: &Schema,
     attribute: LdapPartialAttribute,

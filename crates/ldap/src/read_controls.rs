@@ -16,11 +16,13 @@ use super::{
     tree::{DnTarget, OrgUnit},
 };
 
-/// Version of an LDAP entry before its change, and the controls for the response to the change request.
+/// Version of an LDAP entry before its change, and the controls for the response to the change
+/// request.
 #[derive(Default)]
 pub(super) struct ReadControlState {
-    /// Version of the LDAP entry for which the request's controls were evaluated. The change is refused if the entry
-    /// has another version by then. `None` if the request has no controls that need the version.
+    /// Version of the LDAP entry for which the request's controls were evaluated. The change is
+    /// refused if the entry has another version by then. `None` if the request has no controls that
+    /// need the version.
     pub(super) version: Option<Revision>,
     controls: Vec<LdapControl>,
     after: Option<AttributeSelection>,
@@ -37,8 +39,8 @@ impl ReadControlState {
 }
 
 impl LdapServerSession {
-    /// Evaluates the assertion, pre-read and post-read controls of an LDAP request before the change. Reads the entry
-    /// only if the request has one of these controls.
+    /// Evaluates the assertion, pre-read and post-read controls of an LDAP request before the
+    /// change. Reads the entry only if the request has one of these controls.
     pub(super) async fn evaluate_controls(
         &self,
         unit: OrgUnit,
@@ -59,8 +61,8 @@ impl LdapServerSession {
         let mut controls = Vec::new();
         for (is_after, wanted) in [false, true].into_iter().zip(wanted) {
             let Some(wanted) = wanted else { continue };
-            // The server also tries the post-read control before the change, because an error after the change could no
-            // longer stop the change.
+            // The server also tries the post-read control before the change, because an error after
+            // the change could no longer stop the change.
             let shown = self.entry_control(&reading, &object, wanted, is_after)?;
             let shown = shown.ok_or_else(|| {
                 let why =
@@ -76,8 +78,8 @@ impl LdapServerSession {
         })
     }
 
-    /// Returns the response controls after a successful LDAP change. If the changed entry cannot be read, only the
-    /// post-read control is missing.
+    /// Returns the response controls after a successful LDAP change. If the changed entry cannot be
+    /// read, only the post-read control is missing.
     pub(super) async fn response_controls(
         &self,
         before: ReadControlState,
@@ -93,8 +95,8 @@ impl LdapServerSession {
         controls
     }
 
-    /// Creates the LDAP pre-read or post-read control with an entry. `None` if the entry is a group with too many
-    /// members.
+    /// Creates the LDAP pre-read or post-read control with an entry. `None` if the entry is a group
+    /// with too many members.
     fn entry_control(
         &self,
         reading: &Reader,

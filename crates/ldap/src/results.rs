@@ -19,11 +19,13 @@ use super::controls::PolicyError;
 pub(super) struct LdapError {
     pub(super) code: LdapResultCode,
     pub(super) message: String,
-    /// DN of the nearest existing entry above the requested one, if the requested entry does not exist.
+    /// DN of the nearest existing entry above the requested one, if the requested entry does not
+    /// exist.
     pub(super) matched: String,
     /// Reason for a refused password, for the LDAP password policy control.
     pub(super) policy: Option<PolicyError>,
-    /// LDAP response control for sorting, if the search results could not be sorted (RFC 2891, 1.2).
+    /// LDAP response control for sorting, if the search results could not be sorted (RFC 2891,
+    /// 1.2).
     pub(super) unsorted: Option<LdapControl>,
 }
 
@@ -99,8 +101,8 @@ impl From<ServiceError> for LdapError {
                 | AccessDenied::WrongToken
                 | AccessDenied::CertificateRevoked => LdapResultCode::InvalidCredentials,
             },
-            // Many LDAP programs interpret the result `busy` as a failed server, and would try the same password at the
-            // next server.
+            // Many LDAP programs interpret the result `busy` as a failed server, and would try the
+            // same password at the next server.
             ServiceError::TooManyFailures { .. } => LdapResultCode::InvalidCredentials,
             ServiceError::Password(PasswordHashingError::Weak(_)) => {
                 LdapResultCode::ConstraintViolation
@@ -122,7 +124,8 @@ impl From<ServiceError> for LdapError {
                 LdapResultCode::Other
             }
         };
-        // The error text for a missing login recommends a client certificate, which few LDAP programs support.
+        // The error text for a missing login recommends a client certificate, which few LDAP
+        // programs support.
         let message = if matches!(error, ServiceError::Denied(AccessDenied::LoginNeeded)) {
             "this directory is closed: bind as an account first".to_owned()
         } else {
@@ -135,9 +138,9 @@ impl From<ServiceError> for LdapError {
     }
 }
 
-/// Chooses the error code of the LDAP password policy control. Disabled, expired and missing accounts have no code, so
-/// that a failed login does not reveal which accounts exist. Nor has a password that has expired at a source: PAM
-/// modules would offer to change it here.
+/// Chooses the error code of the LDAP password policy control. Disabled, expired and missing
+/// accounts have no code, so that a failed login does not reveal which accounts exist. Nor has a
+/// password that has expired at a source: PAM modules would offer to change it here.
 fn policy(error: &ServiceError) -> Option<PolicyError> {
     Some(match error {
         ServiceError::TooManyFailures { .. } => PolicyError::AccountLocked,
@@ -207,8 +210,8 @@ fn rejected(rejection: &Rejection) -> LdapResultCode {
     }
 }
 
-/// Returns the gRPC status code that corresponds to an LDAP result code. Metrics and traces use gRPC codes for all
-/// interfaces.
+/// Returns the gRPC status code that corresponds to an LDAP result code. Metrics and traces use
+/// gRPC codes for all interfaces.
 #[allow(
     clippy::wildcard_enum_match_arm,
     reason = "all that is left says what is wrong with the request"

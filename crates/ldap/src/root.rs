@@ -1,4 +1,5 @@
-//! LDAP entries that are neither accounts nor groups: the root DSE, the base and the organizational units.
+//! LDAP entries that are neither accounts nor groups: the root DSE, the base and the organizational
+//! units.
 
 use std::ops::Range;
 
@@ -16,12 +17,12 @@ use super::{
     tree::{LdapTreeLayout, OrgUnit, SCHEMA},
 };
 
-/// OIDs of the LDAP features that this server supports: absolute true and false filters (RFC 4526), all operational
-/// attributes (RFC 3673).
+/// OIDs of the LDAP features that this server supports: absolute true and false filters (RFC 4526),
+/// all operational attributes (RFC 3673).
 const FEATURES: [&str; 2] = ["1.3.6.1.4.1.4203.1.5.3", "1.3.6.1.4.1.4203.1.5.1"];
 
-/// Creates the root DSE, the LDAP entry with the capabilities of the server. `usn` is the revision of the directory, by
-/// which the LDAP client sssd detects new changes.
+/// Creates the root DSE, the LDAP entry with the capabilities of the server. `usn` is the revision
+/// of the directory, by which the LDAP client sssd detects new changes.
 pub(super) fn root(
     tree: &LdapTreeLayout,
     wanted: &AttributeSelection,
@@ -43,7 +44,8 @@ pub(super) fn root(
         ("vendorName", vec!["Quorid"]),
         ("vendorVersion", vec![build::VERSION]),
     ] {
-        // The LDAP standard defines the attributes of the root DSE as operational, but many programs only request `*`.
+        // The LDAP standard defines the attributes of the root DSE as operational, but many
+        // programs only request `*`.
         entry.add(name, wanted.has(name, true), || Ok(values))?;
     }
     for name in ["lastUSN", "highestCommittedUSN"] {
@@ -94,8 +96,8 @@ pub(super) fn units(
     Ok(entries)
 }
 
-/// Whether an LDAP entry that is neither an account nor a group matches a filter. `None` if the result is undefined, as
-/// for an unknown attribute (RFC 4511, 4.5.1.7).
+/// Whether an LDAP entry that is neither an account nor a group matches a filter. `None` if the
+/// result is undefined, as for an unknown attribute (RFC 4511, 4.5.1.7).
 pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) -> Option<bool> {
     let values = |name: &str| {
         let (own, name) = (entry.attributes.iter(), usual_attribute_name(name));
@@ -108,7 +110,8 @@ pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) 
         let mut texts = values(name).iter();
         is_known(name).then(|| texts.any(|value| std::str::from_utf8(value).is_ok_and(fits)))
     };
-    // One result that equals `decisive` decides. Without it, an undefined one makes the whole undefined.
+    // One result that equals `decisive` decides. Without it, an undefined one makes the whole
+    // undefined.
     let combine = |filters: &[LdapFilter], decisive: bool| {
         let mut whole = Some(!decisive);
         for filter in filters {

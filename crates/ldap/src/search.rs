@@ -37,13 +37,15 @@ const ENTRIES_MAX: usize = 100_000;
 
 /// Entries that an LDAP search covers.
 struct LdapEntriesInSearchScope {
-    /// Matching LDAP entries that are neither accounts nor groups, such as the base and the organizational units.
+    /// Matching LDAP entries that are neither accounts nor groups, such as the base and the
+    /// organizational units.
     others: Vec<LdapSearchResultEntry>,
     objects: Option<SearchFilter>,
 }
 
 impl LdapServerSession {
-    /// Runs an LDAP search and sends the matching entries. Returns the controls for the final message.
+    /// Runs an LDAP search and sends the matching entries. Returns the controls for the final
+    /// message.
     pub(super) async fn search(
         &self,
         wire: &mut LdapMessageStream,
@@ -63,8 +65,8 @@ impl LdapServerSession {
             let why = "the search has too many conditions, or asks for too many attributes";
             return Err(LdapError::new(LdapResultCode::AdminLimitExceeded, why).into());
         }
-        // Unauthenticated clients may read the root DSE and the LDAP schema, so the server answers these searches
-        // before it checks the login.
+        // Unauthenticated clients may read the root DSE and the LDAP schema, so the server answers
+        // these searches before it checks the login.
         let service = &self.ldap.frontend.service;
         let about = |wanted: &AttributeSelection| match (&place, &asked.scope) {
             (DnTarget::Root, LdapSearchScope::Base) => {
@@ -165,7 +167,8 @@ impl LdapServerSession {
         };
         let text = String::from_utf8_lossy(&asked.val).into_owned();
         let has_it = if is_large {
-            // The server searches a large group for the compared member instead of loading all members.
+            // The server searches a large group for the compared member instead of loading all
+            // members.
             let condition = LdapFilter::Equality(asked.atype, text);
             target_matches(&reading, tree, &place, condition).await?
         } else if let Some(attribute) = found.as_ref().and_then(|entry| entry.attributes.first()) {
@@ -191,7 +194,8 @@ impl LdapServerSession {
 }
 
 impl LdapSearchResponder<'_> {
-    /// Sends the matching entries of an LDAP search in the order of their ids, which needs less memory than sorting.
+    /// Sends the matching entries of an LDAP search in the order of their ids, which needs less
+    /// memory than sorting.
     async fn by_ids(
         mut self,
         scope: LdapEntriesInSearchScope,
@@ -199,9 +203,9 @@ impl LdapSearchResponder<'_> {
         most: usize,
     ) -> Result<Vec<LdapControl>, Failure> {
         let limit = page.as_ref().map_or(most, |page| page.size.min(most));
-        // The base and the organizational units come first. A cookie of one byte counts those that were sent, and a
-        // longer one is the id of the last object. At id zero the search is before the first object, so a page can
-        // return a cookie even if it has no objects.
+        // The base and the organizational units come first. A cookie of one byte counts those that
+        // were sent, and a longer one is the id of the last object. At id zero the search is before
+        // the first object, so a page can return a cookie even if it has no objects.
         let (others_sent, after) = match page.as_ref().map(|page| page.cookie.as_slice()) {
             None => (0, None),
             Some([]) => (0, Some([0; 16])),
@@ -225,8 +229,8 @@ impl LdapSearchResponder<'_> {
         let mut search = self.begin(filter, after).await?;
         while !search.has_ended() && (page.is_none() || sent < limit) {
             let room = limit.saturating_sub(sent);
-            // Even if the size limit is reached, the server reads one more object, to find out whether the LDAP search
-            // has more results.
+            // Even if the size limit is reached, the server reads one more object, to find out
+            // whether the LDAP search has more results.
             let found = self.reading.next(&mut search, room.max(1)).await?;
             let mut since = Instant::now();
             for object in found {
@@ -246,8 +250,8 @@ impl LdapSearchResponder<'_> {
         Ok(paged(after.unwrap_or_default()))
     }
 
-    /// Sends up to `room` entries that are neither accounts nor groups, without the first `skipped`. Returns the cookie
-    /// for the rest, if there is one.
+    /// Sends up to `room` entries that are neither accounts nor groups, without the first
+    /// `skipped`. Returns the cookie for the rest, if there is one.
     async fn send_others(
         &mut self,
         others: Vec<LdapSearchResultEntry>,
@@ -263,8 +267,8 @@ impl LdapSearchResponder<'_> {
         Ok(None)
     }
 
-    /// Starts a search of the directory for an LDAP client. A search that holds the ids of a large group's members
-    /// first waits for a memory reservation.
+    /// Starts a search of the directory for an LDAP client. A search that holds the ids of a large
+    /// group's members first waits for a memory reservation.
     async fn begin(
         &mut self,
         filter: SearchFilter,
@@ -280,8 +284,9 @@ impl LdapSearchResponder<'_> {
         Ok(self.reading.search(filter, after).await?)
     }
 
-    /// Sends the entries of an LDAP search in the order that the client requested. If the server cannot sort them, the
-    /// request fails if the sort control is critical; otherwise the entries are sent in the order of their ids.
+    /// Sends the entries of an LDAP search in the order that the client requested. If the server
+    /// cannot sort them, the request fails if the sort control is critical; otherwise the entries
+    /// are sent in the order of their ids.
     async fn in_order(
         mut self,
         mut scope: LdapEntriesInSearchScope,
@@ -357,8 +362,8 @@ impl LdapSearchResponder<'_> {
             }
         }
         if !more {
-            // The LDAP entries of the base and the organizational units have no sort attributes, so they follow all
-            // other entries.
+            // The LDAP entries of the base and the organizational units have no sort attributes, so
+            // they follow all other entries.
             let others = std::mem::take(&mut scope.others);
             cookie = self
                 .send_others(others, others_sent, limit - ids.len())
@@ -415,8 +420,8 @@ async fn target_matches(
     Ok(false)
 }
 
-/// Checks the assertion control of an LDAP request (RFC 4528). Fails with `assertionFailed` if the entry does not match
-/// the control's filter.
+/// Checks the assertion control of an LDAP request (RFC 4528). Fails with `assertionFailed` if the
+/// entry does not match the control's filter.
 pub(super) async fn assert(
     reading: &Reader,
     tree: &LdapTreeLayout,

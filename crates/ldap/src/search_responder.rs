@@ -40,8 +40,8 @@ pub(super) struct LdapSearchResponder<'a> {
 }
 
 impl LdapSearchResponder<'_> {
-    /// Computes the deadline of an LDAP search from the client's time limit in seconds, but at most `most` from now. A
-    /// client that sends 0 sets no limit of its own.
+    /// Computes the deadline of an LDAP search from the client's time limit in seconds, but at most
+    /// `most` from now. A client that sends 0 sets no limit of its own.
     pub(super) fn search_deadline(seconds: i32, most: Duration) -> Instant {
         let asked = match u64::try_from(seconds) {
             Ok(seconds @ 1..) => Duration::from_secs(seconds).min(most),
@@ -72,8 +72,8 @@ impl LdapSearchResponder<'_> {
         let controls: Vec<_> = match self.deref_control(object)? {
             Some(control) => control.into_iter().collect(),
             None if self.needs_derefs => {
-                // After the error `unavailableCriticalExtension`, LDAP programs request the group's members and look
-                // them up one by one.
+                // After the error `unavailableCriticalExtension`, LDAP programs request the group's
+                // members and look them up one by one.
                 let why = "the entry has too many references for the dereference control";
                 let code = LdapResultCode::UnavailableCriticalExtension;
                 return Err(LdapError::new(code, why).into());
@@ -97,8 +97,8 @@ impl LdapSearchResponder<'_> {
         self.wire.feed(message).await
     }
 
-    /// Sends an LDAP entry with long member lists. The message begins with its total length, so the server reads the
-    /// lists twice instead of holding them in memory.
+    /// Sends an LDAP entry with long member lists. The message begins with its total length, so the
+    /// server reads the lists twice instead of holding them in memory.
     async fn send_in_pieces(&mut self, found: ObjectEntry) -> Result<(), Failure> {
         let ObjectEntry { entry, lists } = found;
         let short = entry
@@ -150,7 +150,8 @@ impl LdapSearchResponder<'_> {
             let mut members = list.members.clone();
             while !members.have_ended() {
                 let next = list.next(&self.reading, self.tree, &self.wanted, &mut members);
-                // The first part of the LDAP entry has already been sent, so an error can only close the connection.
+                // The first part of the LDAP entry has already been sent, so an error can only
+                // close the connection.
                 let next = next.map_err(|_| Failure::Gone)?;
                 let mut piece = Vec::new();
                 for value in next {
@@ -164,8 +165,9 @@ impl LdapSearchResponder<'_> {
         Ok(())
     }
 
-    /// Creates the LDAP dereference control for an object, with attributes of the entries to which the object refers.
-    /// The inner `None` means that the object has no references, the outer one that it has too many.
+    /// Creates the LDAP dereference control for an object, with attributes of the entries to which
+    /// the object refers. The inner `None` means that the object has no references, the outer one
+    /// that it has too many.
     fn deref_control(
         &self,
         object: &DirectoryObject,
@@ -206,8 +208,8 @@ impl LdapSearchResponder<'_> {
         Ok(Some((!values.is_empty()).then(|| deref_response(&values))))
     }
 
-    /// Returns the selected attributes of the LDAP entry with the DN `dn`, to which another entry refers. `None` if the
-    /// DN is invalid or the entry does not exist.
+    /// Returns the selected attributes of the LDAP entry with the DN `dn`, to which another entry
+    /// refers. `None` if the DN is invalid or the entry does not exist.
     fn attributes_of(
         &self,
         dn: &[u8],

@@ -40,10 +40,11 @@ use super::{
     search::parse,
 };
 
-/// Number of `Abandon` requests that an LDAP client may send in addition to the number of its other requests.
+/// Number of `Abandon` requests that an LDAP client may send in addition to the number of its other
+/// requests.
 const ABANDONED_MAX: usize = 100;
-/// Maximum time for the response to an LDAP request. After this time, the server closes the connection, because a slow
-/// response keeps old data of the directory in memory.
+/// Maximum time for the response to an LDAP request. After this time, the server closes the
+/// connection, because a slow response keeps old data of the directory in memory.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(120);
 
 /// Reason why an LDAP request has no result.
@@ -81,7 +82,8 @@ pub(super) struct LdapServerSession {
     remote: Remote,
     is_encrypted: bool,
     identity: LdapBindIdentity,
-    /// Client of the current LDAP request, if that has passed a read barrier. Its later reads need no other one.
+    /// Client of the current LDAP request, if that has passed a read barrier. Its later reads need
+    /// no other one.
     current_caller: Option<Caller>,
 }
 
@@ -92,8 +94,8 @@ enum LdapConnectionNextStep {
     StartTls,
 }
 
-/// Processes the requests of an LDAP connection. Returns the connection if the client requested StartTLS, or `None`
-/// when the connection ends.
+/// Processes the requests of an LDAP connection. Returns the connection if the client requested
+/// StartTLS, or `None` when the connection ends.
 pub(super) async fn serve(
     ldap: Arc<SharedLdapServerState>,
     stream: MaybeTlsStream,
@@ -130,7 +132,8 @@ pub(super) async fn serve(
                 return None;
             }
         };
-        // The server finishes each LDAP request before it reads the next one, so an `Abandon` request has no effect.
+        // The server finishes each LDAP request before it reads the next one, so an `Abandon`
+        // request has no effect.
         let left = if matches!(request.op, LdapOp::AbandonRequest(_)) {
             may_abandon.checked_sub(1)
         } else {
@@ -153,7 +156,8 @@ pub(super) async fn serve(
             }
         }
         if wire.has_more() {
-            // An LDAP client that sends many requests at once lets other clients use the thread between two requests.
+            // An LDAP client that sends many requests at once lets other clients use the thread
+            // between two requests.
             turn(
                 &REQUESTS,
                 Some(SourceAddress::from_ip(session.remote.address.ip())),
@@ -166,8 +170,8 @@ pub(super) async fn serve(
 /// Function that converts an LDAP result to the final message of a response.
 type LdapResponseConstructor = fn(LdapResult) -> LdapOp;
 
-/// Returns the name of an LDAP request in metrics and traces, and the constructor of its response. `None` for messages
-/// without a response.
+/// Returns the name of an LDAP request in metrics and traces, and the constructor of its response.
+/// `None` for messages without a response.
 fn describe_request(op: &LdapOp) -> Option<(&'static str, LdapResponseConstructor)> {
     let extended = |res| {
         LdapOp::ExtendedResponse(LdapExtendedResponse {
@@ -221,7 +225,8 @@ impl LdapServerSession {
             });
         };
         if matches!(request.op, LdapOp::BindRequest(_)) {
-            // A failed bind leaves the connection unauthenticated (RFC 4511, 4.2.1), also one that is refused unread.
+            // A failed bind leaves the connection unauthenticated (RFC 4511, 4.2.1), also one that
+            // is refused unread.
             self.identity = LdapBindIdentity::Anonymous;
             wire.allow_long_messages(false);
         }
@@ -293,7 +298,8 @@ impl LdapServerSession {
         let needs_tls = !self.is_encrypted && !self.ldap.settings.without_tls;
         let is_harmless = match &asked {
             LdapOp::ExtendedRequest(asked) => asked.name == START_TLS,
-            // LDAP clients read the root DSE before StartTLS to find out whether the server supports StartTLS.
+            // LDAP clients read the root DSE before StartTLS to find out whether the server
+            // supports StartTLS.
             LdapOp::SearchRequest(asked) => {
                 asked.base.is_empty() && asked.scope == LdapSearchScope::Base
             }
@@ -314,7 +320,8 @@ impl LdapServerSession {
         self.current_caller = None;
         if changes {
             let service = &self.ldap.frontend.service;
-            // `begin_change` would also authenticate, and so report a changed password before an invalid request.
+            // `begin_change` would also authenticate, and so report a changed password before an
+            // invalid request.
             self.current_caller = Some(service.after_read_barrier(&self.caller()?).await?);
         }
         let done = |last, controls| Ok((last, controls, LdapConnectionNextStep::Next));
@@ -415,8 +422,8 @@ impl LdapServerSession {
         match asked.cred {
             LdapBindCred::Simple(password) if asked.dn.is_empty() && password.is_empty() => {}
             LdapBindCred::Simple(password) if password.is_empty() => {
-                // Some programs send a bind with an empty password that a user entered, and would interpret success as
-                // a login (RFC 4513, 5.1.2).
+                // Some programs send a bind with an empty password that a user entered, and would
+                // interpret success as a login (RFC 4513, 5.1.2).
                 let why = "a bind with a name requires a password";
                 return Err(LdapError::new(LdapResultCode::UnwillingToPerform, why).into());
             }
@@ -458,7 +465,8 @@ impl LdapServerSession {
         Ok(())
     }
 
-    /// Whether the authorization identity of a SASL bind is empty or names this admin (RFC 4513, 5.2.1.8).
+    /// Whether the authorization identity of a SASL bind is empty or names this admin (RFC 4513,
+    /// 5.2.1.8).
     fn names_admin(&self, identity: &[u8], admin: &CommonName) -> bool {
         let own_dn = self.ldap.settings.tree.admin(admin.as_str());
         match str::from_utf8(identity).map(|text| text.split_once(':')) {
@@ -470,7 +478,8 @@ impl LdapServerSession {
         }
     }
 
-    /// Returns the address and identity of the LDAP client, which the service needs to authorize requests.
+    /// Returns the address and identity of the LDAP client, which the service needs to authorize
+    /// requests.
     pub(super) fn caller(&self) -> Result<Caller, ServiceError> {
         // This comes first, because it refuses a certificate that was revoked meanwhile.
         let caller = caller(&self.remote, Interface::Ldap)?;
@@ -535,8 +544,9 @@ impl LdapServerSession {
             .await
     }
 
-    /// Runs a read that sees all acknowledged changes. If the Raft cluster has no leader and `ldap.stale_reads` is
-    /// set, repeats the request with the local state of this server, which may be old.
+    /// Runs a read that sees all acknowledged changes. If the Raft cluster has no leader and
+    /// `ldap.stale_reads` is set, repeats the request with the local state of this server, which
+    /// may be old.
     async fn with_current_state<T, F: Future<Output = Result<T, ServiceError>>>(
         &self,
         ask: impl Fn(ReadConsistency) -> F,

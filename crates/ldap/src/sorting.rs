@@ -18,15 +18,15 @@ use super::{
 
 /// Maximum number of entries that the server sorts for an LDAP search without paged results.
 pub(super) const SORTED_MAX: usize = 10_000;
-/// Number of entries that a sorted LDAP search collects beyond its limit before it sorts the list and drops the excess.
-/// With these spare entries, the list is sorted less often.
+/// Number of entries that a sorted LDAP search collects beyond its limit before it sorts the list
+/// and drops the excess. With these spare entries, the list is sorted less often.
 const SPARE: usize = 256;
 /// Number of bytes at the start of an attribute value that count for sorting.
 const TEXT_BYTES_MAX: usize = 100;
 /// Maximum number of attributes by which an LDAP search can sort.
 const KEYS_MAX: usize = 10;
-/// Matching rules that the server accepts for the sorting of LDAP search results. The rules have no effect, because
-/// each attribute has its own order, which ignores case.
+/// Matching rules that the server accepts for the sorting of LDAP search results. The rules have no
+/// effect, because each attribute has its own order, which ignores case.
 const RULES: [&str; 10] = [
     "caseIgnoreOrderingMatch",
     "2.5.13.3",
@@ -58,14 +58,16 @@ pub(super) struct LdapSortKey {
     is_reverse: bool,
 }
 
-/// Position of an LDAP entry in sorted search results: the entry's lowest value of each sort attribute, and its id.
+/// Position of an LDAP entry in sorted search results: the entry's lowest value of each sort
+/// attribute, and its id.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct LdapSortCursor {
     texts: Vec<Option<String>>,
     pub(super) id: ObjectId,
 }
 
-/// Reason why the server cannot sort LDAP search results: a result code, and the attribute that caused it.
+/// Reason why the server cannot sort LDAP search results: a result code, and the attribute that
+/// caused it.
 #[derive(Debug)]
 pub(super) struct LdapSortError(pub(super) LdapResultCode, pub(super) Option<String>);
 
@@ -118,7 +120,8 @@ impl LdapSortControl {
         let by_keys = self.keys.iter().zip(texts).map(|(key, (one, other))| {
             let order = match (one, other) {
                 (Some(one), Some(other)) => one.cmp(other),
-                // Search results without a value for the sort attribute are last, or first in descending order.
+                // Search results without a value for the sort attribute are last, or first in
+                // descending order.
                 (one, other) => other.is_some().cmp(&one.is_some()),
             };
             if key.is_reverse {
@@ -144,7 +147,8 @@ impl LdapSortCursor {
         cookie
     }
 
-    /// Decodes a sort position from the cookie of a page of search results. `None` if the cookie is invalid.
+    /// Decodes a sort position from the cookie of a page of search results. `None` if the cookie is
+    /// invalid.
     pub(super) fn of_cookie(cookie: &[u8]) -> Option<Self> {
         let (id, mut rest) = cookie.split_first_chunk::<16>()?;
         let mut texts = Vec::new();
@@ -171,8 +175,8 @@ fn with<T>(mut all: Vec<T>, one: T) -> Vec<T> {
 }
 
 impl LdapSearchResponder<'_> {
-    /// Returns the sort positions of the first `count` search results after the position `after`, and whether more
-    /// results follow.
+    /// Returns the sort positions of the first `count` search results after the position `after`,
+    /// and whether more results follow.
     pub(super) async fn first(
         &mut self,
         filter: SearchFilter,
@@ -228,8 +232,8 @@ impl LdapSearchResponder<'_> {
 /// Converts an attribute value to a text that sorts in the same order as the value.
 fn sortable(name: &str, value: &[u8]) -> String {
     let text = String::from_utf8_lossy(value);
-    // The sort text is shortened before and after its conversion to lower case, because a letter can take more bytes in
-    // lower case.
+    // The sort text is shortened before and after its conversion to lower case, because a letter
+    // can take more bytes in lower case.
     let mut text = text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_lowercase();
     text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
     if NUMBERS

@@ -1,4 +1,5 @@
-//! The LDAP schema that the server publishes, and the names by which clients may refer to its attributes.
+//! The LDAP schema that the server publishes, and the names by which clients may refer to its
+//! attributes.
 
 use std::sync::LazyLock;
 
@@ -13,7 +14,8 @@ use super::{
     values,
 };
 
-/// Like [`usual_attribute_name`] for accounts and groups: a custom attribute such as `surname` comes before a second name.
+/// Like [`usual_attribute_name`] for accounts and groups: a custom attribute such as `surname`
+/// comes before a second name.
 pub(super) fn resolve<'n>(schema: &Schema, name: &'n str) -> &'n str {
     let name = name.split(';').next().unwrap_or_default();
     let usual = usual_attribute_name(name);
@@ -24,7 +26,8 @@ pub(super) fn resolve<'n>(schema: &Schema, name: &'n str) -> &'n str {
     }
 }
 
-/// Whether the LDAP schema has an attribute with this name. A filter condition for an unknown attribute is undefined.
+/// Whether the LDAP schema has an attribute with this name. A filter condition for an unknown
+/// attribute is undefined.
 pub(super) fn is_known(name: &str) -> bool {
     static NAMES: LazyLock<Vec<&str>> = LazyLock::new(|| {
         let rows = ATTRIBUTES
@@ -36,7 +39,8 @@ pub(super) fn is_known(name: &str) -> bool {
     NAMES.iter().any(|known| known.eq_ignore_ascii_case(name))
 }
 
-/// Creates the LDAP subschema entry, which describes the attribute types and object classes (RFC 4512, 4.2).
+/// Creates the LDAP subschema entry, which describes the attribute types and object classes (RFC
+/// 4512, 4.2).
 pub(super) fn schema(
     schema: &Schema,
     wanted: &AttributeSelection,
@@ -45,8 +49,8 @@ pub(super) fn schema(
     let mut entry = LdapEntryBuilder::new(SCHEMA.to_owned(), wanted);
     entry.user("objectClass", || Ok(vec!["top", "subentry", "subschema"]))?;
     entry.user("cn", || Ok(vec!["Subschema"]))?;
-    // The directory does not keep the time of its last new attribute. With the present time, programs that cache the
-    // schema read it again.
+    // The directory does not keep the time of its last new attribute. With the present time,
+    // programs that cache the schema read it again.
     entry.operational("modifyTimestamp", || Ok(vec![values::time(now)]))?;
     entry.operational("ldapSyntaxes", || {
         let described = SYNTAXES.map(|(oid, name)| format!("( {oid} DESC '{name}' )"));
@@ -70,8 +74,8 @@ pub(super) fn schema(
     Ok(entry.finish())
 }
 
-/// Adds the attributes that no LDAP standard defines to the description of a structural class, so that editors offer
-/// them.
+/// Adds the attributes that no LDAP standard defines to the description of a structural class, so
+/// that editors offer them.
 fn with_own_attributes(class: &str, schema: &Schema) -> String {
     let name = oid_and_name(class).map(|(_, name)| name);
     let kind = ObjectKind::ALL
@@ -164,7 +168,8 @@ const MATCHING_RULES: [(&str, &str, &str); 19] = [
     ("1.3.6.1.1.16.3", "uuidOrderingMatch", "1.3.6.1.1.16.1"),
 ];
 
-/// LDAP schema descriptions of the classes. An entry has only one structural class, so `groupOfUniqueNames` is auxiliary.
+/// LDAP schema descriptions of the classes. An entry has only one structural class, so
+/// `groupOfUniqueNames` is auxiliary.
 const CLASSES: &[&str] = &[
     "( 2.5.6.0 NAME 'top' ABSTRACT MUST objectClass )",
     "( 2.5.6.6 NAME 'person' SUP top STRUCTURAL MUST ( sn $ cn ) MAY ( userPassword $ telephoneNumber $ description ) )",

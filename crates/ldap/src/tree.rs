@@ -77,7 +77,8 @@ impl OrgUnit {
         }
     }
 
-    /// Name of the attribute in the first component of the DNs in an organizational unit, such as `uid` for people.
+    /// Name of the attribute in the first component of the DNs in an organizational unit, such as
+    /// `uid` for people.
     pub(super) fn named_by(self) -> &'static str {
         match self {
             Self::People | Self::Services => "uid",
@@ -87,7 +88,8 @@ impl OrgUnit {
 }
 
 impl LdapTreeLayout {
-    /// Creates the LDAP tree below a base DN such as `dc=example,dc=org`. Fails if the DN is invalid or empty.
+    /// Creates the LDAP tree below a base DN such as `dc=example,dc=org`. Fails if the DN is
+    /// invalid or empty.
     pub fn below(base: &str) -> Result<Self, InvalidDistinguishedName> {
         let base = Dn::parse(base)?;
         if base.parts().is_empty() {
@@ -167,7 +169,8 @@ impl LdapTreeLayout {
         }
     }
 
-    /// Returns the organizational unit and name of an account or group, which need not exist. Fails for other entries.
+    /// Returns the organizational unit and name of an account or group, which need not exist. Fails
+    /// for other entries.
     pub(super) fn object(&self, entry: DnTarget) -> Result<(OrgUnit, ObjectSelector), LdapError> {
         match entry {
             DnTarget::Object(unit, named) => Ok((unit, named)),
@@ -187,8 +190,8 @@ impl LdapTreeLayout {
         LdapError::new(LdapResultCode::NamingViolation, why)
     }
 
-    /// Returns the username in the DN of an LDAP bind request. `uid=NAME` is accepted anywhere below the base DN,
-    /// because some programs build the DN for a different tree.
+    /// Returns the username in the DN of an LDAP bind request. `uid=NAME` is accepted anywhere
+    /// below the base DN, because some programs build the DN for a different tree.
     pub(super) fn username(&self, dn: &Dn) -> Option<Username> {
         let own = dn.below(&self.base)?.first()?;
         let name = Username::parse(&own.value).ok()?;

@@ -9,7 +9,8 @@ use quorid_service::{Reader, ServiceError};
 
 use super::tree::{DnTarget, LdapTreeLayout};
 
-/// Converts a stored attribute value to LDAP format. `None` if the value refers to an account that no longer exists.
+/// Converts a stored attribute value to LDAP format. `None` if the value refers to an account that
+/// no longer exists.
 pub(super) fn format_value(
     reading: &Reader,
     tree: &LdapTreeLayout,

@@ -46,7 +46,8 @@ use crate::tls::Holder;
 pub enum ShutdownPhase {
     /// Normal operation: the server is not shutting down.
     Serving,
-    /// Health checks fail, so that load balancers stop sending clients. The server still accepts them.
+    /// Health checks fail, so that load balancers stop sending clients. The server still accepts
+    /// them.
     Announced,
     /// The server accepts no new clients and hands over leadership. It still answers requests.
     Draining,

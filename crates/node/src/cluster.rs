@@ -1,4 +1,5 @@
-//! The leader and the members of the cluster as this server knows them, and the log lines about their changes.
+//! The leader and the members of the cluster as this server knows them, and the log lines about
+//! their changes.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -24,7 +25,8 @@ pub struct ClusterMember {
     pub id: u64,
     /// Name and addresses of the member, chosen by the admin.
     pub server: NamedServer,
-    /// True if the member is a voter. Otherwise it is a learner, which receives every change but has no vote.
+    /// True if the member is a voter. Otherwise it is a learner, which receives every change but
+    /// has no vote.
     pub voter: bool,
 }
 

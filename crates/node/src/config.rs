@@ -23,8 +23,8 @@ pub struct Timing {
 }
 
 impl Timing {
-    /// Returns the first preset that suits a round-trip time, if these time-outs do not. If none does, returns the
-    /// longest one, unless these are as long.
+    /// Returns the first preset that suits a round-trip time, if these time-outs do not. If none
+    /// does, returns the longest one, unless these are as long.
     pub(super) fn advice(self, round_trip_ms: u64) -> Option<RaftTimingPreset> {
         use RaftTimingPreset::{Busy, Lan, Wan};
         // A heartbeat is not sent until the previous one is answered.
@@ -49,7 +49,8 @@ pub enum RaftTimingPreset {
     Lan,
     /// Raft timing for round trips of up to 375 ms.
     Wan,
-    /// Raft timing for round trips of up to 150 ms, and for hosts that may stall for a second or two.
+    /// Raft timing for round trips of up to 150 ms, and for hosts that may stall for a second or
+    /// two.
     Busy,
 }
 
@@ -110,13 +111,14 @@ pub struct ClusterNodeConfig {
     pub timing: Timing,
     /// Maximum time until a change of the directory is part of a checkpoint.
     pub checkpoint_interval: Duration,
-    /// Interval of the comparisons of this server's state with those of other servers, and of the steps of the log's
-    /// scrub.
+    /// Interval of the comparisons of this server's state with those of other servers, and of the
+    /// steps of the log's scrub.
     pub compare_interval: Duration,
     /// Number of new Raft log entries after which old entries up to the last checkpoint are
     /// removed.
     pub snapshot_after_entries: u64,
-    /// Number of Raft log entries before the last checkpoint that are kept for followers that were disconnected.
+    /// Number of Raft log entries before the last checkpoint that are kept for followers that were
+    /// disconnected.
     pub log_keep_entries: u64,
     /// Time-out of a client's write request. The outcome of the write is unknown after that.
     pub write_timeout: Duration,
@@ -167,7 +169,8 @@ impl ClusterNodeConfig {
             election_timeout_max: election_max_ms,
             install_snapshot_timeout: 10_000,
             max_payload_entries: 1024,
-            // The engine answers no heartbeat while this queue is full. It holds positions, not entries.
+            // The engine answers no heartbeat while this queue is full. It holds positions, not
+            // entries.
             state_machine_channel_size: Some(1 << 24),
             replication_lag_threshold: 1000,
             snapshot_policy: openraft::SnapshotPolicy::LogsSinceLast(self.snapshot_after_entries),

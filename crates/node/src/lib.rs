@@ -175,8 +175,8 @@ pub struct ServerStatus {
     /// Number of times since the server's start that a connection from the Raft leader closed and
     /// the server then probed the leader's port.
     pub leader_probes: u64,
-    /// Number of times since the server's start that the port of the Raft leader refused a probe, so that the server
-    /// considered the leader dead.
+    /// Number of times since the server's start that the port of the Raft leader refused a probe,
+    /// so that the server considered the leader dead.
     pub leader_deaths: u64,
     /// Number of requests that this server has forwarded to the leader for its own clients.
     pub forwarded: ForwardedRequestCounts,
@@ -193,7 +193,8 @@ pub struct ServerStatus {
     /// True if the clocks of a majority contradict this server's clock. The server does not lead
     /// while this is true.
     pub clock_is_wrong: bool,
-    /// Round-trip time to the farthest other member; `None` in the first seconds, and for a single server.
+    /// Round-trip time to the farthest other member; `None` in the first seconds, and for a single
+    /// server.
     pub round_trip_ms: Option<u64>,
     /// The preset to take, if this server's time-outs are too short for that time.
     pub advised_timing: Option<RaftTimingPreset>,
@@ -203,8 +204,8 @@ pub struct ServerStatus {
     pub holds_read_lease: bool,
     /// Free space on the disk of the data directory.
     pub disk: FreeDiskSpaceStatus,
-    /// Reason why the cluster refuses commands that make the directory larger: too few disks have free space. `None`
-    /// while it accepts them.
+    /// Reason why the cluster refuses commands that make the directory larger: too few disks have
+    /// free space. `None` while it accepts them.
     pub shortage: Option<Arc<VotersShortOfDiskSpace>>,
     /// The feature level of the directory, after the last applied log entry.
     pub level: FeatureLevel,
@@ -261,8 +262,9 @@ struct RunningRaftNodeInner {
 }
 
 impl RaftNode {
-    /// Appends a command to the replicated log. Returns its outcome once the command is on the disks of a majority and
-    /// this server has applied it. If the command was executed before, returns the first outcome.
+    /// Appends a command to the replicated log. Returns its outcome once the command is on the
+    /// disks of a majority and this server has applied it. If the command was executed before,
+    /// returns the first outcome.
     pub async fn propose(&self, command: Command) -> Result<CommandReply, ServerUnavailable> {
         self.propose_encoded(self.encode(&command)).await
     }
@@ -368,15 +370,15 @@ impl RaftNode {
         }
     }
 
-    /// Waits until [`read`](Self::read) shows the effect of every entry that this leader's log had at the time of the
-    /// call.
+    /// Waits until [`read`](Self::read) shows the effect of every entry that this leader's log had
+    /// at the time of the call.
     pub async fn wait_log_applied(&self) -> Result<(), ServerUnavailable> {
         let index = self.read_index(None, false).await?;
         self.wait_applied(index.last).await
     }
 
-    /// Reason why the cluster refuses commands that make the directory larger: too few disks have free space. `None`
-    /// while it accepts them.
+    /// Reason why the cluster refuses commands that make the directory larger: too few disks have
+    /// free space. `None` while it accepts them.
     #[must_use]
     pub fn shortage(&self) -> Option<Arc<VotersShortOfDiskSpace>> {
         self.inner.shortage.borrow().clone()
@@ -422,8 +424,8 @@ impl RaftNode {
         self.inner.raft.metrics().pick(applied_in)
     }
 
-    /// A revision that neither a reader nor an answer of this server has exceeded. [`applied`](Self::applied) may lag
-    /// behind it. This does not wait for the disk.
+    /// A revision that neither a reader nor an answer of this server has exceeded.
+    /// [`applied`](Self::applied) may lag behind it. This does not wait for the disk.
     pub fn written(&self) -> Revision {
         Revision(self.inner.store.last_sum().map_or(0, |(index, _)| index))
     }
@@ -471,7 +473,8 @@ impl RaftNode {
         self.inner.store.schema()
     }
 
-    /// The leader and the members of the cluster, as this server knows them. The receiver is notified of every change.
+    /// The leader and the members of the cluster, as this server knows them. The receiver is
+    /// notified of every change.
     #[must_use]
     pub fn cluster(&self) -> watch::Receiver<Arc<ObservedCluster>> {
         self.inner.cluster.clone()
@@ -550,8 +553,8 @@ impl RaftNode {
             if !self.state().leads() {
                 return;
             }
-            // Writing a checkpoint before the handover makes the one at shutdown small, so that no large write delays
-            // the first commits of the new leader.
+            // Writing a checkpoint before the handover makes the one at shutdown small, so that no
+            // large write delays the first commits of the new leader.
             if let Err(fault) = self.inner.checkpoints.write().await {
                 warn!("could not write a checkpoint before handing over leadership: {fault}");
             }
@@ -570,7 +573,8 @@ impl RaftNode {
     pub fn shutdown(&self) -> BoxFuture<'_, Result<(), Fault>> {
         Box::pin(async move {
             self.inner.supervisor.abort();
-            // Requests learn of the shutdown from the end of this channel, and an abort only schedules that end.
+            // Requests learn of the shutdown from the end of this channel, and an abort only
+            // schedules that end.
             let mut cluster = self.cluster();
             while cluster.changed().await.is_ok() {}
             if self.inner.raft.shutdown().await.is_err() {

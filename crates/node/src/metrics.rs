@@ -1,7 +1,7 @@
 //! Reads the metrics that the Raft engine publishes.
 //!
-//! **Invariant:** no lock is taken while metrics are borrowed. The engine waits for each borrower before it publishes, and
-//! the owner of that lock may wait for the metrics.
+//! **Invariant:** no lock is taken while metrics are borrowed. The engine waits for each borrower
+//! before it publishes, and the owner of that lock may wait for the metrics.
 
 use openraft::{
     async_runtime::watch::WatchReceiver as _, metrics::RaftServerMetrics,

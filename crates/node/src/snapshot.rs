@@ -96,8 +96,8 @@ impl SnapshotReceiver {
         self.loader.add(&chunk).or_internal()
     }
 
-    /// Completes a received snapshot with its last message, which has the number and checksum of all rows. Returns an
-    /// error if they differ from the received rows.
+    /// Completes a received snapshot with its last message, which has the number and checksum of
+    /// all rows. Returns an error if they differ from the received rows.
     pub(super) fn finish(
         self,
         tail: proto::SnapshotTail,

@@ -81,8 +81,8 @@ pub enum ServerStartError {
         /// The highest feature level that this server supports.
         supports: FeatureLevel,
     },
-    /// The server's state is damaged or missing, its log is too short to restore the state, and the server knows no
-    /// other member.
+    /// The server's state is damaged or missing, its log is too short to restore the state, and the
+    /// server knows no other member.
     #[error(
         "this server's state is damaged or missing, its log begins after entry {purged}, and it \
          knows of no other server that could have the state"
@@ -166,8 +166,8 @@ impl StartingClusterNode {
         self.gate.clone()
     }
 
-    /// Finds an existing cluster or forms a new one, and starts this server as a member. Waits for the other servers
-    /// without a time-out.
+    /// Finds an existing cluster or forms a new one, and starts this server as a member. Waits for
+    /// the other servers without a time-out.
     pub fn start(self) -> BoxFuture<'static, Result<RaftNode, ServerStartError>> {
         // The box keeps the compilation of the whole engine in this crate.
         Box::pin(self.become_member())
@@ -192,8 +192,9 @@ impl StartingClusterNode {
             known.is_some(),
             known.is_some_and(|identity| identity.is_alone()),
         );
-        // The log and the state are opened in the thread pool. Reading a long log, or checking or compacting a large
-        // state, may take so long that the service manager would consider a blocked main thread dead.
+        // The log and the state are opened in the thread pool. Reading a long log, or checking or
+        // compacting a large state, may take so long that the service manager would consider a
+        // blocked main thread dead.
         let (disk, options) = (Arc::clone(&outside.disk), config.log.clone());
         let log = outside.threads.run_in_pool(move || disk.open_log(&options));
         let log = log
@@ -341,8 +342,8 @@ impl StartingClusterNode {
     }
 }
 
-/// Warns if several starts in a row have ended before they applied the log beyond the same checkpoint. A process that is
-/// killed for lack of memory cannot say so itself.
+/// Warns if several starts in a row have ended before they applied the log beyond the same
+/// checkpoint. A process that is killed for lack of memory cannot say so itself.
 fn warn_of_repeated_replay(
     identity: &OwnServerIdentityStore,
     log: &RaftLogSummary,
@@ -384,7 +385,8 @@ fn progress_reader(
             term,
             last_index: index(log.last).max(index(applied)),
             committed: index(applied),
-            // The last entry may be committed although this server has not learned it, or has forgotten it in a crash.
+            // The last entry may be committed although this server has not learned it, or has
+            // forgotten it in a crash.
             entry_term: term_of(log.last).min(term).max(term_of(applied)),
         }
     })
@@ -419,8 +421,8 @@ async fn form(
         members.len()
     );
     match raft.initialize(members).await {
-        // This server had already started the new cluster's log before a crash, and another server has become the
-        // leader since.
+        // This server had already started the new cluster's log before a crash, and another server
+        // has become the leader since.
         Ok(()) | Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Ok(()),
         Err(error) => Err(Fault::new("beginning the log", error).into()),
     }
@@ -589,8 +591,8 @@ impl RaftNode {
         let leader = RequestToLeaderForwarder::new(peers.clone(), Arc::clone(gate.given()));
         let (given, asked) = (Arc::clone(gate.given()), peers.clone());
         let (barrier, rounds) = ReadBarrier::new(raft.clone(), given, asked, config.timing);
-        // The task that asks voters runs on a thread for client connections, so that readers on that thread need not
-        // wait for another thread.
+        // The task that asks voters runs on a thread for client connections, so that readers on
+        // that thread need not wait for another thread.
         tasks.spawn_on(rounds, &threads.connection_runtime());
         let inner = Arc::new_cyclic(|node| {
             tasks.spawn(stall::watch(WeakRaftNodeHandle(node.clone())));

@@ -37,7 +37,8 @@ const MOVES_AGAIN: Duration = Duration::from_secs(1);
 const PLACE_CHECK: Duration = Duration::from_secs(1);
 
 /// Writes checkpoints of the directory's state: at the latest `every` after a change, and earlier
-/// after many changes. They continue until no rows are deferred, because their journal may have purged values.
+/// after many changes. They continue until no rows are deferred, because their journal may have
+/// purged values.
 pub(super) async fn make_checkpoints(
     store: Arc<DirectoryStore>,
     checkpoints: CheckpointWriter,
@@ -176,8 +177,8 @@ pub(super) async fn note_moves(
     }
 }
 
-/// Stops this server when it must not be a member of the cluster any more: it was removed, has lost data that it
-/// acknowledged, or has changes that the cluster lacks.
+/// Stops this server when it must not be a member of the cluster any more: it was removed, has lost
+/// data that it acknowledged, or has changes that the cluster lacks.
 pub(super) async fn watch_membership(
     own: Arc<OwnServerIdentityStore>,
     roll: Arc<ClusterMemberRegistry>,
@@ -196,7 +197,8 @@ pub(super) async fn watch_membership(
     fault.send_replace(Some(Fault::new("continuing as a member", why)));
 }
 
-/// Warns the admin if the cluster knows this server at other addresses than those in the server's configuration.
+/// Warns the admin if the cluster knows this server at other addresses than those in the server's
+/// configuration.
 fn tell_of_own(known: Option<&NamedServer>, configured: &NamedServer) {
     if let Some(known) = known.filter(|known| *known != configured) {
         let NamedServer {
@@ -214,8 +216,8 @@ fn tell_of_own(known: Option<&NamedServer>, configured: &NamedServer) {
     }
 }
 
-/// Reads the whole state of the directory from disk in small steps, again and again, to find damage. [`watch_state`]
-/// stops the server if there is any.
+/// Reads the whole state of the directory from disk in small steps, again and again, to find
+/// damage. [`watch_state`] stops the server if there is any.
 pub(super) async fn scrub(store: Arc<DirectoryStore>, threads: Arc<dyn Executor>) {
     let mut timer = interval(SCRUB_PAUSE);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);

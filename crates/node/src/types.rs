@@ -13,7 +13,8 @@ use tokio::time::Instant;
 use super::{metrics::Pick as _, snapshot::RaftSnapshotData};
 
 openraft::declare_raft_types!(
-    /// Configuration of `openraft`: at most one leader in a term, as in standard Raft, and the tokio runtime.
+    /// Configuration of `openraft`: at most one leader in a term, as in standard Raft, and the
+    /// tokio runtime.
     pub(crate) TypeConfig:
         D = EncodedLogCommand,
         R = AppliedLogEntryResult,

@@ -8,7 +8,8 @@ use crate::{
     OauthScopeSet, OidcIssuerUrl, ProofKey, USERINFO_PATH, claims::to_map, jwt::audiences, verify,
 };
 
-/// Content of an access token, without the data of its account. It is signed with its [`header_type`](Self::header_type).
+/// Content of an access token, without the data of its account. It is signed with its
+/// [`header_type`](Self::header_type).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OauthAccessTokenClaims {
     /// Client id of the app, machine or API that got the token.
@@ -113,8 +114,9 @@ impl OauthAccessTokenClaims {
         if self.key.is_some() { "DPoP" } else { "Bearer" }
     }
 
-    /// The type in the header. Programs that were set up for Keycloak refuse that of RFC 9068, so its format has the type of
-    /// ID tokens. The claim `typ`, which no ID token has, tells them apart.
+    /// The type in the header. Programs that were set up for Keycloak refuse that of RFC 9068, so
+    /// its format has the type of ID tokens. The claim `typ`, which no ID token has, tells them
+    /// apart.
     pub fn header_type(&self) -> &'static str {
         if self.keycloak.is_some() {
             ID_TOKEN_TYPE
@@ -241,8 +243,8 @@ impl OauthAccessTokenClaims {
         })
     }
 
-    /// Answer of the introspection endpoint for a valid access token, with the data of its account. For any other token,
-    /// the answer is `{"active": false}`.
+    /// Answer of the introspection endpoint for a valid access token, with the data of its account.
+    /// For any other token, the answer is `{"active": false}`.
     pub fn introspection(
         &self,
         issuer: &OidcIssuerUrl,

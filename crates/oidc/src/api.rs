@@ -17,7 +17,8 @@ pub(crate) const API_PARAMETERS: [ParameterSpec; 3] = [
 /// The API and the scopes that a request names. They may not exist.
 #[derive(Debug, Clone)]
 pub struct ApiRequest {
-    /// Values of `resource` and `audience`. The error is kept for later, because apps without APIs may send anything.
+    /// Values of `resource` and `audience`. The error is kept for later, because apps without APIs
+    /// may send anything.
     pub targets: Result<Vec<String>, OauthError>,
     /// All requested scopes, also those of OpenID Connect.
     pub scopes: Vec<String>,
@@ -65,6 +66,7 @@ pub struct ChosenApi {
     pub id: String,
     /// Scopes of the API. In a request, none stands for all that the user has.
     pub scopes: Vec<String>,
-    /// Whether the request named neither the API nor one of its scopes, so that the login also works without it.
+    /// Whether the request named neither the API nor one of its scopes, so that the login also
+    /// works without it.
     pub is_optional: bool,
 }

@@ -31,7 +31,8 @@ impl OidcAppRegistration {
         self.allows_path_wildcards && self.redirect_uris.iter().any(|base| is_below(base, url))
     }
 
-    /// Returns the requested scopes that the app can get. `offline_access` asks for a refresh token.
+    /// Returns the requested scopes that the app can get. `offline_access` asks for a refresh
+    /// token.
     pub fn possible_scopes(&self, requested: OauthScopeSet) -> OauthScopeSet {
         let is_possible =
             |scope: &OauthScope| self.may_refresh || *scope != OauthScope::OfflineAccess;

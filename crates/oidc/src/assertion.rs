@@ -35,7 +35,8 @@ pub struct SignedAssertion {
     claims: Map<String, Value>,
 }
 
-/// A client assertion with a valid signature and valid claims. The caller must make sure that it is used only once.
+/// A client assertion with a valid signature and valid claims. The caller must make sure that it is
+/// used only once.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct VerifiedAssertion {
@@ -119,8 +120,8 @@ impl SignedAssertion {
                 "Both iss and sub of the client_assertion must be the client id.",
             ));
         }
-        // Another server can name this one's token endpoint as its own, and replay here what a client sends to it. The
-        // issuer cannot be faked in this way (CVE-2025-27370).
+        // Another server can name this one's token endpoint as its own, and replay here what a
+        // client sends to it. The issuer cannot be faked in this way (CVE-2025-27370).
         let is_own = |audience: &Value| {
             let path = audience
                 .as_str()

@@ -107,7 +107,8 @@ pub struct AuthorizationRequest {
     pub max_age_s: Option<u64>,
     /// Username or email address for the login page.
     pub login_hint: Option<String>,
-    /// ID token of the user whom the app expects. It is not verified; see [`crate::IdTokenHintClaims`].
+    /// ID token of the user whom the app expects. It is not verified; see
+    /// [`crate::IdTokenHintClaims`].
     pub id_token_hint: Option<String>,
     /// Language tags in the order of preference.
     pub ui_locales: Vec<String>,
@@ -124,7 +125,8 @@ pub struct AuthorizationRequest {
     /// The key that must prove the redemption of the code (RFC 9449, section 10).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proof_key: Option<ProofKey>,
-    /// Additional fields of a SAML request. Its login takes the same steps, but ends in an assertion instead of a code.
+    /// Additional fields of a SAML request. Its login takes the same steps, but ends in an
+    /// assertion instead of a code.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub saml: Option<SamlLogin>,
 }
@@ -144,7 +146,8 @@ pub struct SamlLogin {
 }
 
 impl AuthorizationRequest {
-    /// A login by SAML whose response is posted to a registered consumer, together with the relay state.
+    /// A login by SAML whose response is posted to a registered consumer, together with the relay
+    /// state.
     pub fn of_saml(
         client_id: String,
         consumer: String,
@@ -174,7 +177,8 @@ impl AuthorizationRequest {
         }
     }
 
-    /// Whether the app's registration, which may have changed since the request arrived, still allows it.
+    /// Whether the app's registration, which may have changed since the request arrived, still
+    /// allows it.
     pub fn is_allowed_by(&self, app: &OidcAppRegistration) -> bool {
         let sent = &self.target.redirect_uri;
         let mut registered = app.redirect_uris.iter();
@@ -188,13 +192,15 @@ impl AuthorizationRequest {
         self.acr_values = vec![SECOND_FACTOR_ACR.to_owned()];
     }
 
-    /// Whether the app asks for a login with a second factor, and names no weaker one that it accepts too.
+    /// Whether the app asks for a login with a second factor, and names no weaker one that it
+    /// accepts too.
     pub fn wants_second_factor(&self) -> bool {
         let names = |acr| self.acr_values.iter().any(|value| value == acr);
         names(SECOND_FACTOR_ACR) && !names(PASSWORD_ACR)
     }
 
-    /// Whether the app asks for a recent login with a second factor (step-up), for which no remembered device counts.
+    /// Whether the app asks for a recent login with a second factor (step-up), for which no
+    /// remembered device counts.
     pub fn wants_fresh_second_factor(&self) -> bool {
         self.wants_recent_login() && self.wants_second_factor()
     }
@@ -254,7 +260,8 @@ pub enum NonRedirectableError {
 }
 
 impl NonRedirectableError {
-    /// A sentence for admins: the first difference between the redirect URI and the most similar registered one.
+    /// A sentence for admins: the first difference between the redirect URI and the most similar
+    /// registered one.
     pub fn difference(&self) -> Option<String> {
         match self {
             Self::UnregisteredRedirectUri { sent, closest } => closest
@@ -274,8 +281,8 @@ fn invalid(description: &str) -> OauthError {
 }
 
 impl OauthAuthorizationRequest {
-    /// Reads the parameters of a request. Only the client id is checked here, because the caller needs it to find the
-    /// app.
+    /// Reads the parameters of a request. Only the client id is checked here, because the caller
+    /// needs it to find the app.
     pub fn parse<'a>(
         pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
     ) -> Result<Self, NonRedirectableError> {
@@ -449,7 +456,8 @@ impl OauthAuthorizationRequest {
             is_acr_essential,
             levels: Vec::new(),
             code_challenge,
-            // A thumbprint of another kind cannot be of a key that proves anything here, and was always ignored.
+            // A thumbprint of another kind cannot be of a key that proves anything here, and was
+            // always ignored.
             proof_key: parameters
                 .get("dpop_jkt")
                 .ok()
@@ -532,8 +540,8 @@ impl OauthAuthorizationRequest {
     }
 }
 
-/// Authorization request that waits for the user to log in. The login page contains it in sealed form, so that any
-/// server can continue.
+/// Authorization request that waits for the user to log in. The login page contains it in sealed
+/// form, so that any server can continue.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PendingAuthorization {
     /// The app's validated authorization request.
@@ -552,8 +560,8 @@ impl PendingAuthorization {
         crate::code::seal_json(secret, Self::PURPOSE, salt, self)
     }
 
-    /// Decrypts a request of any age, because a login page may stay open for days. A stale request counts as an hour
-    /// old, so that no older login passes as one that was made for it.
+    /// Decrypts a request of any age, because a login page may stay open for days. A stale request
+    /// counts as an hour old, so that no older login passes as one that was made for it.
     pub fn open(
         secret: &ClusterSecret,
         text: &str,

@@ -40,7 +40,8 @@ pub(crate) const CLAIM_NAMES: [&str; 25] = [
 
 /// Value of the claim `acr` for a login that proves no more than the password.
 pub(crate) const PASSWORD_ACR: &str = "pwd";
-/// Value of the claim `acr` for a login with a second factor. The claim `amr` has the same value then.
+/// Value of the claim `acr` for a login with a second factor. The claim `amr` has the same value
+/// then.
 pub(crate) const SECOND_FACTOR_ACR: &str = "mfa";
 
 /// Data of a user, from which the claims for an app are chosen.
@@ -70,7 +71,8 @@ pub struct OidcUserClaims {
     pub updated_at: Option<u64>,
     /// Claims that an admin has chosen for the app, such as its roles. They need no scope.
     pub chosen: Map<String, Value>,
-    /// Claims that an admin has made of the others. They need no scope, and replace those with their names; `null` removes one.
+    /// Claims that an admin has made of the others. They need no scope, and replace those with
+    /// their names; `null` removes one.
     pub mapped: Map<String, Value>,
     /// Further data that the templates of the service name. They are no claims.
     pub sources: Map<String, Value>,
@@ -142,7 +144,8 @@ pub(crate) fn to_map(claims: Vec<(&str, Value)>) -> Map<String, Value> {
         .collect()
 }
 
-/// Content of an ID token, which tells an app who logged in. It is signed with the type [`ID_TOKEN_TYPE`].
+/// Content of an ID token, which tells an app who logged in. It is signed with the type
+/// [`ID_TOKEN_TYPE`].
 #[derive(Debug, Clone)]
 pub struct IdTokenClaims<'a> {
     /// Client id of the app.

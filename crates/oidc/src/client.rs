@@ -39,7 +39,8 @@ pub struct OauthClientCredentials {
     pub client_id: String,
     /// Client secret, which public apps do not have.
     pub secret: Option<SecretFromOauthClient>,
-    /// The secret of a `Basic` header before percent-decoding, if that has changed it. Either may be the right one.
+    /// The secret of a `Basic` header before percent-decoding, if that has changed it. Either may
+    /// be the right one.
     pub verbatim_secret: Option<SecretFromOauthClient>,
     /// A JWT that the app has signed, in place of a secret.
     pub assertion: Option<ClientAssertion>,
@@ -50,8 +51,8 @@ fn invalid_client(description: &str) -> OauthError {
 }
 
 impl OauthClientCredentials {
-    /// Reads the credentials from the header `Authorization` or from the form of a request, but not from both (RFC
-    /// 6749, section 2.3).
+    /// Reads the credentials from the header `Authorization` or from the form of a request, but not
+    /// from both (RFC 6749, section 2.3).
     pub(crate) fn parse(
         authorization_header: Option<&str>,
         form: &OauthRequestParameters,

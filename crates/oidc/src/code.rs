@@ -11,8 +11,8 @@ use crate::{
     ProofKey, SecretFromOauthClient,
 };
 
-/// SHA-256 digest of a verifier that only the app knows (PKCE, RFC 7636). Only an app that has the verifier can redeem
-/// the code.
+/// SHA-256 digest of a verifier that only the app knows (PKCE, RFC 7636). Only an app that has the
+/// verifier can redeem the code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct PkceCodeChallenge([u8; 32]);
@@ -125,7 +125,8 @@ impl AuthorizationCode {
     pub const LIFETIME_MS: u64 = 60 * 1_000;
     const PURPOSE: &str = "authorization code";
 
-    /// Creates the code for a request, with all requested scopes of OpenID Connect, and without an API.
+    /// Creates the code for a request, with all requested scopes of OpenID Connect, and without an
+    /// API.
     pub fn new(
         request: &AuthorizationRequest,
         request_id: [u8; 16],

@@ -1,4 +1,5 @@
-//! Login on devices without a browser (RFC 8628): the device shows a code, which a user types on another device.
+//! Login on devices without a browser (RFC 8628): the device shows a code, which a user types on
+//! another device.
 
 use serde_json::{Value, json};
 
@@ -31,7 +32,8 @@ impl DeviceLoginUserCode {
         Self(letters.take(CODE_LETTERS).collect())
     }
 
-    /// Parses what a user typed: in upper or lower case, with spaces and hyphens anywhere or nowhere.
+    /// Parses what a user typed: in upper or lower case, with spaces and hyphens anywhere or
+    /// nowhere.
     pub fn parse(text: &str) -> Result<Self, InvalidDeviceLoginUserCode> {
         let is_separator =
             |character: char| character.is_whitespace() || "-–—‐‑−".contains(character);

@@ -12,8 +12,9 @@ use crate::{
     },
 };
 
-/// Discovery document of an issuer, from which apps configure themselves. It is the same for OpenID Connect and RFC
-/// 8414, so it is complete at both paths. It lists only those signing algorithms for which there is a public key.
+/// Discovery document of an issuer, from which apps configure themselves. It is the same for OpenID
+/// Connect and RFC 8414, so it is complete at both paths. It lists only those signing algorithms
+/// for which there is a public key.
 pub fn discovery(issuer: &OidcIssuerUrl, keys: &[JwtVerificationKey]) -> Value {
     let has_key =
         |algorithm: &JwtSigningAlgorithm| keys.iter().any(|key| key.algorithm() == *algorithm);

@@ -1,6 +1,8 @@
-//! Proofs of possession (DPoP, RFC 9449): a client signs each request with the key to which its tokens are bound.
+//! Proofs of possession (DPoP, RFC 9449): a client signs each request with the key to which its
+//! tokens are bound.
 //!
-//! No server remembers a proof. So whoever has a whole request can repeat it for a minute, but make no other.
+//! No server remembers a proof. So whoever has a whole request can repeat it for a minute, but make
+//! no other.
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
@@ -41,7 +43,8 @@ impl ProofKey {
         &self.0
     }
 
-    /// Verifies the values of the header `DPoP` (RFC 9449, section 4.3). Returns `None` if there are none.
+    /// Verifies the values of the header `DPoP` (RFC 9449, section 4.3). Returns `None` if there
+    /// are none.
     pub fn verify(
         headers: &[&[u8]],
         issuer: &OidcIssuerUrl,

@@ -80,12 +80,14 @@ pub struct OauthError {
     /// Whether the request had no access token. If so, `WWW-Authenticate` must have no error code
     /// (RFC 6750, section 3.1).
     lacks_token: bool,
-    /// Whether the request has presented a token that is bound to a key, or has claimed to (RFC 9449, section 7.1).
+    /// Whether the request has presented a token that is bound to a key, or has claimed to (RFC
+    /// 9449, section 7.1).
     is_about_dpop: bool,
 }
 
 impl OauthError {
-    /// Creates an error. Characters that RFC 6749 forbids in descriptions are replaced, and long descriptions are cut.
+    /// Creates an error. Characters that RFC 6749 forbids in descriptions are replaced, and long
+    /// descriptions are cut.
     pub fn new(code: OauthErrorCode, description: &str) -> Self {
         let allowed = |character| match character {
             '"' => '\'',
@@ -130,7 +132,8 @@ impl OauthError {
         &self.description
     }
 
-    /// HTTP status of the response at endpoints that apps call. Errors at the authorization endpoint are redirects.
+    /// HTTP status of the response at endpoints that apps call. Errors at the authorization
+    /// endpoint are redirects.
     pub fn status(&self) -> u16 {
         use OauthErrorCode as Code;
         match self.code {

@@ -1,4 +1,5 @@
-//! Fuzz target `sso_requests`: everything that browsers, apps, machines and providers send for single sign-on.
+//! Fuzz target `sso_requests`: everything that browsers, apps, machines and providers send for
+//! single sign-on.
 
 use std::sync::LazyLock;
 
@@ -122,7 +123,8 @@ fn app() -> OidcAppRegistration {
     }
 }
 
-/// Checks that the browser is sent to a registered address, and that the address fits into a header.
+/// Checks that the browser is sent to a registered address, and that the address fits into a
+/// header.
 fn check_target(target: &OauthRedirectTarget) {
     let is_registered = |uri: &&str| redirect_uri_matches(uri, &target.redirect_uri);
     assert!(REDIRECT_URIS.iter().any(is_registered), "{target:?}");
@@ -220,7 +222,8 @@ fn assertion_form(assertion: &str) -> String {
     )
 }
 
-/// Checks that a signed client assertion is accepted only for this issuer, from its client, and for about an hour.
+/// Checks that a signed client assertion is accepted only for this issuer, from its client, and for
+/// about an hour.
 fn check_assertion(header: &str, claims: &str) {
     let form = assertion_form(&sign(header, claims));
     let Ok(request) = OauthTokenRequest::parse(None, form_urlencoded::parse(form.as_bytes()))
@@ -272,7 +275,8 @@ fn check_proof(header: &str, claims: &str) {
     );
 }
 
-/// Checks that a pushed request comes back from its `request_uri` as it went in, and that no other text is one.
+/// Checks that a pushed request comes back from its `request_uri` as it went in, and that no other
+/// text is one.
 fn check_pushed_request(form: &str) {
     let secret = ClusterSecret::new([7; 32]);
     assert_eq!(PushedRequest::open(&secret, form), None);
@@ -310,7 +314,8 @@ fn verify_access_token(claims: &str) -> Option<OauthAccessTokenClaims> {
     OauthAccessTokenClaims::verify(&token, &issuer(), &[KEY.public().clone()]).ok()
 }
 
-/// Checks that the claims of an accepted access token are of this issuer, and mean the same when they are signed again.
+/// Checks that the claims of an accepted access token are of this issuer, and mean the same when
+/// they are signed again.
 fn check_access_token(claims: &str) {
     let Some(token) = verify_access_token(claims) else {
         return;
@@ -353,7 +358,8 @@ fn check_registration(body: &[u8]) {
     }
 }
 
-/// Checks that an accepted `SubjectPublicKeyInfo` is a well-formed key, which does not verify a made-up signature.
+/// Checks that an accepted `SubjectPublicKeyInfo` is a well-formed key, which does not verify a
+/// made-up signature.
 fn check_client_key(der: &[u8]) {
     if let Some(key) = JwtVerificationKey::from_spki(&BASE64_STANDARD.encode(der)) {
         assert!(!key.verifies(b"message", &[7; 64]) && !key.verifies(b"message", &[7; 256]));

@@ -20,7 +20,8 @@ pub const REGISTER_PATH: &str = "/oauth2/register";
 pub const LOGOUT_PATH: &str = "/oauth2/logout";
 /// Path at which a device without a browser asks for a code (RFC 8628).
 pub const DEVICE_PATH: &str = "/oauth2/device";
-/// Path of the page at which a user types the code that a device shows. It is short, because users type it too.
+/// Path of the page at which a user types the code that a device shows. It is short, because users
+/// type it too.
 pub const DEVICE_PAGE_PATH: &str = "/device";
 /// Path of the discovery document by OpenID Connect.
 pub const OPENID_CONFIGURATION_PATH: &str = "/.well-known/openid-configuration";
@@ -30,8 +31,9 @@ pub const OAUTH_METADATA_PATH: &str = "/.well-known/oauth-authorization-server";
 /// Longest host name in DNS, in bytes.
 const HOST_BYTES_MAX: usize = 253;
 
-/// Address that names the identity server to apps, such as `https://id.example.org`. It has a host in lower case and
-/// possibly a port, and nothing after them. Apps compare it as text, so each address has one valid spelling only.
+/// Address that names the identity server to apps, such as `https://id.example.org`. It has a host
+/// in lower case and possibly a port, and nothing after them. Apps compare it as text, so each
+/// address has one valid spelling only.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OidcIssuerUrl {
     url: String,

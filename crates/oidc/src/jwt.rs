@@ -40,8 +40,8 @@ fn encode_json(value: &impl Serialize) -> String {
 }
 
 impl JwtSigningKey {
-    /// Signs claims as a JWT. The type is one of [`ID_TOKEN_TYPE`], [`ACCESS_TOKEN_TYPE`] and [`LOGOUT_TOKEN_TYPE`], so
-    /// that a token cannot be used for another purpose.
+    /// Signs claims as a JWT. The type is one of [`ID_TOKEN_TYPE`], [`ACCESS_TOKEN_TYPE`] and
+    /// [`LOGOUT_TOKEN_TYPE`], so that a token cannot be used for another purpose.
     pub fn sign(&self, typ: &str, claims: &impl Serialize) -> String {
         let public = self.public();
         let header = OutgoingJwtHeader {
@@ -96,7 +96,8 @@ impl<'a> Jwt<'a> {
         self.header.kid.as_deref()
     }
 
-    /// Whether `verifies` accepts the signed text and its signature, and the header has no critical extension.
+    /// Whether `verifies` accepts the signed text and its signature, and the header has no critical
+    /// extension.
     pub(crate) fn passes(&self, verifies: impl FnOnce(&[u8], &[u8]) -> bool) -> bool {
         self.header.crit.is_none() && verifies(self.signed.as_bytes(), &self.signature)
     }
@@ -124,7 +125,8 @@ fn decode(part: &str) -> Option<Vec<u8>> {
     BASE64_URL_SAFE_NO_PAD.decode(part).ok()
 }
 
-/// Verifies the signature and type of a JWT of this issuer, and returns its claims. They may have expired.
+/// Verifies the signature and type of a JWT of this issuer, and returns its claims. They may have
+/// expired.
 pub fn verify(text: &str, typ: &str, keys: &[JwtVerificationKey]) -> Option<Map<String, Value>> {
     let jwt = Jwt::split(text)?;
     let key = keys.iter().find(|key| Some(key.id()) == jwt.key_id())?;

@@ -81,16 +81,17 @@ impl TryRng for RustCryptoRngAdapter<'_> {
 
 impl TryCryptoRng for RustCryptoRngAdapter<'_> {}
 
-/// Generates a private key in PKCS#8 form. `fill` must fill its argument with new random bytes at each call. An RSA key
-/// takes up to some seconds of processor time.
+/// Generates a private key in PKCS#8 form. `fill` must fill its argument with new random bytes at
+/// each call. An RSA key takes up to some seconds of processor time.
 pub fn generate_key(
     algorithm: JwtSigningAlgorithm,
     fill: &mut dyn FnMut(&mut [u8]),
 ) -> Zeroizing<Vec<u8>> {
     let mut random = RustCryptoRngAdapter(fill);
     let document = match algorithm {
-        // `ring` cannot generate RSA keys. The crate `rsa` must not be used for anything else: its signatures and
-        // decryption once leaked keys by their timing (RUSTSEC-2023-0071), so `ring` signs.
+        // `ring` cannot generate RSA keys. The crate `rsa` must not be used for anything else: its
+        // signatures and decryption once leaked keys by their timing (RUSTSEC-2023-0071), so `ring`
+        // signs.
         JwtSigningAlgorithm::Rs256 => rsa::PrivateKey::new(&mut random, RSA_BITS)
             .and_then(|key| Ok(key.to_pkcs8_der()?))
             .expect("random primes make a valid key"),
@@ -112,12 +113,13 @@ enum PrivateKey {
 pub enum SignatureNonces {
     /// The operating system, from which `ring` draws them.
     Random,
-    /// The key and the message (RFC 6979), so that a simulation repeats. The crate `p256` signs, several times more slowly.
+    /// The key and the message (RFC 6979), so that a simulation repeats. The crate `p256` signs,
+    /// several times more slowly.
     Repeatable,
 }
 
-/// Private key that signs tokens. Its `Debug` output contains the id of its public key only. `ring` does not wipe it from
-/// memory after use.
+/// Private key that signs tokens. Its `Debug` output contains the id of its public key only. `ring`
+/// does not wipe it from memory after use.
 pub struct JwtSigningKey {
     private: PrivateKey,
     public: JwtVerificationKey,
@@ -277,7 +279,8 @@ impl JwtVerificationKey {
         }
     }
 
-    /// Reads the base64 of a `SubjectPublicKeyInfo`. Returns `None` unless it is a key of RSA or P-256.
+    /// Reads the base64 of a `SubjectPublicKeyInfo`. Returns `None` unless it is a key of RSA or
+    /// P-256.
     pub fn from_spki(base64: &str) -> Option<Self> {
         let der = BASE64_STANDARD.decode(base64).ok()?;
         if let Ok(key) = p256::ecdsa::VerifyingKey::from_public_key_der(&der) {
@@ -320,8 +323,8 @@ impl JwtVerificationKey {
         jwk
     }
 
-    /// Compact form for storage: a byte for the algorithm, and then the point of a P-256 key; or the length of the
-    /// exponent, the exponent and the modulus of an RSA key.
+    /// Compact form for storage: a byte for the algorithm, and then the point of a P-256 key; or
+    /// the length of the exponent, the exponent and the modulus of an RSA key.
     pub fn to_bytes(&self) -> Vec<u8> {
         match &self.key {
             PublicKey::Rsa { modulus, exponent } => {

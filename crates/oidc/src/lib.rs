@@ -1,17 +1,20 @@
-//! The protocol core of single sign-on: OpenID Connect and OAuth 2 as pure functions without I/O, clock or randomness.
-//! Times and random bytes are arguments, except for the [nonces of signatures](SignatureNonces).
+//! The protocol core of single sign-on: OpenID Connect and OAuth 2 as pure functions without I/O,
+//! clock or randomness. Times and random bytes are arguments, except for the [nonces of
+//! signatures](SignatureNonces).
 //!
 //! A login at an app has these steps:
 //!
-//! 1. [`OauthAuthorizationRequest::parse`] and [`OauthAuthorizationRequest::check`] read the request that a browser brings from
-//!    the app. While the user logs in, the request is part of the login page as a sealed [`PendingAuthorization`].
-//! 2. [`AuthorizationCode::seal`] encrypts the result of the login into a code, and [`OauthRedirectTarget::success`] sends
-//!    it to the app.
-//! 3. [`OauthTokenRequest::parse`], [`AuthorizationCode::open`] and [`AuthorizationCode::check_redemption`] accept the code
-//!    from the app. [`IdTokenClaims`] and [`OauthAccessTokenClaims`] have the claims that [`JwtSigningKey::sign`] signs.
+//! 1. [`OauthAuthorizationRequest::parse`] and [`OauthAuthorizationRequest::check`] read the
+//!    request that a browser brings from the app. While the user logs in, the request is part of
+//!    the login page as a sealed [`PendingAuthorization`].
+//! 2. [`AuthorizationCode::seal`] encrypts the result of the login into a code, and
+//!    [`OauthRedirectTarget::success`] sends it to the app.
+//! 3. [`OauthTokenRequest::parse`], [`AuthorizationCode::open`] and
+//!    [`AuthorizationCode::check_redemption`] accept the code from the app. [`IdTokenClaims`] and
+//!    [`OauthAccessTokenClaims`] have the claims that [`JwtSigningKey::sign`] signs.
 //!
-//! Requests and codes are encrypted with the [`ClusterSecret`], which every server has. So any server can continue a
-//! login that another one started, and nothing is stored for it.
+//! Requests and codes are encrypted with the [`ClusterSecret`], which every server has. So any
+//! server can continue a login that another one started, and nothing is stored for it.
 //!
 //! [`provider`] has the opposite role: Quorid as the client of another provider.
 

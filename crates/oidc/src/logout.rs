@@ -20,8 +20,8 @@ const LOGOUT_TOKEN_LIFETIME_MS: u64 = 2 * 60 * 1_000;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct OidcLogoutRequest {
-    /// ID token of the user to log out. It is not verified; see [`crate::IdTokenHintClaims`]. Without it,
-    /// the user must confirm the logout.
+    /// ID token of the user to log out. It is not verified; see [`crate::IdTokenHintClaims`].
+    /// Without it, the user must confirm the logout.
     pub id_token_hint: Option<String>,
     /// The app's hint about who is logging out, such as a username.
     pub logout_hint: Option<String>,
@@ -81,7 +81,8 @@ impl OidcLogoutRequest {
 }
 
 /// Claims of a back-channel logout for one app (back-channel logout). They are signed with the type
-/// [`crate::LOGOUT_TOKEN_TYPE`]. The id must be unique. Without a subject, the session alone names the login.
+/// [`crate::LOGOUT_TOKEN_TYPE`]. The id must be unique. Without a subject, the session alone names
+/// the login.
 pub fn logout_token_claims(
     issuer: &OidcIssuerUrl,
     client_id: &str,

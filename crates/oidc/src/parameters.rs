@@ -6,7 +6,8 @@ use zeroize::Zeroizing;
 
 use crate::{OauthError, OauthErrorCode, SecretFromOauthClient};
 
-/// Longest token, code or `id_token_hint` in bytes. An ID token contains the names of all groups of a user.
+/// Longest token, code or `id_token_hint` in bytes. An ID token contains the names of all groups of
+/// a user.
 pub(crate) const TOKEN_BYTES_MAX: usize = 32 * 1024;
 /// Longest address in bytes.
 pub(crate) const URI_BYTES_MAX: usize = 2048;
@@ -66,7 +67,8 @@ impl OauthRequestParameters {
         read
     }
 
-    /// Value of a parameter, `None` if the request does not have it, or the error `invalid_request`.
+    /// Value of a parameter, `None` if the request does not have it, or the error
+    /// `invalid_request`.
     pub(crate) fn get(&self, name: &str) -> Result<Option<&str>, OauthError> {
         self.all(name).next().transpose()
     }

@@ -1,9 +1,12 @@
-//! Quorid as the client of another provider: the messages of a login there, and the verification of its tokens.
+//! Quorid as the client of another provider: the messages of a login there, and the verification of
+//! its tokens.
 //!
 //! 1. [`Metadata`] and [`KeySet`] describe the provider.
-//! 2. [`Login::authorization_url`] sends the browser there, and [`Login::code`] reads what it brings back.
+//! 2. [`Login::authorization_url`] sends the browser there, and [`Login::code`] reads what it
+//!    brings back.
 //! 3. [`Login::token_request`] redeems the code, and [`Login::verify`] checks the ID token.
-//! 4. [`Identity`] has the user's claims. GitHub has no ID token, so [`github`] makes them from its API.
+//! 4. [`Identity`] has the user's claims. GitHub has no ID token, so [`github`] makes them from its
+//!    API.
 
 #[cfg(any(test, feature = "fuzzing"))]
 pub(crate) mod fuzzing;
@@ -39,15 +42,16 @@ pub type Claims = Map<String, Value>;
 /// Longest text of a provider that a message quotes, in characters.
 const QUOTED_CHARS_MAX: usize = 200;
 
-/// Characters that are encoded in Basic credentials (RFC 6749, section 2.3.1). Some providers do not decode them, so as few
-/// as possible.
+/// Characters that are encoded in Basic credentials (RFC 6749, section 2.3.1). Some providers do
+/// not decode them, so as few as possible.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'.')
     .remove(b'_')
     .remove(b'~');
 
-/// Reason why a provider's answer is refused. The messages tell an admin what to change, and have no secret.
+/// Reason why a provider's answer is refused. The messages tell an admin what to change, and have
+/// no secret.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// No known key verifies the token. The provider may have a new one.

@@ -1,6 +1,8 @@
-//! Pushed authorization requests (RFC 9126): an app sends its request itself, and the browser carries only a reference.
+//! Pushed authorization requests (RFC 9126): an app sends its request itself, and the browser
+//! carries only a reference.
 //!
-//! The reference is the checked request, encrypted. So any server can continue it, and only its use is stored.
+//! The reference is the checked request, encrypted. So any server can continue it, and only its use
+//! is stored.
 
 use std::borrow::Cow;
 
@@ -28,7 +30,8 @@ pub struct PushedSubmission {
 }
 
 impl PushedSubmission {
-    /// Parses a request. The header is that of `Authorization`; the pairs are the fields of the form in the body.
+    /// Parses a request. The header is that of `Authorization`; the pairs are the fields of the
+    /// form in the body.
     pub fn parse<'a>(
         authorization_header: Option<&str>,
         form: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,

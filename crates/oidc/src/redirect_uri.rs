@@ -143,8 +143,8 @@ impl<'a> UriParts<'a> {
     }
 }
 
-/// A sentence for users who set up an app: the first difference between a registered address and the one that the app
-/// sent.
+/// A sentence for users who set up an app: the first difference between a registered address and
+/// the one that the app sent.
 pub fn first_difference(registered: &str, sent: &str) -> String {
     let (ours, theirs) = (UriParts::split(registered), UriParts::split(sent));
     let port = |port: Option<&str>| match port {

@@ -1,4 +1,5 @@
-//! Dynamic client registration (RFC 7591). It creates no app, but hands out one that an admin has prepared.
+//! Dynamic client registration (RFC 7591). It creates no app, but hands out one that an admin has
+//! prepared.
 
 use serde::Deserialize;
 use serde_json::{Value, json};

@@ -17,7 +17,8 @@ const UNSAFE_IN_HEADER: &AsciiSet = &CONTROLS.add(b' ');
 pub enum OauthResponseMode {
     /// The authorization response is in the query string of a redirect.
     Query,
-    /// The answer is the fragment of the redirect, which the browser does not send to the server of the app.
+    /// The answer is the fragment of the redirect, which the browser does not send to the server of
+    /// the app.
     Fragment,
     /// The authorization response is in an HTML form that the browser posts to the app.
     FormPost,
@@ -130,10 +131,11 @@ impl OauthRedirectTarget {
     }
 }
 
-/// Appends form-encoded fields to an address, after `?` or `#`. A query that the address already has stays.
+/// Appends form-encoded fields to an address, after `?` or `#`. A query that the address already
+/// has stays.
 pub(crate) fn append(uri: &str, separator: char, fields: &[(&'static str, String)]) -> String {
-    // A redirect address has no fragment (RFC 6749, section 3.1.2). One that was registered regardless would hide the
-    // fields from the app.
+    // A redirect address has no fragment (RFC 6749, section 3.1.2). One that was registered
+    // regardless would hide the fields from the app.
     let uri = uri.split('#').next().unwrap_or_default();
     let mut location = utf8_percent_encode(uri, UNSAFE_IN_HEADER).to_string();
     if fields.is_empty() {

@@ -1,4 +1,5 @@
-//! The secret that all servers of a cluster share, and encryption with keys that are derived from it.
+//! The secret that all servers of a cluster share, and encryption with keys that are derived from
+//! it.
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use ring::{
@@ -9,12 +10,12 @@ use zeroize::Zeroizing;
 
 const SALT_BYTES: usize = 32;
 const TAG_BYTES: usize = 16;
-/// Longest sealed text that is decrypted, in bytes. Authorization requests are the longest ones: with an ID token, and
-/// with control characters that JSON escapes, they have up to 100 KiB.
+/// Longest sealed text that is decrypted, in bytes. Authorization requests are the longest ones:
+/// with an ID token, and with control characters that JSON escapes, they have up to 100 KiB.
 const SEALED_TEXT_BYTES_MAX: usize = 256 * 1024;
 
-/// Secret of 32 random bytes that every server of a cluster has. It is wiped from memory after use, and its `Debug`
-/// output does not contain it.
+/// Secret of 32 random bytes that every server of a cluster has. It is wiped from memory after use,
+/// and its `Debug` output does not contain it.
 #[derive(Clone)]
 pub struct ClusterSecret(Zeroizing<[u8; 32]>);
 
@@ -39,26 +40,27 @@ impl ClusterSecret {
         &self.0
     }
 
-    /// Identifier of the secret that does not reveal it. Servers compare fingerprints to find out whether they have the
-    /// same secret.
+    /// Identifier of the secret that does not reveal it. Servers compare fingerprints to find out
+    /// whether they have the same secret.
     pub fn fingerprint(&self) -> [u8; 16] {
         let mac = self.mac(DerivedKeyPurpose::Fingerprint, &[]);
         std::array::from_fn(|byte| mac[byte])
     }
 
-    /// Derives 32 secret bytes from a purpose and an input. The same arguments always give the same bytes.
+    /// Derives 32 secret bytes from a purpose and an input. The same arguments always give the same
+    /// bytes.
     pub fn derive(&self, purpose: &str, input: &[u8]) -> Zeroizing<[u8; 32]> {
         self.mac(DerivedKeyPurpose::Derivation, &[purpose.as_bytes(), input])
     }
 
-    /// Encrypts a content into a text of letters, digits, `-` and `_`, which [`Self::open`] reads with the same
-    /// purpose. The salt should be random; see [`Self::wrap`].
+    /// Encrypts a content into a text of letters, digits, `-` and `_`, which [`Self::open`] reads
+    /// with the same purpose. The salt should be random; see [`Self::wrap`].
     pub fn seal(&self, purpose: &str, salt: [u8; 32], content: &[u8]) -> String {
         BASE64_URL_SAFE_NO_PAD.encode(self.wrap(purpose, salt, content))
     }
 
-    /// Decrypts a text of [`Self::seal`]. Returns `None` if the text was changed, or was encrypted for another purpose
-    /// or with another secret.
+    /// Decrypts a text of [`Self::seal`]. Returns `None` if the text was changed, or was encrypted
+    /// for another purpose or with another secret.
     pub fn open(&self, purpose: &str, text: &str) -> Option<Zeroizing<Vec<u8>>> {
         if text.len() > SEALED_TEXT_BYTES_MAX {
             return None;
@@ -66,10 +68,11 @@ impl ClusterSecret {
         self.unwrap_bytes(purpose, &BASE64_URL_SAFE_NO_PAD.decode(text).ok()?)
     }
 
-    /// Encrypts a content, such as a private key, into bytes that [`Self::unwrap_bytes`] reads with the same purpose.
+    /// Encrypts a content, such as a private key, into bytes that [`Self::unwrap_bytes`] reads with
+    /// the same purpose.
     ///
-    /// The same salt and content give the same bytes. A salt that repeats with another content is safe, because each
-    /// message has a key that depends on the content too.
+    /// The same salt and content give the same bytes. A salt that repeats with another content is
+    /// safe, because each message has a key that depends on the content too.
     pub fn wrap(&self, purpose: &str, salt: [u8; 32], content: &[u8]) -> Vec<u8> {
         let salt = self.mac(
             DerivedKeyPurpose::Salt,
@@ -86,8 +89,8 @@ impl ClusterSecret {
         bytes
     }
 
-    /// Decrypts the bytes of [`Self::wrap`]. Returns `None` if they were changed, or were encrypted for another purpose
-    /// or with another secret.
+    /// Decrypts the bytes of [`Self::wrap`]. Returns `None` if they were changed, or were encrypted
+    /// for another purpose or with another secret.
     pub fn unwrap_bytes(&self, purpose: &str, bytes: &[u8]) -> Option<Zeroizing<Vec<u8>>> {
         let (salt, encrypted) = bytes.split_at_checked(SALT_BYTES)?;
         let mut content = Zeroizing::new(encrypted.to_vec());

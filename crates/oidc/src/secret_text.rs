@@ -1,7 +1,7 @@
 use zeroize::Zeroizing;
 
-/// Text of a secret that a client sent, such as a client secret, a code or a token. It is wiped from memory after use,
-/// and its `Debug` output does not contain it.
+/// Text of a secret that a client sent, such as a client secret, a code or a token. It is wiped
+/// from memory after use, and its `Debug` output does not contain it.
 #[derive(Clone)]
 pub struct SecretFromOauthClient(Zeroizing<String>);
 

@@ -1,4 +1,5 @@
-//! Requests that apps send to the server themselves: for tokens, introspection, revocation, user data and devices.
+//! Requests that apps send to the server themselves: for tokens, introspection, revocation, user
+//! data and devices.
 
 use std::borrow::Cow;
 
@@ -105,7 +106,8 @@ impl OauthGrantToRedeem {
     }
 }
 
-/// Reads the `known` parameters of a form, and those with which the app authenticates and chooses an API.
+/// Reads the `known` parameters of a form, and those with which the app authenticates and chooses
+/// an API.
 fn read_form<'a>(
     pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
     known: &[ParameterSpec],
@@ -117,7 +119,8 @@ fn read_form<'a>(
 }
 
 impl OauthTokenRequest {
-    /// Parses a request. The header is that of `Authorization`; the pairs are the fields of the form in the body.
+    /// Parses a request. The header is that of `Authorization`; the pairs are the fields of the
+    /// form in the body.
     pub fn parse<'a>(
         authorization_header: Option<&str>,
         form: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
@@ -180,8 +183,9 @@ pub struct TokenSubmission {
 }
 
 impl TokenSubmission {
-    /// Parses a request. The header is that of `Authorization`; the pairs are the fields of the form in the body. The
-    /// type of a token is visible in the token itself, so `token_type_hint` is ignored.
+    /// Parses a request. The header is that of `Authorization`; the pairs are the fields of the
+    /// form in the body. The type of a token is visible in the token itself, so `token_type_hint`
+    /// is ignored.
     pub fn parse<'a>(
         authorization_header: Option<&str>,
         form: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
@@ -206,7 +210,8 @@ pub struct DeviceAuthorizationRequest {
 }
 
 impl DeviceAuthorizationRequest {
-    /// Parses a request. The header is that of `Authorization`; the pairs are the fields of the form in the body.
+    /// Parses a request. The header is that of `Authorization`; the pairs are the fields of the
+    /// form in the body.
     pub fn parse<'a>(
         authorization_header: Option<&str>,
         form: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
@@ -219,8 +224,8 @@ impl DeviceAuthorizationRequest {
     }
 }
 
-/// Reads the access token of a request for user data, from the header `Authorization` or the form field `access_token`
-/// (RFC 6750). The form is empty for a GET request.
+/// Reads the access token of a request for user data, from the header `Authorization` or the form
+/// field `access_token` (RFC 6750). The form is empty for a GET request.
 pub fn bearer_token<'a>(
     authorization_header: Option<&str>,
     form: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
@@ -247,7 +252,8 @@ pub fn bearer_token<'a>(
     }
 }
 
-/// Reads an access token that the header `Authorization` presents with a proof (RFC 9449, section 7.1).
+/// Reads an access token that the header `Authorization` presents with a proof (RFC 9449, section
+/// 7.1).
 pub fn dpop_token(authorization_header: Option<&str>) -> Option<SecretFromOauthClient> {
     let (scheme, token) = authorization_header?.trim().split_once(' ')?;
     scheme

@@ -129,7 +129,8 @@ impl EmailError {
         }
     }
 
-    /// Whether the password, the token or the client's secret was refused. Further attempts can lock the mailbox.
+    /// Whether the password, the token or the client's secret was refused. Further attempts can
+    /// lock the mailbox.
     fn is_login_refused(&self) -> bool {
         matches!(
             self,
@@ -190,7 +191,8 @@ impl EmailClient {
         Language::find(locale).unwrap_or(self.settings.language)
     }
 
-    /// Returns the site's present branding. Without single sign-on, emails call the site by the name of their sender.
+    /// Returns the site's present branding. Without single sign-on, emails call the site by the
+    /// name of their sender.
     #[must_use]
     pub fn brand(&self, service: &DirectoryService) -> Brand {
         if let Ok(SsoAvailability::Ready(sso)) = service.sso().availability() {
@@ -264,7 +266,8 @@ pub fn utc(time: Time) -> jiff::civil::DateTime {
     jiff::tz::Offset::UTC.to_datetime(time)
 }
 
-/// Converts an international domain to its form with `xn--`, for which an SMTP server needs no SMTPUTF8 (RFC 6531, 3.2).
+/// Converts an international domain to its form with `xn--`, for which an SMTP server needs no
+/// SMTPUTF8 (RFC 6531, 3.2).
 fn with_ascii_domain(address: &Address) -> Result<Address, AddressError> {
     if address.domain().is_ascii() {
         return Ok(address.clone());

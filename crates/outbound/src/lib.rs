@@ -1,5 +1,5 @@
-//! Messages that a Quorid server sends on its own initiative: email to users, requests to apps, backups to a bucket,
-//! and ACME orders.
+//! Messages that a Quorid server sends on its own initiative: email to users, requests to apps,
+//! backups to a bucket, and ACME orders.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -21,7 +21,8 @@ fn one_line(text: &str) -> String {
     text.replace(is_break, " ")
 }
 
-/// Makes one short line of another program's error. It may quote a secret, which must be neither stored nor logged.
+/// Makes one short line of another program's error. It may quote a secret, which must be neither
+/// stored nor logged.
 fn reason(error: &str, secret: &str) -> String {
     let line = if secret.is_empty() {
         one_line(error)

@@ -1,11 +1,11 @@
 //! Tells apps that a session has ended (OpenID Connect Back-Channel Logout).
 //!
-//! Pending back-channel logouts are part of the replicated state. The Raft leader sends them, and the
-//! next leader continues after a failover, so an app may get a notice twice but a failover loses
-//! none.
+//! Pending back-channel logouts are part of the replicated state. The Raft leader sends them, and
+//! the next leader continues after a failover, so an app may get a notice twice but a failover
+//! loses none.
 //!
-//! Each app has its own task and its own position among its notices. So an app that is down delays no other, and a
-//! notice that it always refuses delays its others by one pause.
+//! Each app has its own task and its own position among its notices. So an app that is down delays
+//! no other, and a notice that it always refuses delays its others by one pause.
 
 use std::{
     collections::BTreeMap,
@@ -127,7 +127,8 @@ impl BackchannelLogoutSender {
         }
     }
 
-    /// Sends notices to one app, as long as it accepts some. After a failure, it returns only after a pause.
+    /// Sends notices to one app, as long as it accepts some. After a failure, it returns only after
+    /// a pause.
     async fn deliver(
         self: Arc<Self>,
         notices: Vec<BackchannelLogout>,
@@ -177,7 +178,8 @@ impl BackchannelLogoutSender {
         progress
     }
 
-    /// Sends notices at the same time. Returns the keys of those that need no retry, and one of the others.
+    /// Sends notices at the same time. Returns the keys of those that need no retry, and one of the
+    /// others.
     async fn send_all(
         &self,
         service: &DirectoryService,
@@ -205,8 +207,8 @@ impl BackchannelLogoutSender {
                     );
                     done.push(key(&notice.notice));
                 }
-                // The app rejects the notice, for example for an unknown session. One that has cached the former keys
-                // will accept it later.
+                // The app rejects the notice, for example for an unknown session. One that has
+                // cached the former keys will accept it later.
                 Err(error @ Error::Refused(StatusCode::BAD_REQUEST))
                     if !service.sso().has_keys_younger_than(GIVEN_UP_AFTER_MS) =>
                 {
@@ -229,7 +231,8 @@ impl BackchannelLogoutSender {
     }
 }
 
-/// Chooses the notices for each app that has no running round. `read` returns the stored ones after a key.
+/// Chooses the notices for each app that has no running round. `read` returns the stored ones after
+/// a key.
 async fn next_rounds(
     read: impl Fn(Option<Key>) -> Result<Vec<BackchannelLogout>, ServiceError>,
     apps: &BTreeMap<ObjectId, Progress>,

@@ -11,7 +11,8 @@ use zeroize::Zeroizing;
 
 use crate::reason;
 
-/// Time before its expiry at which a token is replaced. A short-lived one is used for half of its lifetime.
+/// Time before its expiry at which a token is replaced. A short-lived one is used for half of its
+/// lifetime.
 const MARGIN: Duration = Duration::from_secs(60);
 /// Assumed lifetime of a token that comes without `expires_in`.
 const LIFETIME_DEFAULT: Duration = Duration::from_secs(5 * 60);
@@ -28,7 +29,8 @@ const ERRORS_AFTER_LOGIN: [&str; 5] = [
 /// A client at a token endpoint.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Credentials {
-    /// URL of the token endpoint. A `grant_type` in its query replaces `client_credentials`, as Zoom needs.
+    /// URL of the token endpoint. A `grant_type` in its query replaces `client_credentials`, as
+    /// Zoom needs.
     pub token_address: String,
     /// Id of the client.
     pub client_id: String,
@@ -166,7 +168,8 @@ impl Credentials {
         )
     }
 
-    /// Makes one line of an error. It may quote the secret as it is, or as `request` has encoded it.
+    /// Makes one line of an error. It may quote the secret as it is, or as `request` has encoded
+    /// it.
     fn redact(&self, text: &str, request: &Request) -> String {
         let secret = self.client_secret.as_str();
         let encoded: Zeroizing<String> = Zeroizing::new(match &request.authorization {

@@ -1,10 +1,11 @@
 //! Sends changes to apps, by SCIM and by webhooks.
 //!
-//! The leader runs a task for each target, which sends one request at a time. So a target that hangs delays no other.
-//! A task can be stopped at any moment: the next one begins from the replicated state.
+//! The leader runs a task for each target, which sends one request at a time. So a target that
+//! hangs delays no other. A task can be stopped at any moment: the next one begins from the
+//! replicated state.
 //!
-//! During a burst of changes, such as an import, the tasks leave the processor to the clients. Changes that take access
-//! away do not wait for that.
+//! During a burst of changes, such as an import, the tasks leave the processor to the clients.
+//! Changes that take access away do not wait for that.
 
 mod failure;
 mod scim;
@@ -35,17 +36,20 @@ use tracing::debug;
 
 use self::worker::{Stop, Worker};
 
-/// Default time after which a SCIM object is sent again, if an earlier request for it may still arrive.
+/// Default time after which a SCIM object is sent again, if an earlier request for it may still
+/// arrive.
 pub const REPEAT_AFTER: Duration = Duration::from_secs(60);
 
 /// Longest time between two looks at the targets.
 const LOOK: Duration = Duration::from_millis(250);
-/// Shortest time between two looks, and the same in a burst. Each makes the server commit its batch of commands.
+/// Shortest time between two looks, and the same in a burst. Each makes the server commit its batch
+/// of commands.
 const LOOK_PAUSE: Duration = Duration::from_millis(2);
 const BURST_LOOK_PAUSE: Duration = Duration::from_millis(25);
 /// Number of changes within [`LOOK`] that makes a burst.
 const BURST_CHANGES: usize = 50;
-/// Time after which a burst counts as the usual load, so that deliveries cannot fall behind for ever.
+/// Time after which a burst counts as the usual load, so that deliveries cannot fall behind for
+/// ever.
 const BURST_MAX: Duration = Duration::from_secs(60);
 /// Number of urgent changes that wait for a SCIM target. Further ones are delivered in their turn.
 const URGENT_MAX: usize = 256;
@@ -144,7 +148,8 @@ impl Dispatcher {
         }
     }
 
-    /// Waits for a command, and tells the tasks of its changes. Returns the pause before the next look.
+    /// Waits for a command, and tells the tasks of its changes. Returns the pause before the next
+    /// look.
     async fn look(
         &self,
         service: &Arc<DirectoryService>,

@@ -43,8 +43,8 @@ pub use self::{
 
 /// Maximum memory of an Argon2 hash that a server creates, in KiB.
 pub const MEMORY_KIB_MAX: u32 = 256 * 1024;
-/// Maximum memory of an imported Argon2 hash, in KiB. It was the default of Authelia. Above [`MEMORY_KIB_MAX`], a hash has
-/// fewer iterations, so that no check takes longer.
+/// Maximum memory of an imported Argon2 hash, in KiB. It was the default of Authelia. Above
+/// [`MEMORY_KIB_MAX`], a hash has fewer iterations, so that no check takes longer.
 const IMPORTED_MEMORY_KIB_MAX: u32 = 1024 * 1024;
 /// Maximum number of iterations of one Argon2 hash.
 pub const ITERATIONS_MAX: u32 = 16;
@@ -58,7 +58,8 @@ const LENGTH_MIN_WITH_MFA: usize = 8;
 
 const SALT_BYTES: usize = 16;
 
-/// Memory that concurrent hashes leave to the rest of the server, in KiB. They leave half of a smaller machine's memory.
+/// Memory that concurrent hashes leave to the rest of the server, in KiB. They leave half of a
+/// smaller machine's memory.
 const RESERVED_MEMORY_KIB: u32 = 128 * 1024;
 
 /// Cost of password hashes, size of the thread pool, and minimum length of passwords.
@@ -185,7 +186,8 @@ impl HashPool {
         })
     }
 
-    /// Returns a hash that no password matches, in place of the hash of a new password in a dry run.
+    /// Returns a hash that no password matches, in place of the hash of a new password in a dry
+    /// run.
     pub fn placeholder(&self) -> StoredHash {
         self.dummy_hash.clone()
     }
@@ -215,7 +217,8 @@ impl HashPool {
             move |workspace: &mut _| hash(&params, password.expose().as_bytes(), &salt, workspace);
         let hashed = self.on_pool(&self.hashes, key, asker, self.params.m_cost(), job);
         let hashed = part("password", hashed).await?;
-        // A salt is used once. A check, in contrast, is kept: each retry repeats it on its way to a later hash.
+        // A salt is used once. A check, in contrast, is kept: each retry repeats it on its way to a
+        // later hash.
         self.hashes.remove(&key);
         Ok(hashed)
     }
@@ -248,9 +251,9 @@ impl HashPool {
                         return Ok(true);
                     }
                     if foreign {
-                        // Verifying a cheap imported hash is faster than verifying the dummy hash for
-                        // an unknown account. So the dummy hash is verified too, or the duration would
-                        // reveal that the account exists.
+                        // Verifying a cheap imported hash is faster than verifying the dummy hash
+                        // for an unknown account. So the dummy hash is verified too, or the
+                        // duration would reveal that the account exists.
                         verify(text.as_bytes(), &nobody, workspace)?;
                     }
                 }
@@ -281,12 +284,14 @@ impl HashPool {
         self.queue.len()
     }
 
-    /// Whether checking a password against this hash can fit into the server's memory. Logs a warning if not. The client
-    /// is not told, because the reason would reveal that the account exists.
+    /// Whether checking a password against this hash can fit into the server's memory. Logs a
+    /// warning if not. The client is not told, because the reason would reveal that the account
+    /// exists.
     fn has_memory_for(&self, verifier: &StoredHash) -> bool {
         let has = self.server_memory_kib;
         let mut needed = memory_kib_of(verifier);
-        // Anybody can cause the check, so the largest hashes leave half of the memory to the server.
+        // Anybody can cause the check, so the largest hashes leave half of the memory to the
+        // server.
         if needed > MEMORY_KIB_MAX {
             needed *= 2;
         }
@@ -300,7 +305,8 @@ impl HashPool {
         needed < has
     }
 
-    /// Identifies a job. The key of the digest is the dummy hash, which is random and exists only in this process.
+    /// Identifies a job. The key of the digest is the dummy hash, which is random and exists only
+    /// in this process.
     fn key(&self, scope: Scope<'_>, verifier: &str, password: &ClearTextPassword) -> jobs::Key {
         let digest = Hmac::<Sha256>::new_from_slice(self.dummy_hash.as_str().as_bytes());
         let mut digest = digest.expect("HMAC accepts keys of any length");
@@ -323,8 +329,9 @@ impl HashPool {
         }
     }
 
-    /// Runs a job that hashes a password, once a thread and `memory_kib` of memory are free for it. A job that needs more
-    /// than all concurrent hashes may use runs alone. If an earlier try has started the job, returns its result.
+    /// Runs a job that hashes a password, once a thread and `memory_kib` of memory are free for it.
+    /// A job that needs more than all concurrent hashes may use runs alone. If an earlier try has
+    /// started the job, returns its result.
     async fn on_pool<T: Clone + Send + Sync + 'static>(
         &self,
         jobs: &Jobs<T>,
@@ -349,8 +356,8 @@ impl HashPool {
         let memory = Arc::clone(&self.free_memory).acquire_many_owned(memory_kib);
         let memory = memory.await.expect("the semaphore is never closed");
         let (sender, started) = jobs.insert(key);
-        // The hashing job owns its slot in the thread pool and its memory. If the client disconnects, they stay occupied
-        // until the hash is complete.
+        // The hashing job owns its slot in the thread pool and its memory. If the client
+        // disconnects, they stay occupied until the hash is complete.
         self.threads.run(Box::new(move || {
             let result = job(&mut turn.workspace);
             if is_oversized {
@@ -367,7 +374,8 @@ impl HashPool {
     }
 }
 
-/// Memory that checking a password against a hash needs, in KiB. 0 for an invalid hash, whose check fails at once.
+/// Memory that checking a password against a hash needs, in KiB. 0 for an invalid hash, whose check
+/// fails at once.
 fn memory_kib_of(verifier: &StoredHash) -> u32 {
     ParsedPasswordHash::parse(verifier.as_str()).map_or(0, |hash| hash.memory_kib())
 }

@@ -38,7 +38,8 @@ pub const SHA512_CRYPT_ROUNDS_MAX: u32 = 1_000_000;
 const SHA_CRYPT_ROUNDS_DEFAULT: u64 = 5000;
 /// Maximum number of iterations of an accepted PBKDF2 hash.
 pub const PBKDF2_ITERATIONS_MAX: u32 = 2_000_000;
-/// Maximum memory traffic of a scrypt or yescrypt password check, in bytes: 128 · `r` · `p` · 2^`ln`.
+/// Maximum memory traffic of a scrypt or yescrypt password check, in bytes: 128 · `r` · `p` ·
+/// 2^`ln`.
 pub const SCRYPT_BYTES_MAX: u64 = 256 * 1024 * 1024;
 
 /// Number of bytes of a bcrypt hash that are stored and compared. The algorithm computes 24.
@@ -111,8 +112,9 @@ pub fn given_hash(text: &str) -> Result<StoredHash, UnsupportedHash> {
     StoredHash::parse(text).map_err(|_| UnsupportedHash::Unknown)
 }
 
-/// Whether a value of the LDAP attribute `userPassword` is a hash, supported or not. Schemes are written in capitals,
-/// as in `{MD5}`, or are well known. Any other text, such as `{ana}1234567`, is a clear-text password.
+/// Whether a value of the LDAP attribute `userPassword` is a hash, supported or not. Schemes are
+/// written in capitals, as in `{MD5}`, or are well known. Any other text, such as `{ana}1234567`,
+/// is a clear-text password.
 #[must_use]
 pub fn has_hash_scheme(text: &str) -> bool {
     const KNOWN: [&str; 21] = [
@@ -190,7 +192,8 @@ pub(super) enum ParsedPasswordHash<'t> {
     },
 }
 
-/// Input of bcrypt. Some programs hash the password first, because bcrypt uses only its first 72 bytes.
+/// Input of bcrypt. Some programs hash the password first, because bcrypt uses only its first 72
+/// bytes.
 #[derive(Clone, Copy)]
 pub(super) enum BcryptKeyDerivation {
     Password,
@@ -389,7 +392,8 @@ impl<'t> ParsedPasswordHash<'t> {
             && cost(params) == cost(own)
     }
 
-    /// Memory that checking a password against this hash needs, in KiB. 0 for schemes that need next to none.
+    /// Memory that checking a password against this hash needs, in KiB. 0 for schemes that need
+    /// next to none.
     pub(super) fn memory_kib(&self) -> u32 {
         // The table of scrypt and yescrypt has `n` blocks of 128 times `r` bytes.
         let table_kib = |n: u64, r: u32| u32::try_from(n * u64::from(r) / 8).unwrap_or(u32::MAX);
@@ -518,7 +522,8 @@ fn argon2(text: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || ARGON2.malformed();
     let mut phc = PasswordHash::new(text).map_err(|_| malformed())?;
     let known = Algorithm::try_from(phc.algorithm.as_str()).is_ok();
-    // The reference implementation wrote no version before 0x13. The crate `argon2` would assume the newest one.
+    // The reference implementation wrote no version before 0x13. The crate `argon2` would assume
+    // the newest one.
     let version = *phc.version.get_or_insert(Version::V0x10.into());
     let version = Version::try_from(version).is_ok();
     let long_enough = phc.hash.is_some_and(|hash| hash.len() >= HASH_BYTES_MIN);
@@ -610,7 +615,8 @@ fn is_crypt_base64(text: &str) -> bool {
 fn yescrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || YESCRYPT.malformed();
     let parts: Vec<_> = rest.split('$').collect();
-    // Three characters encode the flavour, `N` and `r`, as libxcrypt writes them. Further ones could ask for any time.
+    // Three characters encode the flavour, `N` and `r`, as libxcrypt writes them. Further ones
+    // could ask for any time.
     let (&[cost, salt, hash], Some(3)) = (parts.as_slice(), parts.first().map(|part| part.len()))
     else {
         return Err(malformed());

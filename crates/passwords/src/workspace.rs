@@ -1,7 +1,7 @@
 //! The memory in which Argon2 works.
 //!
-//! The system maps and clears new memory page by page, which takes a good part of a hash's time. So a hash passes its
-//! memory on to the next one in the queue. An idle server keeps none.
+//! The system maps and clears new memory page by page, which takes a good part of a hash's time. So
+//! a hash passes its memory on to the next one in the queue. An idle server keeps none.
 
 use std::fmt;
 

@@ -2,7 +2,8 @@
 
 use quorid_api::proto::SiteSettings;
 
-/// The site's recipients, or else those of a server's directory. So the key from `quorid init` also opens the bucket's backups.
+/// The site's recipients, or else those of a server's directory. So the key from `quorid init` also
+/// opens the bucket's backups.
 #[must_use]
 pub fn recipients(site: &SiteSettings) -> Vec<String> {
     let stored = site.backups.iter().map(|backups| &backups.recipients);

@@ -7,7 +7,8 @@ use serde::Serialize;
 /// Number of values that the text of a change names on each side.
 const SHOWN_MAX: usize = 10;
 
-/// A property that a plan changes. Both lists are empty if the values are secret, or only change their order.
+/// A property that a plan changes. Both lists are empty if the values are secret, or only change
+/// their order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Change {
     /// Name of the attribute, or a word such as `groups`, `members` or `secret`.

@@ -1,7 +1,8 @@
-//! Documents: the configuration of a directory in one file, and the plan that makes the directory equal to it.
+//! Documents: the configuration of a directory in one file, and the plan that makes the directory
+//! equal to it.
 //!
-//! Every run compares anew, and each request depends only on the file and the directory. So the next run completes an
-//! interrupted one.
+//! Every run compares anew, and each request depends only on the file and the directory. So the
+//! next run completes an interrupted one.
 //!
 //! **Invariant:** a run keeps no state outside the directory. See docs/decisions/sso.md.
 //!

@@ -1,5 +1,5 @@
-//! A new domain: whom it locks out, and their way back. A passkey works only at the host where it was made,
-//! and an invitation links to the host at which it was sent.
+//! A new domain: whom it locks out, and their way back. A passkey works only at the host where it
+//! was made, and an invitation links to the host at which it was sent.
 
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use quorid_api::{
@@ -24,7 +24,8 @@ pub struct Stranded {
     pub locked_out: Vec<LockedOutUser>,
     /// Number of those who have one of these.
     pub others: usize,
-    /// Usernames of those among the others who have no password. Their codes are of no use without one.
+    /// Usernames of those among the others who have no password. Their codes are of no use without
+    /// one.
     pub without_password: Vec<String>,
     /// Pending invitations whose link has another host.
     pub invitations: Vec<AccountInvitation>,
@@ -210,7 +211,8 @@ pub enum NotInvited {
 }
 
 impl LockedOutUser {
-    /// Removes the user's passkeys and password, and invites them by email. The inner error says why they got no invitation.
+    /// Removes the user's passkeys and password, and invites them by email. The inner error says
+    /// why they got no invitation.
     ///
     /// The password goes first, so that it never suffices alone.
     pub async fn invite_again(&self, client: &Client) -> Result<Result<(), NotInvited>> {

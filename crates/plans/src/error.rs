@@ -86,7 +86,8 @@ impl Error {
         self
     }
 
-    /// Whether an import goes on after the error. See [`Import::rejects_denied`](crate::import::Import::rejects_denied).
+    /// Whether an import goes on after the error. See
+    /// [`Import::rejects_denied`](crate::import::Import::rejects_denied).
     pub(crate) fn rejects_one_line(&self, rejects_denied: bool) -> bool {
         self.concerns_one_object() || rejects_denied && self.is_denied()
     }

@@ -6,7 +6,8 @@ use futures_util::future::BoxFuture;
 
 use crate::{Error, Result};
 
-/// The source of what a spec names: the disk and the network for the command line, and the form for the console.
+/// The source of what a spec names: the disk and the network for the command line, and the form for
+/// the console.
 pub trait Files: Sync {
     /// Returns the text of a file.
     fn read(&self, path: &Path) -> io::Result<String>;

@@ -1,7 +1,8 @@
 //! Imports accounts and groups.
 //!
-//! A limited number of requests is sent at the same time, and results are reported in the order of the lines. An
-//! existing account that has the values of its line counts as unchanged, so an interrupted import can be repeated.
+//! A limited number of requests is sent at the same time, and results are reported in the order of
+//! the lines. An existing account that has the values of its line counts as unchanged, so an
+//! interrupted import can be repeated.
 
 mod accounts;
 mod derived_names;
@@ -48,9 +49,11 @@ pub struct Import {
     pub in_flight: usize,
     /// Whether existing accounts and groups get the values of their lines.
     pub update: bool,
-    /// Whether groups that do not exist are created. Otherwise they are left out, with their members.
+    /// Whether groups that do not exist are created. Otherwise they are left out, with their
+    /// members.
     pub creates_groups: bool,
-    /// Whether a line for which the client lacks the permissions is rejected. Otherwise it stops the import.
+    /// Whether a line for which the client lacks the permissions is rejected. Otherwise it stops
+    /// the import.
     pub rejects_denied: bool,
 }
 
@@ -77,7 +80,8 @@ impl Task {
 }
 
 impl Import {
-    /// Imports the accounts of a source, then their references and groups. `others` is the rest of an LDIF source.
+    /// Imports the accounts of a source, then their references and groups. `others` is the rest of
+    /// an LDIF source.
     pub async fn run<R: Report>(
         &self,
         lines: impl Stream<Item = Result<ParsedImportLine, ImportReadError>>,
@@ -130,8 +134,8 @@ impl Import {
     }
 }
 
-/// Reports the results of imported lines in the order of the file. Returns the references and memberships of the lines,
-/// which are set when all accounts exist.
+/// Reports the results of imported lines in the order of the file. Returns the references and
+/// memberships of the lines, which are set when all accounts exist.
 async fn report_lines<R: Report>(
     outcomes: impl Stream<Item = (FilePosition, LineOutcome)>,
     schema: &Schema,
@@ -163,7 +167,8 @@ async fn report_lines<R: Report>(
             report.left_out(position, &username, message)?;
         }
         memberships.add(position, &username, line.groups);
-        // References of an earlier line of the account are set later, and must not replace those of this line.
+        // References of an earlier line of the account are set later, and must not replace those of
+        // this line.
         if waiting_names.contains(&username) {
             let mut own = line.attributes;
             own.retain(|attribute| {
@@ -245,8 +250,8 @@ async fn process(
             .map_or_else(LineOutcome::Stopped, LineOutcome::Rejected);
         return (position, outcome);
     }
-    // Each line of the import file is processed in a task of its own, so that several lines are processed in parallel
-    // on all cores.
+    // Each line of the import file is processed in a task of its own, so that several lines are
+    // processed in parallel on all cores.
     let task = tokio::spawn(async move { importer.import(line).await });
     let outcome = task.await.unwrap_or_else(|error| {
         LineOutcome::Stopped(Error::new(

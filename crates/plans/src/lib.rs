@@ -1,10 +1,13 @@
-//! Specs and plans: the use cases that take several requests, for the command line and the web console.
+//! Specs and plans: the use cases that take several requests, for the command line and the web
+//! console.
 //!
-//! Options, files, forms and realms become a *spec*. A *plan* compares the spec with the directory, and sends the
-//! requests in an order in which an interruption lets nobody in. Its target is a [`quorid_api::Client`]: one of the
-//! cluster in the command line, and one of its own server in the console.
+//! Options, files, forms and realms become a *spec*. A *plan* compares the spec with the directory,
+//! and sends the requests in an order in which an interruption lets nobody in. Its target is a
+//! [`quorid_api::Client`]: one of the cluster in the command line, and one of its own server in the
+//! console.
 //!
-//! **Invariant:** nothing here prints, opens a file or connects to another host. The interface does that.
+//! **Invariant:** nothing here prints, opens a file or connects to another host. The interface does
+//! that.
 //!
 //! This crate is internal: its public items may change in any version.
 

@@ -19,7 +19,8 @@ pub struct ConnectedApp {
     pub client_id: String,
     /// Whether the servers send this app a back-channel logout when the account's session ends.
     pub told: bool,
-    /// Lifetime of the app's ID tokens in ms. An app that does not ask the server may accept one for that long.
+    /// Lifetime of the app's ID tokens in ms. An app that does not ask the server may accept one
+    /// for that long.
     #[serde(skip)]
     id_token_lifetime_ms: Option<u64>,
 }
@@ -35,7 +36,8 @@ impl ConnectedApp {
         }
     }
 
-    /// `account` is the app's service account. An app that was deleted meanwhile has none, and cannot be told.
+    /// `account` is the app's service account. An app that was deleted meanwhile has none, and
+    /// cannot be told.
     fn new(client_id: String, account: Option<&Account>) -> Self {
         let value = |name| values(&account?.attributes, name).first();
         Self {
@@ -47,8 +49,8 @@ impl ConnectedApp {
     }
 }
 
-/// Time in ms after which all tokens of these apps have expired. The default lifetime of ID tokens also covers access
-/// tokens.
+/// Time in ms after which all tokens of these apps have expired. The default lifetime of ID tokens
+/// also covers access tokens.
 pub fn longest_token_lifetime_ms(apps: &[ConnectedApp]) -> u64 {
     let lifetimes = apps.iter().filter_map(|app| app.id_token_lifetime_ms);
     lifetimes.fold(DEFAULT_ID_TOKEN_LIFETIME_MS, u64::max)

@@ -4,7 +4,8 @@ use quorid_api::{ChangeMembers, Client, Error as ApiError, GroupName, MemberChan
 
 use crate::Result;
 
-/// Maximum size of all member names in one request, in bytes. A server accepts requests of up to 64 KiB.
+/// Maximum size of all member names in one request, in bytes. A server accepts requests of up to 64
+/// KiB.
 pub(crate) const NAMES_BYTES_MAX: usize = 48 << 10;
 
 /// Adds and removes any number of members, in as many requests as their names need.

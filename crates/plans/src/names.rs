@@ -1,4 +1,5 @@
-//! Names of built-in attributes in a cluster, where custom attributes may have taken the usual ones.
+//! Names of built-in attributes in a cluster, where custom attributes may have taken the usual
+//! ones.
 
 use quorid_api::{Attribute, Client, Error as ApiError, Read};
 use quorid_directory::{AttributeNumber, Schema, is_true};
@@ -43,7 +44,8 @@ impl Names {
         is_set(self.values(attributes, number))
     }
 
-    /// Gives the built-in attributes of a response their usual names, and drops custom attributes with these names.
+    /// Gives the built-in attributes of a response their usual names, and drops custom attributes
+    /// with these names.
     pub fn normalize(&self, attributes: &mut Vec<Attribute>) {
         for (usual, actual) in &self.0 {
             attributes.retain(|attribute| attribute.name != *usual);

@@ -39,8 +39,8 @@ impl TargetSpec {
         Ok(address.to_string())
     }
 
-    /// Adds the target with its token or secret, and a webhook with its `header`, which may be empty. Nothing is sent before
-    /// the secret is set, which is the last step.
+    /// Adds the target with its token or secret, and a webhook with its `header`, which may be
+    /// empty. Nothing is sent before the secret is set, which is the last step.
     pub async fn add(&self, secret: &str, header: &str, client: &Client) -> Result<Receiver> {
         let protocol = self.protocol;
         let address = self.checked_address("address")?;

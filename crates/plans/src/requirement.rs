@@ -27,8 +27,8 @@ const CONCURRENT_READS: usize = 16;
 /// Users for whom a requirement for logins is set.
 #[derive(Clone, Debug)]
 pub enum Scope {
-    /// The members of a group, after the changes of members that the same command makes. The name is `None` for a group
-    /// that the command creates.
+    /// The members of a group, after the changes of members that the same command makes. The name
+    /// is `None` for a group that the command creates.
     Group(Option<GroupName>, MemberChanges),
     /// The users who may open an app.
     App(AccountName),
@@ -86,7 +86,8 @@ impl Impact {
         requirement: LoginRequirement,
         is_of_app: bool,
     ) -> Self {
-        // An app concerns only logins in a browser, which already ask for a second factor if the user has one.
+        // An app concerns only logins in a browser, which already ask for a second factor if the
+        // user has one.
         if is_of_app && requirement == LoginRequirement::SecondFactor {
             users.retain(|user| !user.has_second_factor);
         }
@@ -152,13 +153,15 @@ fn warning(consequence: &str, users: &[&AffectedUser]) -> Option<String> {
 
 /// Warnings of a general command, such as `quorid group modify`, that sets requirements for logins.
 ///
-/// They are prepared before the change, which may lock out the client itself, and printed only after it has succeeded.
+/// They are prepared before the change, which may lock out the client itself, and printed only
+/// after it has succeeded.
 #[derive(Debug, Default)]
 #[must_use]
 pub struct Warnings(pub Vec<String>);
 
 impl Warnings {
-    /// Prepares the warnings for edits of a group or an app. There are none unless an edit sets a requirement.
+    /// Prepares the warnings for edits of a group or an app. There are none unless an edit sets a
+    /// requirement.
     pub async fn of_edits(client: &Client, edits: &[AttributeEdit], scope: Scope) -> Self {
         let enables = |text: &String| {
             let value = AttributeSyntax::Flag.parse(text);
@@ -186,7 +189,8 @@ impl Warnings {
         Self::read(client, is_set, &scope).await
     }
 
-    /// Prepares the warnings for changes of the directory's settings. There are none unless a change sets a requirement.
+    /// Prepares the warnings for changes of the directory's settings. There are none unless a
+    /// change sets a requirement.
     pub async fn of_settings(client: &Client, changes: &[SettingChange]) -> Self {
         let is_set = |setting: DirectorySetting| {
             let last = changes
@@ -217,7 +221,8 @@ impl Warnings {
         {
             match Impact::read(client, requirement, scope).await {
                 Ok(affected) => warnings.extend(affected.warnings()),
-                // The change reports its own error, such as a missing group, and then no warning is printed.
+                // The change reports its own error, such as a missing group, and then no warning is
+                // printed.
                 Err(error) => warnings.push(format!("cannot list the affected users: {error}")),
             }
         }
@@ -307,7 +312,8 @@ async fn all_users(client: &Client, names: &Names) -> Result<Vec<AffectedUser>, 
         .await
 }
 
-/// Returns the users among these accounts, and among the members of these groups and of their nested groups.
+/// Returns the users among these accounts, and among the members of these groups and of their
+/// nested groups.
 async fn users_among(
     client: &Client,
     names: &Names,

@@ -110,7 +110,8 @@ impl Plan {
         Ok(())
     }
 
-    /// Stores the rule. The leader would apply it soon; the members are sent too, so that the group is complete on return.
+    /// Stores the rule. The leader would apply it soon; the members are sent too, so that the group
+    /// is complete on return.
     pub async fn run(&self, client: &Client) -> Result {
         client.update_group(self.change.clone()).await?;
         let member = |name: &String| MemberName::Account(AccountName::Login(name.clone()));

@@ -119,7 +119,8 @@ pub async fn read(client: &Client, read: Read) -> Result<Schema> {
     for row in rows {
         let number = AttributeNumber(row.number);
         let last = schema.rows().last().map(|row| row.number);
-        // An attribute is left out of the schema if only a newer version of the program understands its definition.
+        // An attribute is left out of the schema if only a newer version of the program understands
+        // its definition.
         if let Ok(definition) = definition(row)
             && number.is_site_attribute()
             && last < Some(number)

@@ -56,8 +56,8 @@ pub fn shown(setting: &Setting, value: u64) -> String {
     }
 }
 
-/// Formats a duration, in days if it is a whole number of days. `humantime` would print months and years, whose lengths
-/// vary.
+/// Formats a duration, in days if it is a whole number of days. `humantime` would print months and
+/// years, whose lengths vary.
 pub fn span(ms: u64) -> String {
     const DAY_MS: u64 = 24 * 3_600 * 1_000;
     match (ms / DAY_MS, ms % DAY_MS) {

@@ -1,10 +1,10 @@
-//! Programs whose settings for single sign-on are known. A new app gets their redirect URIs, and the admin their
-//! settings.
+//! Programs whose settings for single sign-on are known. A new app gets their redirect URIs, and
+//! the admin their settings.
 //!
-//! In the texts, `{url}` is the app's address without a slash at its end, and `{issuer}`, `{client_id}` and
-//! `{client_secret}` are what the app needs to know. `{origin}` and `{path}` are the two parts of `{url}`, and
-//! `{authorities}` is the file that verifies the issuer's certificate. docs/decisions/forward-auth.md explains the lines
-//! for reverse proxies.
+//! In the texts, `{url}` is the app's address without a slash at its end, and `{issuer}`,
+//! `{client_id}` and `{client_secret}` are what the app needs to know. `{origin}` and `{path}` are
+//! the two parts of `{url}`, and `{authorities}` is the file that verifies the issuer's
+//! certificate. docs/decisions/forward-auth.md explains the lines for reverse proxies.
 
 use crate::{is_plain_name, split_path};
 
@@ -26,7 +26,8 @@ pub struct SsoAppPreset {
     pub backchannel_logout: &'static str,
     /// Whether the program is a public OAuth client, which cannot store a client secret safely.
     pub is_public: bool,
-    /// Lifetime of ID tokens, for a program whose sessions end when its ID token expires. Empty for the default.
+    /// Lifetime of ID tokens, for a program whose sessions end when its ID token expires. Empty for
+    /// the default.
     pub id_token_lifetime: &'static str,
     /// Heading that tells the admin where in the program to enter the single sign-on settings.
     pub place: &'static str,
@@ -34,7 +35,8 @@ pub struct SsoAppPreset {
     pub settings: &'static str,
     /// How long a disabled user stays in. Completes the sentence "A disabled person".
     pub disabled: &'static str,
-    /// Settings by which an installation may know users by username, unlike `settings`. It must keep them.
+    /// Settings by which an installation may know users by username, unlike `settings`. It must
+    /// keep them.
     pub by_name: &'static str,
     /// Further advice for the admin.
     pub note: &'static str,
@@ -300,7 +302,8 @@ php occ user_oidc:provider quorid --clientid={client_id} --clientsecret={client_
         name: "oauth2-proxy",
         title: "oauth2-proxy",
         redirect_uris: &["{url}/oauth2/callback"],
-        // After a refresh that failed, oauth2-proxy keeps a session as long as its ID token is valid.
+        // After a refresh that failed, oauth2-proxy keeps a session as long as its ID token is
+        // valid.
         id_token_lifetime: "1m",
         place: "Flags for oauth2-proxy, in addition to --upstream and its listen address",
         settings: "\
@@ -364,7 +367,8 @@ impl SsoAppPreset {
         PRESETS.iter().find(|preset| preset.name == name)
     }
 
-    /// Returns the presets whose redirect URIs an app has: the `wanted` one, or the one with the app's name, or all.
+    /// Returns the presets whose redirect URIs an app has: the `wanted` one, or the one with the
+    /// app's name, or all.
     #[must_use]
     pub fn fitting(
         name: &str,
@@ -383,8 +387,8 @@ impl SsoAppPreset {
         }
     }
 
-    /// Spells an app's address as the program will send it. Browsers send the host to a proxy in small letters; other
-    /// programs send their redirect URI as it was typed.
+    /// Spells an app's address as the program will send it. Browsers send the host to a proxy in
+    /// small letters; other programs send their redirect URI as it was typed.
     #[must_use]
     pub fn spell(&self, url: &str) -> String {
         let (origin, path) = split_path(url);
@@ -404,7 +408,8 @@ impl SsoAppPreset {
         }
     }
 
-    /// Usual names of attributes, with the templates of the values that a new app gets unless others are requested.
+    /// Usual names of attributes, with the templates of the values that a new app gets unless
+    /// others are requested.
     pub fn defaults(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         let all = [
             ("app_name", self.title),

@@ -1,4 +1,5 @@
-//! Settings for single sign-on and provisioning of known programs, for the command line and the web console.
+//! Settings for single sign-on and provisioning of known programs, for the command line and the web
+//! console.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -16,15 +17,16 @@ pub use self::{
     snippet::{HIDDEN_SECRET, PUBLIC_AUTHORITIES, Snippet, SnippetValues},
 };
 
-/// Whether the name of an app has no character with a meaning in URLs, commands and configuration files.
+/// Whether the name of an app has no character with a meaning in URLs, commands and configuration
+/// files.
 #[must_use]
 pub fn is_plain_name(name: &str) -> bool {
     let is_valid = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
     !name.is_empty() && name.chars().all(is_valid)
 }
 
-/// Returns a valid web address without slashes at its end. `None` if it has a character with a meaning in commands and
-/// configuration files.
+/// Returns a valid web address without slashes at its end. `None` if it has a character with a
+/// meaning in commands and configuration files.
 #[must_use]
 pub fn plain_address(address: &str) -> Option<&str> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._~:/[]%".contains(c);

@@ -1,6 +1,7 @@
 //! Services that log users in by SAML. Each is known from its own documentation, and was not tried.
 
-/// The addresses and attributes of a service. `{tenant}` stands for the organisation's account there.
+/// The addresses and attributes of a service. `{tenant}` stands for the organisation's account
+/// there.
 #[derive(Debug, PartialEq, Eq)]
 pub struct SamlPreset {
     /// Value of `--preset`.

@@ -30,7 +30,8 @@ pub struct SnippetValues<'a> {
     pub authorities: &'a str,
 }
 
-/// Settings in a program's own format. All fields are empty for an API, and for an app without a preset.
+/// Settings in a program's own format. All fields are empty for an API, and for an app without a
+/// preset.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Snippet {
     /// Text to paste.
@@ -49,7 +50,8 @@ impl Snippet {
         let (origin, path) = split_path(app.url);
         // The file's name stands in double quotes.
         let authorities = app.authorities.escape_debug().to_string();
-        // Back-channel logouts are addressed to the first alias. The name works for logins too, and needs no escaping.
+        // Back-channel logouts are addressed to the first alias. The name works for logins too, and
+        // needs no escaping.
         let client_id = Some(app.client_id).filter(|id| !preset.is_proxy() && is_plain_name(id));
         let placeholders = [
             ("{url}", app.url),
@@ -106,8 +108,8 @@ fn notes(preset: &SsoAppPreset, app: &SnippetValues<'_>) -> Vec<String> {
     notes
 }
 
-/// Puts directives into a site block. For a whole host they are not nested, so that they also guard `handle` blocks
-/// that the admin adds.
+/// Puts directives into a site block. For a whole host they are not nested, so that they also guard
+/// `handle` blocks that the admin adds.
 fn caddy_site(directives: &str, path: &str) -> String {
     let block = |head: &str, body: &str| {
         format!(

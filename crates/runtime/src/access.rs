@@ -95,7 +95,8 @@ pub enum AccessDenied {
          and then log in with the new one"
     )]
     PasswordExpired,
-    /// The password is right, but the user needs a second factor, for which this interface cannot ask.
+    /// The password is right, but the user needs a second factor, for which this interface cannot
+    /// ask.
     #[error(
         "this account requires MFA, so its password alone is not accepted here; create a token in the web console, \
          and use it instead of the password"
@@ -110,7 +111,8 @@ pub enum AccessDenied {
     /// Users can delete their own account only in an open directory.
     #[error("you cannot delete your own account; ask a user manager or another admin")]
     OwnDeletion,
-    /// The password is right, but the user has a second factor, without which this action is refused.
+    /// The password is right, but the user has a second factor, without which this action is
+    /// refused.
     #[error(
         "this account has MFA enabled, so its password alone is not enough for this action; use \
          the web console, or create a token there and use it instead of the password"

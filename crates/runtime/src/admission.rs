@@ -1,7 +1,9 @@
-//! Admission of requests, so that an overloaded server answers as many as it can and refuses the rest at once.
+//! Admission of requests, so that an overloaded server answers as many as it can and refuses the
+//! rest at once.
 //!
-//! Without it, all requests would share the run queue of their thread, and all would be late. Here a few run, and the
-//! others wait in the queue of their [`Class`]. A request that would wait long is refused before it has any effect.
+//! Without it, all requests would share the run queue of their thread, and all would be late. Here
+//! a few run, and the others wait in the queue of their [`Class`]. A request that would wait long
+//! is refused before it has any effect.
 
 mod queue;
 
@@ -21,11 +23,11 @@ pub use self::queue::Permit;
 use self::queue::Queue;
 use crate::{source::SourceAddress, turns::yield_to_ready_tasks};
 
-/// Number of requests of one class that may be about to start on a thread. They take a few milliseconds together, and
-/// their responses share writes to the network.
+/// Number of requests of one class that may be about to start on a thread. They take a few
+/// milliseconds together, and their responses share writes to the network.
 const STARTING_MAX: usize = 64;
-/// Number of changes of one class that may be on their way through the log. They fill its batches also if the servers
-/// are far apart.
+/// Number of changes of one class that may be on their way through the log. They fill its batches
+/// also if the servers are far apart.
 const CHANGES_MAX: usize = 512;
 
 /// Requests that wait in the same queue. A class never waits for the queue of another one.
@@ -65,13 +67,14 @@ impl Admission {
     pub async fn start(&self, class: Class, from: SourceAddress) -> Result<(), Overloaded> {
         let thread = Resource::Thread(thread::current().id());
         let _permit = self.enter(thread, class, Some(from)).await?;
-        // The permit lasts while the task is in the thread's run queue, not while the request runs. Otherwise slow
-        // clients could keep all permits.
+        // The permit lasts while the task is in the thread's run queue, not while the request runs.
+        // Otherwise slow clients could keep all permits.
         yield_to_ready_tasks().await;
         Ok(())
     }
 
-    /// Waits until the log has room for a change. The caller keeps the permit until the change is applied.
+    /// Waits until the log has room for a change. The caller keeps the permit until the change is
+    /// applied.
     pub async fn change(
         &self,
         class: Class,

@@ -144,8 +144,8 @@ impl AtomicFileWriter {
         self.writer.get_ref().sync_all()
     }
 
-    /// Completes the file: syncs the partial file and renames it to its final path. It gets the owner, group
-    /// and mode of a file that it replaces.
+    /// Completes the file: syncs the partial file and renames it to its final path. It gets the
+    /// owner, group and mode of a file that it replaces.
     pub fn put_in_place(mut self) -> io::Result<()> {
         inherit_access(self.writer.get_ref(), &self.target)?;
         self.sync()?;
@@ -155,8 +155,9 @@ impl AtomicFileWriter {
     }
 }
 
-/// Gives a new file the owner, group and mode of the file at `replaced`, if there is one, so that the same programs can
-/// read it. Only root may give a file away; and where the group cannot be kept, the new group gets no permissions.
+/// Gives a new file the owner, group and mode of the file at `replaced`, if there is one, so that
+/// the same programs can read it. Only root may give a file away; and where the group cannot be
+/// kept, the new group gets no permissions.
 pub fn inherit_access(new: &File, replaced: &Path) -> io::Result<()> {
     const STICKY: u32 = 0o1000;
     const GROUP_PERMISSIONS: u32 = 0o070;
@@ -164,7 +165,8 @@ pub fn inherit_access(new: &File, replaced: &Path) -> io::Result<()> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         old => old?,
     };
-    // In a shared directory such as /tmp, anybody may have put a file there in order to get the new content.
+    // In a shared directory such as /tmp, anybody may have put a file there in order to get the new
+    // content.
     let is_shared = fs::metadata(folder_of(replaced))?.mode() & STICKY != 0;
     if is_shared && old.uid() != new.metadata()?.uid() {
         return Ok(());

@@ -1,7 +1,8 @@
 //! The HTTP client for every request that a server sends to another program.
 //!
-//! Call only addresses that an admin has stored, never one from a request. The client follows no redirects. It
-//! connects through [`Network`], which `reqwest` would bypass, and with it the simulation.
+//! Call only addresses that an admin has stored, never one from a request. The client follows no
+//! redirects. It connects through [`Network`], which `reqwest` would bypass, and with it the
+//! simulation.
 
 mod proxy;
 
@@ -30,7 +31,8 @@ const TIMEOUT: Duration = Duration::from_secs(15);
 /// Slowest supported upload. The time limit grows by a second for this much of a request body.
 const UPLOAD_BYTES_PER_SECOND: u64 = 16 << 10;
 const BODY_BYTES_MAX: usize = 1 << 20;
-/// Time after which an idle connection is not used again. A server that closes it just then would fail the request.
+/// Time after which an idle connection is not used again. A server that closes it just then would
+/// fail the request.
 const IDLE_MAX: Duration = Duration::from_secs(1);
 
 /// HTTP/1.1 client that opens a connection for each request.
@@ -244,7 +246,8 @@ impl Client {
 }
 
 impl Session {
-    /// Sends a request with an absolute URL, and reads the response. All URLs of a session must have one origin.
+    /// Sends a request with an absolute URL, and reads the response. All URLs of a session must
+    /// have one origin.
     pub async fn send(&mut self, head: request::Builder, body: Bytes) -> Result<Answer, Error> {
         let started = Instant::now();
         let timeout = self.timeout.limit(self.client.timeout);

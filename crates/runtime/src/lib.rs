@@ -1,5 +1,5 @@
-//! The base of a Quorid server: clock, randomness, network and threads, fair scheduling, the HTTP client, traces and
-//! the audit log.
+//! The base of a Quorid server: clock, randomness, network and threads, fair scheduling, the HTTP
+//! client, traces and the audit log.
 //!
 //! This crate is internal: its public items may change in any version.
 

@@ -82,7 +82,8 @@ pub trait RandomByteSource: Send + Sync + 'static {
     /// Fills `bytes` with random bytes.
     fn fill(&self, bytes: &mut [u8]);
 
-    /// Whether a seed determines the bytes, as in a simulation. Then no library may draw others by itself.
+    /// Whether a seed determines the bytes, as in a simulation. Then no library may draw others by
+    /// itself.
     fn is_seeded(&self) -> bool {
         false
     }

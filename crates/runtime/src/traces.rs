@@ -1,8 +1,8 @@
-//! Traces of requests for OpenTelemetry: how long each part of a request took. No traces are made unless a collector is
-//! configured.
+//! Traces of requests for OpenTelemetry: how long each part of a request took. No traces are made
+//! unless a collector is configured.
 //!
-//! A traced request runs within a [`RequestTrace`], which is attached to its task. Any code can record a part of the
-//! request with [`part`], and need not know whether the request is traced.
+//! A traced request runs within a [`RequestTrace`], which is attached to its task. Any code can
+//! record a part of the request with [`part`], and need not know whether the request is traced.
 
 mod export;
 mod parent;

@@ -41,7 +41,8 @@ const VALUES: [(&str, &str); 10] = [
     ("SCOPE", "1.3.6.1.4.1.25178.1.2.9 schacHomeOrganization"),
 ];
 
-/// The value of a well-known attribute, with its claim in braces. `None` also if it needs a `scope`, and that is empty.
+/// The value of a well-known attribute, with its claim in braces. `None` also if it needs a
+/// `scope`, and that is empty.
 pub fn usual_value(name: &str, scope: &str) -> Option<String> {
     let short = PREFIXES.iter().find_map(|prefix| name.strip_prefix(prefix));
     let is_named = |known: &str| known.eq_ignore_ascii_case(short.unwrap_or(name));

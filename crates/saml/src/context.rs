@@ -1,6 +1,8 @@
-//! Authentication contexts: the strength of a login, as an app asks for it (SAML Core, section 3.3.2.2.1).
+//! Authentication contexts: the strength of a login, as an app asks for it (SAML Core, section
+//! 3.3.2.2.1).
 
-/// Authentication contexts that every login meets, and those of a login with a second factor. The first are the defaults.
+/// Authentication contexts that every login meets, and those of a login with a second factor. The
+/// first are the defaults.
 const ONE_FACTOR: [&str; 3] = [
     "urn:oasis:names:tc:SAML:2.0:ac:classes:PasswordProtectedTransport",
     "urn:oasis:names:tc:SAML:2.0:ac:classes:Password",

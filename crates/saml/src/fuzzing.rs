@@ -1,4 +1,5 @@
-//! Fuzz target `saml_messages`: requests and metadata of apps, and the responses that repeat their text.
+//! Fuzz target `saml_messages`: requests and metadata of apps, and the responses that repeat their
+//! text.
 
 use std::collections::BTreeMap;
 
@@ -52,7 +53,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
     texts.map(Vec::from).into_iter().chain([deflated]).collect()
 }
 
-/// Checks that no input makes a reader panic, and that any text comes back from a response as it went in.
+/// Checks that no input makes a reader panic, and that any text comes back from a response as it
+/// went in.
 pub fn check(data: &[u8]) {
     let text = String::from_utf8_lossy(data);
     let encoded = BASE64_STANDARD.encode(data);

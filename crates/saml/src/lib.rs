@@ -1,7 +1,8 @@
 //! The messages of a SAML 2.0 identity provider for the Web Browser SSO profile.
 //!
-//! **Invariant:** this crate signs XML, and never verifies it. A login request is not trusted, so its signature is ignored:
-//! answers go only to registered addresses. A logout request is trusted only by the signature of its query.
+//! **Invariant:** this crate signs XML, and never verifies it. A login request is not trusted, so
+//! its signature is ignored: answers go only to registered addresses. A logout request is trusted
+//! only by the signature of its query.
 //!
 //! This crate is internal: its public items may change in any version.
 

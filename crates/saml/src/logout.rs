@@ -90,7 +90,8 @@ impl LogoutRequest {
     }
 }
 
-/// Whether the parameter `SAMLResponse` says that an app has logged the user out. It is not verified.
+/// Whether the parameter `SAMLResponse` says that an app has logged the user out. It is not
+/// verified.
 pub fn reports_logout(parameter: &str) -> bool {
     let xml = decode(parameter).unwrap_or_default();
     parse(&xml, KIB_MAX).is_ok_and(|document| {

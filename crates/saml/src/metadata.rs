@@ -1,4 +1,5 @@
-//! Metadata: the documents by which apps and identity providers describe themselves (SAML Metadata, section 2.4).
+//! Metadata: the documents by which apps and identity providers describe themselves (SAML Metadata,
+//! section 2.4).
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use roxmltree::Node;
@@ -171,7 +172,8 @@ fn signing_keys(provider: Node<'_, '_>) -> Vec<String> {
 
 /// Writes the metadata of the identity provider whose paths are below the URL `origin`.
 ///
-/// For an `app`, it has the app's scope, and only its format of names: libraries ask for the first one that is listed.
+/// For an `app`, it has the app's scope, and only its format of names: libraries ask for the first
+/// one that is listed.
 pub fn identity_provider(
     origin: &str,
     certificates: &[&Certificate],

@@ -38,7 +38,8 @@ pub(crate) fn parse(text: &str, kib_max: usize) -> Result<Document<'_>, Error> {
         .map_err(|error| Error::Xml(error.to_string()))
 }
 
-/// Checks the depth and the attributes of all tags. The parser stops at or before the first one that is malformed.
+/// Checks the depth and the attributes of all tags. The parser stops at or before the first one
+/// that is malformed.
 fn check_shape(mut text: &str) -> Result<(), Error> {
     const SKIPPED: [(&str, &str); 3] = [("!--", "-->"), ("![CDATA[", "]]>"), ("?", "?>")];
     let mut depth = 0_usize;

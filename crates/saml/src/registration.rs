@@ -18,7 +18,8 @@ pub struct Registration<'a> {
     pub format: NameFormat,
     /// Whether its subject is configured, which overrides a request for a transient `NameID`.
     pub has_subject: bool,
-    /// Whether a request is refused if it cannot be met. Otherwise the parts that cannot be met are ignored.
+    /// Whether a request is refused if it cannot be met. Otherwise the parts that cannot be met are
+    /// ignored.
     pub is_strict: bool,
     /// The `RelayState` of a login that the app has not asked for; may be empty.
     pub relay_state: &'a str,
@@ -97,7 +98,8 @@ impl<'a> Registration<'a> {
 
     /// Finds the login that meets a request.
     ///
-    /// Anybody can change a request, so it never chooses another lasting name than the app's subject.
+    /// Anybody can change a request, so it never chooses another lasting name than the app's
+    /// subject.
     pub fn meet(&self, request: &AuthnRequest) -> Result<Demands, Unmet> {
         let comparison = if self.is_strict {
             request.comparison

@@ -44,7 +44,8 @@ pub struct AuthnRequest {
 }
 
 impl AuthnRequest {
-    /// Reads the parameter `SAMLRequest` of the binding Redirect or POST. Some apps deflate it for both.
+    /// Reads the parameter `SAMLRequest` of the binding Redirect or POST. Some apps deflate it for
+    /// both.
     pub fn decode(parameter: &str) -> Result<Self, Error> {
         Self::parse(&decode(parameter)?)
     }

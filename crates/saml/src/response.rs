@@ -83,7 +83,8 @@ pub struct UnsignedResponse {
 }
 
 impl UnsignedResponse {
-    /// Writes the response. `sign` makes the RSA-SHA256 signatures of the assertion, and then of the response.
+    /// Writes the response. `sign` makes the RSA-SHA256 signatures of the assertion, and then of
+    /// the response.
     pub fn sign(
         self,
         certificate: &Certificate,
@@ -194,7 +195,8 @@ pub enum Status {
     NoAuthnContext,
 }
 
-/// A response that logs nobody in. It is not signed: a signed one could be reused against apps that check too little.
+/// A response that logs nobody in. It is not signed: a signed one could be reused against apps that
+/// check too little.
 #[derive(Debug, Clone)]
 pub struct Refusal<'a> {
     /// Random letters and digits, from which the id of the message is made.

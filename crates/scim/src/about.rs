@@ -1,5 +1,5 @@
-//! SCIM resources that describe the server: its capabilities, resource types and schemas (RFC 7643, 5 to 7; RFC 7644,
-//! 4).
+//! SCIM resources that describe the server: its capabilities, resource types and schemas (RFC 7643,
+//! 5 to 7; RFC 7644, 4).
 
 use quorid_directory::{AttributeSyntax, Role, Schema, SchemaAttribute};
 use serde_json::{Value as Json, json};
@@ -209,7 +209,8 @@ fn describe_attribute(row: &SchemaAttribute, place: &ScimAttributePath<'_>, name
     let mut attribute = simple(name, kind, mutability);
     attribute["multiValued"] = several.into();
     attribute["description"] = format!("{} in the directory", row.name).into();
-    // `displayName` is not required in a SCIM request, because the server computes a missing one from other names.
+    // `displayName` is not required in a SCIM request, because the server computes a missing one
+    // from other names.
     let is_needed = row.required && row.number != quorid_directory::REAL_NAME;
     attribute["required"] = is_needed.into();
     if row.syntax == AttributeSyntax::Role {

@@ -1,4 +1,5 @@
-//! Mapping between SCIM attribute paths and the attributes of the directory (RFC 7643; RFC 7644, 3.10).
+//! Mapping between SCIM attribute paths and the attributes of the directory (RFC 7643; RFC 7644,
+//! 3.10).
 
 use std::fmt;
 
@@ -12,8 +13,8 @@ pub(super) const ENTERPRISE: &str = "urn:ietf:params:scim:schemas:extension:ente
 /// Name of the SCIM sub-attribute that has the actual value in a list entry, as in `emails.value`.
 pub(super) const VALUE: &str = "value";
 
-/// Standard SCIM attributes that the directory does not store. The server ignores them in requests, because identity
-/// providers send them without being configured to.
+/// Standard SCIM attributes that the directory does not store. The server ignores them in requests,
+/// because identity providers send them without being configured to.
 const NOT_KEPT: [&str; 13] = [
     "name",
     "nickName",
@@ -76,8 +77,8 @@ impl ScimResourceType {
         }
     }
 
-    /// URN of Quorid's SCIM schema extension, for attributes that the standard lacks. Entra ID accepts only extension
-    /// names of this form.
+    /// URN of Quorid's SCIM schema extension, for attributes that the standard lacks. Entra ID
+    /// accepts only extension names of this form.
     pub(super) fn own(self) -> &'static str {
         match self {
             Self::User => "urn:ietf:params:scim:schemas:extension:quorid:2.0:User",
@@ -108,7 +109,8 @@ impl ScimResourceType {
         }
     }
 
-    /// Selector for the account or group with this id. The account can be a service account, so callers check the kind.
+    /// Selector for the account or group with this id. The account can be a service account, so
+    /// callers check the kind.
     pub(super) fn selector(self, id: ObjectId) -> ObjectSelector {
         match self {
             Self::User => ObjectSelector::AccountId(id),
@@ -150,7 +152,8 @@ impl<'r> ScimAttributePath<'r> {
         }
     }
 
-    /// Whether the values of the SCIM attribute are list entries with a type, such as `work` in `emails`.
+    /// Whether the values of the SCIM attribute are list entries with a type, such as `work` in
+    /// `emails`.
     pub(super) fn is_typed(&self, row: &SchemaAttribute) -> bool {
         row.values_max > 1
             && ScimResourceType::ALL
@@ -176,9 +179,11 @@ impl fmt::Display for ScimAttributePath<'_> {
 /// Attribute path in a SCIM request, such as `emails[type eq "work"].value`.
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct AttributePath {
-    /// URN of the SCIM schema in the path. `None` if the path has no URN, which means the core schema.
+    /// URN of the SCIM schema in the path. `None` if the path has no URN, which means the core
+    /// schema.
     pub(super) schema: Option<String>,
-    /// SCIM attribute name. Empty if the path is only a schema URN, which means all attributes of the schema.
+    /// SCIM attribute name. Empty if the path is only a schema URN, which means all attributes of
+    /// the schema.
     pub(super) attribute: String,
     /// Condition in the brackets of a SCIM path, which selects entries of a list.
     pub(super) which: Option<Box<Condition>>,
@@ -240,10 +245,11 @@ pub(super) enum SelectedScimAttribute<'s> {
     Groups,
     Members,
     Password,
-    /// SCIM attribute `active`. The field is the directory attribute for disabled accounts, which has the opposite
-    /// value.
+    /// SCIM attribute `active`. The field is the directory attribute for disabled accounts, which
+    /// has the opposite value.
     Active(&'s SchemaAttribute),
-    /// SCIM attribute `externalId`. The field is the directory attribute with the external ids of all SCIM clients.
+    /// SCIM attribute `externalId`. The field is the directory attribute with the external ids of
+    /// all SCIM clients.
     ExternalId(&'s SchemaAttribute),
     /// SCIM attribute that has the same value as one attribute of the directory.
     Row(&'s SchemaAttribute),

@@ -1,5 +1,5 @@
-//! Bodies of SCIM responses with resources. The members of groups are read in steps while the body is sent, so neither
-//! the memory nor the wait of other clients grows with a group.
+//! Bodies of SCIM responses with resources. The members of groups are read in steps while the body
+//! is sent, so neither the memory nor the wait of other clients grows with a group.
 
 use std::collections::VecDeque;
 
@@ -75,7 +75,8 @@ impl ScimBodyWriter {
         });
     }
 
-    /// Adds an object that is not empty, with a further field that is a list. `push_items` adds the list's items.
+    /// Adds an object that is not empty, with a further field that is a list. `push_items` adds the
+    /// list's items.
     fn push_with_list(
         &mut self,
         object: &impl Serialize,

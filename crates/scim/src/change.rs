@@ -27,11 +27,11 @@ use super::{
     resource::{names_version, type_of},
 };
 
-/// Number of attempts at a SCIM change if other changes of the same resource intervene. Each failed attempt means that
-/// another change succeeded.
+/// Number of attempts at a SCIM change if other changes of the same resource intervene. Each failed
+/// attempt means that another change succeeded.
 const TRIES: usize = 64;
-/// Largest number of members in the response to a SCIM PATCH of a group. For a larger group, the response has no body,
-/// unless the request has the parameter `attributes`.
+/// Largest number of members in the response to a SCIM PATCH of a group. For a larger group, the
+/// response has no body, unless the request has the parameter `attributes`.
 const SHOWN_MEMBERS_MAX: usize = 1_000;
 /// Number of group members that a SCIM request reads or looks up before it yields to other tasks.
 const MEMBERS_PER_YIELD: usize = 250;
@@ -160,7 +160,8 @@ impl ScimRequest {
         };
         let reading = match of {
             ScimResourceType::User => reading,
-            // The response to the creation of a group lists its members, so they are read after the creation.
+            // The response to the creation of a group lists its members, so they are read after the
+            // creation.
             ScimResourceType::Group => {
                 let newest = ReadConsistency::AtLeast(made.revision);
                 self.reading(newest).await?
@@ -190,7 +191,8 @@ impl ScimRequest {
             let mut changes = changes.with_hold(&client, Some(&object));
             let mut left_out = std::mem::take(&mut changes.left_out);
             let is_active = changes.is_active;
-            // A PATCH is atomic, except that no invalid value may keep a user in who has left, or out who is back.
+            // A PATCH is atomic, except that no invalid value may keep a user in who has left, or
+            // out who is back.
             let is_state = |edit: &AttributeEdit| [DISABLED, HOLDS].contains(&edit.attribute);
             if let (UpdateBody::Operations(_), Some(why)) = (change, left_out.first())
                 && !changes.edits.iter().any(is_state)
@@ -214,11 +216,12 @@ impl ScimRequest {
                     let newest = ReadConsistency::AtLeast(revision);
                     (changed.object, self.reading(newest).await?)
                 }
-                // The changed user is not read again: clients who just changed their own password would be refused with
-                // the old one.
+                // The changed user is not read again: clients who just changed their own password
+                // would be refused with the old one.
                 Ok(Some((changed, _))) => (changed.object, reading),
-                // Another change of the resource intervened, so the edits are computed again from the current state. If
-                // the request has an `If-Match` header, the client has to decide whether to repeat it.
+                // Another change of the resource intervened, so the edits are computed again from
+                // the current state. If the request has an `If-Match` header, the client has to
+                // decide whether to repeat it.
                 Err(refusal)
                     if refusal.status == StatusCode::PRECONDITION_FAILED
                         && !self.headers.contains_key(header::IF_MATCH)
@@ -259,7 +262,8 @@ impl ScimRequest {
         Ok((changed.value, changed.revision))
     }
 
-    /// Changes a user or a group with its members. `None` if nothing differs from the stored object.
+    /// Changes a user or a group with its members. `None` if nothing differs from the stored
+    /// object.
     async fn apply_changes(
         &self,
         reading: &Reader,
@@ -289,7 +293,8 @@ impl ScimRequest {
         Ok(Some((changed.value, changed.revision)))
     }
 
-    /// Deletes a SCIM resource. The deleted object can be restored for the retention time of the directory.
+    /// Deletes a SCIM resource. The deleted object can be restored for the retention time of the
+    /// directory.
     pub(super) async fn delete(
         &self,
         of: ScimResourceType,
@@ -387,7 +392,8 @@ async fn members(
     Ok((!is_same).then_some(GroupMemberEdits { add, remove }))
 }
 
-/// Returns the members of a group that are not in `listed`, and removes the other members from `listed`.
+/// Returns the members of a group that are not in `listed`, and removes the other members from
+/// `listed`.
 async fn members_not_listed(
     reading: &Reader,
     group: &ObjectId,
@@ -397,7 +403,8 @@ async fn members_not_listed(
     loop {
         let step = reading.members_step(group, after.as_ref(), MEMBERS_PER_YIELD)?;
         for membership in &step.members {
-            // SCIM does not show service accounts, so a client's list of all members lacks them. They stay in the group.
+            // SCIM does not show service accounts, so a client's list of all members lacks them.
+            // They stay in the group.
             if let Some(of) = type_of(membership.kind)
                 && !listed.remove(&membership.member)
             {
@@ -419,8 +426,8 @@ enum UnknownScimMemberPolicy {
     PassedOver,
 }
 
-/// Creates selectors for users and groups from their ids. An id does not show whether it belongs to a user or a group,
-/// so both are looked up.
+/// Creates selectors for users and groups from their ids. An id does not show whether it belongs to
+/// a user or a group, so both are looked up.
 async fn selectors(
     reading: &Reader,
     ids: &BTreeSet<ObjectId>,

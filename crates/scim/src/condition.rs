@@ -54,8 +54,8 @@ impl ScimFilterConverter<'_> {
         }
     }
 
-    /// Creates a filter for the attribute at a SCIM path. Without `compared`, the filter tests whether the attribute
-    /// has a value.
+    /// Creates a filter for the attribute at a SCIM path. Without `compared`, the filter tests
+    /// whether the attribute has a value.
     fn at(
         &self,
         path: &AttributePath,
@@ -176,8 +176,9 @@ impl ScimFilterConverter<'_> {
             Some(which) => Some(self.within(row, which)?),
         };
         let compared = match compared {
-            // The directory does not store the type of a SCIM list entry, such as `work` in `emails`: it follows from
-            // the entry's position, which filters do not consider. So the condition matches every user with a value.
+            // The directory does not store the type of a SCIM list entry, such as `work` in
+            // `emails`: it follows from the entry's position, which filters do not consider. So the
+            // condition matches every user with a value.
             Some((CompareOp::Equal, kind)) if typed && path.is_sub("type") => {
                 let has = ["work", "other"].contains(&text(kind).as_str());
                 if has { present(row) } else { match_none() }
@@ -197,7 +198,8 @@ impl ScimFilterConverter<'_> {
         })
     }
 
-    /// Creates a filter for the condition in the brackets of a SCIM path, as in `emails[type eq "work"]`.
+    /// Creates a filter for the condition in the brackets of a SCIM path, as in
+    /// `emails[type eq "work"]`.
     fn within(
         &self,
         row: &SchemaAttribute,
@@ -230,8 +232,8 @@ impl ScimFilterConverter<'_> {
         }
     }
 
-    /// Creates a filter for group members or for the groups of a user, from a SCIM filter such as `members eq "…"`,
-    /// `groups.value eq "…"` or `members[value eq "…"]`.
+    /// Creates a filter for group members or for the groups of a user, from a SCIM filter such as
+    /// `members eq "…"`, `groups.value eq "…"` or `members[value eq "…"]`.
     fn membership(
         &self,
         path: &AttributePath,
@@ -311,7 +313,8 @@ impl ScimFilterConverter<'_> {
     }
 }
 
-/// Whether the SCIM path of a directory attribute ends with this sub-attribute, as in `name.givenName`.
+/// Whether the SCIM path of a directory attribute ends with this sub-attribute, as in
+/// `name.givenName`.
 fn has_own_place(row: &SchemaAttribute, sub: &str) -> bool {
     let own = row.scim.rsplit_once('.');
     own.is_some_and(|(_, own)| own.eq_ignore_ascii_case(sub)) || sub == "formatted"

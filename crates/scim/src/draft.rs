@@ -1,5 +1,5 @@
-//! Draft of a SCIM resource. Requested operations are applied to the draft one after the other. Then only the
-//! differences from the stored object become edits.
+//! Draft of a SCIM resource. Requested operations are applied to the draft one after the other.
+//! Then only the differences from the stored object become edits.
 
 use std::collections::BTreeMap;
 
@@ -54,12 +54,14 @@ pub(super) struct ScimDraftChanges {
     pub(super) is_active: Option<bool>,
     pub(super) password: PasswordChange,
     pub(super) members: ScimMemberChanges,
-    /// For each invalid value of a descriptive attribute, its path and what is wrong. No edit has these values.
+    /// For each invalid value of a descriptive attribute, its path and what is wrong. No edit has
+    /// these values.
     pub(super) left_out: Vec<String>,
 }
 
 impl ScimDraftChanges {
-    /// Leaves out descriptive references to accounts that do not exist, such as a manager who is provisioned later.
+    /// Leaves out descriptive references to accounts that do not exist, such as a manager who is
+    /// provisioned later.
     pub(super) fn without_unknown_references(
         mut self,
         reading: &Reader,
@@ -102,8 +104,8 @@ impl<'a> ScimResourceDraft<'a> {
         }
     }
 
-    /// Applies the attributes of a SCIM resource to the draft. Attributes that are missing in the request keep their
-    /// values, because clients send only attributes that they know.
+    /// Applies the attributes of a SCIM resource to the draft. Attributes that are missing in the
+    /// request keep their values, because clients send only attributes that they know.
     pub(super) fn apply_resource(
         &mut self,
         action: PatchKind,
@@ -134,8 +136,9 @@ impl<'a> ScimResourceDraft<'a> {
         }
     }
 
-    /// Applies one operation to the attribute at a SCIM path. `named` tells whether the client gave this path
-    /// explicitly: an unknown or read-only attribute is an error then, and is ignored otherwise.
+    /// Applies one operation to the attribute at a SCIM path. `named` tells whether the client gave
+    /// this path explicitly: an unknown or read-only attribute is an error then, and is ignored
+    /// otherwise.
     pub(super) fn apply(
         &mut self,
         action: PatchKind,
@@ -241,7 +244,8 @@ impl<'a> ScimResourceDraft<'a> {
         })
     }
 
-    /// Whether an attribute has no value that a client has chosen: it has none, or it is a full name that was derived.
+    /// Whether an attribute has no value that a client has chosen: it has none, or it is a full
+    /// name that was derived.
     fn is_open(&self, row: &SchemaAttribute) -> bool {
         let is_derived = |before: &DirectoryObject| {
             let derived = derived_full_name(|attribute| before.values(attribute));
@@ -278,7 +282,8 @@ impl<'a> ScimResourceDraft<'a> {
         Ok(())
     }
 
-    /// Parses a value. `None` if it is an invalid value of a descriptive attribute, which is recorded as left out.
+    /// Parses a value. `None` if it is an invalid value of a descriptive attribute, which is
+    /// recorded as left out.
     fn parse_lenient(
         &mut self,
         row: &SchemaAttribute,
@@ -357,7 +362,8 @@ impl<'a> ScimResourceDraft<'a> {
         Ok(())
     }
 
-    /// Changes the external id that this SCIM client has set. The external ids of other clients stay.
+    /// Changes the external id that this SCIM client has set. The external ids of other clients
+    /// stay.
     fn external_id(
         &mut self,
         action: PatchKind,
@@ -385,8 +391,8 @@ impl<'a> ScimResourceDraft<'a> {
         if row.values_max > 1 {
             return self.list(action, row, path, value);
         }
-        // The SCIM sub-attribute `manager.displayName` is derived from the manager's account, so it is ignored in
-        // requests.
+        // The SCIM sub-attribute `manager.displayName` is derived from the manager's account, so it
+        // is ignored in requests.
         if row.syntax == AttributeSyntax::Reference && path.sub.is_some() && !path.is_sub(VALUE) {
             return Ok(());
         }
@@ -429,8 +435,8 @@ impl<'a> ScimResourceDraft<'a> {
             self.entries(action, row, path, which, value, &mut own)?;
         } else {
             let given = self.parse_list(row, value)?;
-            // The limit on the number of attribute values is checked first, because each value is then compared with
-            // all others.
+            // The limit on the number of attribute values is checked first, because each value is
+            // then compared with all others.
             if given.len() > row.values_max || own.len() > row.values_max {
                 let (place, max) = (
                     ScimAttributePath::for_attribute(row, self.of),
@@ -458,7 +464,8 @@ impl<'a> ScimResourceDraft<'a> {
                 }
             }
         }
-        // A value that is left out does not take the old one with it, unless valid ones replace that, or it is a key.
+        // A value that is left out does not take the old one with it, unless valid ones replace
+        // that, or it is a key.
         let keeps_old = self.left_out.len() > left_out
             && own.len() < count
             && (own.is_empty() || path.which.is_some())
@@ -469,8 +476,8 @@ impl<'a> ScimResourceDraft<'a> {
         Ok(())
     }
 
-    /// Returns the values that a SCIM request has for a list attribute. The flag tells whether the value is marked as
-    /// primary.
+    /// Returns the values that a SCIM request has for a list attribute. The flag tells whether the
+    /// value is marked as primary.
     fn parse_list(
         &mut self,
         row: &SchemaAttribute,
@@ -493,7 +500,8 @@ impl<'a> ScimResourceDraft<'a> {
         given.collect()
     }
 
-    /// Changes the list values that a SCIM path with a condition selects, as in `emails[type eq "work"].value`.
+    /// Changes the list values that a SCIM path with a condition selects, as in
+    /// `emails[type eq "work"].value`.
     fn entries(
         &mut self,
         action: PatchKind,
@@ -542,8 +550,8 @@ impl<'a> ScimResourceDraft<'a> {
                     "no entry of {place} matches the path"
                 )));
             }
-            // The condition in the SCIM path asks for an entry type that the directory does not store, such as `home`.
-            // The new value is ignored.
+            // The condition in the SCIM path asks for an entry type that the directory does not
+            // store, such as `home`. The new value is ignored.
             return Ok(());
         }
         for &at in meant.iter().rev() {
@@ -573,8 +581,8 @@ fn derived_full_name<'v>(
     }
 }
 
-/// Whether a SCIM request must have this attribute. The full name is not required, because the server computes a
-/// missing one.
+/// Whether a SCIM request must have this attribute. The full name is not required, because the
+/// server computes a missing one.
 fn is_needed(row: &SchemaAttribute) -> bool {
     row.required && row.number != REAL_NAME
 }

@@ -1,4 +1,5 @@
-//! Conversion between JSON and attribute values for SCIM, and the typed entries of lists such as `emails`.
+//! Conversion between JSON and attribute values for SCIM, and the typed entries of lists such as
+//! `emails`.
 
 use quorid_directory::{AttributeSyntax, AttributeValue, SchemaAttribute, is_true};
 use serde_json::{Value as Json, json};
@@ -8,14 +9,14 @@ use super::{
     filter::{CompareOp, Condition},
 };
 
-/// SCIM type of the first entry in a list such as `emails`. The directory belongs to an employer, so a user's first
-/// address counts as the work address.
+/// SCIM type of the first entry in a list such as `emails`. The directory belongs to an employer,
+/// so a user's first address counts as the work address.
 const FIRST: &str = "work";
 /// SCIM type of all entries after the first in a list such as `emails`.
 const FURTHER: &str = "other";
 
-/// Converts a JSON value, or the member `value` of a JSON object, to text. Some SCIM clients send `"True"` instead of
-/// `true`, so both give the same text, apart from case.
+/// Converts a JSON value, or the member `value` of a JSON object, to text. Some SCIM clients send
+/// `"True"` instead of `true`, so both give the same text, apart from case.
 pub(super) fn text(value: &Json) -> String {
     match value {
         Json::String(text) => text.clone(),
@@ -32,7 +33,8 @@ pub(super) fn part<'j>(parts: &'j serde_json::Map<String, Json>, name: &str) -> 
     found.map(|(_, value)| value)
 }
 
-/// Converts an attribute value to JSON for SCIM. `base` is the URL of the SCIM service, for references to users.
+/// Converts an attribute value to JSON for SCIM. `base` is the URL of the SCIM service, for
+/// references to users.
 pub(super) fn shown(row: &SchemaAttribute, value: &AttributeValue, base: &str) -> Json {
     match (row.syntax, value) {
         (_, AttributeValue::Number(number)) => Json::from(*number),
@@ -44,8 +46,8 @@ pub(super) fn shown(row: &SchemaAttribute, value: &AttributeValue, base: &str) -
     }
 }
 
-/// Entry of a SCIM list such as `emails`. The directory stores only the values and their order. The server derives
-/// `type` and `primary` from the position in the list.
+/// Entry of a SCIM list such as `emails`. The directory stores only the values and their order. The
+/// server derives `type` and `primary` from the position in the list.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct ListEntry<'v> {
     pub(super) value: &'v str,
@@ -102,8 +104,9 @@ impl ListEntry<'_> {
     }
 }
 
-/// Whether the directory stores an entry of a SCIM list such as `emails`. Entries of other types than `work` and
-/// `other`, such as private addresses, are ignored unless they are marked as primary.
+/// Whether the directory stores an entry of a SCIM list such as `emails`. Entries of other types
+/// than `work` and `other`, such as private addresses, are ignored unless they are marked as
+/// primary.
 pub(super) fn is_kept(entry: &Json) -> bool {
     let Json::Object(parts) = entry else {
         return true;

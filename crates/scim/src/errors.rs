@@ -1,4 +1,5 @@
-//! Mapping from the server's errors to HTTP status codes and the SCIM error code `scimType` (RFC 7644, 3.12).
+//! Mapping from the server's errors to HTTP status codes and the SCIM error code `scimType` (RFC
+//! 7644, 3.12).
 
 use std::time::Duration;
 
@@ -20,7 +21,8 @@ use super::SCIM_JSON;
 /// Value of the `Retry-After` header if the server is overloaded or the Raft cluster has no leader.
 const SOON: Duration = Duration::from_secs(1);
 
-/// Maximum length of a SCIM error message in characters. The message can quote the request, which may be long.
+/// Maximum length of a SCIM error message in characters. The message can quote the request, which
+/// may be long.
 const DETAIL_CHARS_MAX: usize = 1_000;
 
 /// Error response to a SCIM request.

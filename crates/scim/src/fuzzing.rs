@@ -17,8 +17,8 @@ use super::{
     query::{ScimSearchParameters, part_of},
 };
 
-/// Fuzz check for SCIM: parses a request and applies it to the draft of a resource. All resulting edits must be valid
-/// for the schema.
+/// Fuzz check for SCIM: parses a request and applies it to the draft of a resource. All resulting
+/// edits must be valid for the schema.
 pub fn check(data: &[u8]) {
     let Some((kind, bytes)) = data.split_first() else {
         return;
@@ -50,7 +50,8 @@ fn searched(of: ScimResourceType, text: &str) {
     };
     for text in [Some(text), parameters.get("filter")].into_iter().flatten() {
         if let Ok(condition) = filter(text) {
-            // A valid SCIM filter can concern an attribute that is not searchable, so an error is allowed here.
+            // A valid SCIM filter can concern an attribute that is not searchable, so an error is
+            // allowed here.
             drop(conditions.of_type(Some(&condition)));
         }
     }

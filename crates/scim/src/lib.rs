@@ -1,8 +1,9 @@
-//! SCIM 2.0 interface (RFC 7643, 7644, 9865), with which identity providers such as Entra ID and Okta provision users
-//! and groups.
+//! SCIM 2.0 interface (RFC 7643, 7644, 9865), with which identity providers such as Entra ID and
+//! Okta provision users and groups.
 //!
-//! SCIM resources are computed from accounts and groups when they are read, and a SCIM change becomes the same edits as
-//! in all other interfaces. So the same rules and permissions apply, and every server of the cluster answers.
+//! SCIM resources are computed from accounts and groups when they are read, and a SCIM change
+//! becomes the same edits as in all other interfaces. So the same rules and permissions apply, and
+//! every server of the cluster answers.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -172,7 +173,8 @@ struct ScimRequest {
     base: String,
 }
 
-/// Handles a SCIM request: applies the time limit and the connection's limits, and records metrics and a trace.
+/// Handles a SCIM request: applies the time limit and the connection's limits, and records metrics
+/// and a trace.
 async fn answer(State(frontend): State<Arc<Frontend>>, request: Request) -> Response {
     let steps = steps(&request);
     let remote = request.extensions().get::<Remote>().cloned();
@@ -246,8 +248,8 @@ async fn dispatch(
     let host = parts.headers.get(header::HOST);
     let host = host.and_then(|host| host.to_str().ok());
     let host = host.or(parts.uri.authority().map(|authority| authority.as_str()));
-    // The host from the request is part of the URL of every SCIM resource and member, so a long host would enlarge the
-    // response.
+    // The host from the request is part of the URL of every SCIM resource and member, so a long
+    // host would enlarge the response.
     let host = host.filter(|host| host.len() <= HOST_BYTES_MAX);
     let base = host.map_or(PATH.to_owned(), |host| format!("https://{host}{PATH}"));
     let parameters = ScimSearchParameters::of_address(parts.uri.query().unwrap_or_default());
@@ -323,8 +325,8 @@ fn no_route(why: HttpRouteError, steps: &[&str]) -> ScimError {
     }
 }
 
-/// Creates the SCIM responses that need no login: service provider configuration, resource types and schemas. With an
-/// id, the response has only the resource type or schema with that id.
+/// Creates the SCIM responses that need no login: service provider configuration, resource types
+/// and schemas. With an id, the response has only the resource type or schema with that id.
 fn about(
     frontend: &Frontend,
     what: ScimDiscoveryDocument,
@@ -363,7 +365,8 @@ impl ScimRequest {
         Ok(service.objects().reading(&self.caller, consistency).await?)
     }
 
-    /// Name under which the external ids of this SCIM client are stored. Each client has its own external ids.
+    /// Name under which the external ids of this SCIM client are stored. Each client has its own
+    /// external ids.
     fn client(&self, reading: &Reader) -> Result<String, ScimError> {
         if let Some(admin) = &self.caller.admin {
             return Ok(admin.as_str().to_owned());
@@ -431,8 +434,8 @@ impl ScimRequest {
             let mut response = with_body(status, body.finish().await?);
             let headers = response.headers_mut();
             let mut say = |name, text: &str| {
-                // The URL of the resource contains the client's `Host` header, which may have characters that are
-                // invalid in a response header.
+                // The URL of the resource contains the client's `Host` header, which may have
+                // characters that are invalid in a response header.
                 if let Ok(value) = HeaderValue::from_str(text) {
                     headers.insert(name, value);
                 }
@@ -449,7 +452,8 @@ impl ScimRequest {
         }
     }
 
-    /// Runs a SCIM request whose response may be long. The request first waits for its share of memory.
+    /// Runs a SCIM request whose response may be long. The request first waits for its share of
+    /// memory.
     async fn long_response(
         &self,
         made: impl Future<Output = Result<Response, ScimError>>,
@@ -461,8 +465,8 @@ impl ScimRequest {
 
     /// Reads the JSON object in the body of a SCIM request.
     async fn body(&self, body: Body) -> Result<Map<String, Json>, ScimError> {
-        // This check of the media type prevents cross-site requests: another web page can make a browser send forms or
-        // text with an admin's certificate, but not JSON.
+        // This check of the media type prevents cross-site requests: another web page can make a
+        // browser send forms or text with an admin's certificate, but not JSON.
         let kind = self.headers.get(header::CONTENT_TYPE);
         let kind = kind
             .and_then(|value| value.to_str().ok())
@@ -479,8 +483,8 @@ impl ScimRequest {
         let length = length.and_then(|value| value.to_str().ok()?.parse().ok());
         let is_short = length.is_some_and(|length: usize| length <= UNAUTHENTICATED_BYTES_MAX);
         let is_known = !is_short && {
-            // Clients without read access get an authentication error instead of an error about the size of the request
-            // body.
+            // Clients without read access get an authentication error instead of an error about the
+            // size of the request body.
             self.reading(ReadConsistency::Leased).await?;
             let service = &self.frontend.service;
             let login = service

@@ -34,7 +34,8 @@ impl ScimMemberChanges {
         path: &AttributePath,
         value: Option<&Json>,
     ) -> Result<(), ScimError> {
-        // The SCIM sub-attribute `members.display` is derived from the member, so it is ignored in requests.
+        // The SCIM sub-attribute `members.display` is derived from the member, so it is ignored in
+        // requests.
         if path.sub.is_some() && !path.is_sub(VALUE) {
             return Ok(());
         }
@@ -75,8 +76,8 @@ impl ScimMemberChanges {
                 }
                 self.add.append(&mut members);
             }
-            // Entra ID sends an operation `remove` with a list of values to remove single members. According to RFC
-            // 7644, 3.5.2.2, the operation would remove all members.
+            // Entra ID sends an operation `remove` with a list of values to remove single members.
+            // According to RFC 7644, 3.5.2.2, the operation would remove all members.
             PatchKind::Remove if !all => {
                 for member in &members {
                     self.add.remove(member);
@@ -95,7 +96,8 @@ impl ScimMemberChanges {
     }
 }
 
-/// Returns the ids in a condition such as `value eq "…" or value eq "…"`. `None` for conditions of another form.
+/// Returns the ids in a condition such as `value eq "…" or value eq "…"`. `None` for conditions of
+/// another form.
 fn ids(condition: &Condition) -> Option<Vec<String>> {
     match condition {
         Condition::Or(any) => {

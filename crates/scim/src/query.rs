@@ -69,13 +69,16 @@ impl ScimSearchParameters {
 /// Start of the requested page of SCIM search results.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ScimPageStart {
-    /// Page start as an index into the search results, from 1. The server counts all results for such a page.
+    /// Page start as an index into the search results, from 1. The server counts all results for
+    /// such a page.
     Index(usize),
-    /// Page start as a cursor: the id of the last resource on the previous page. `None` for the first page.
+    /// Page start as a cursor: the id of the last resource on the previous page. `None` for the
+    /// first page.
     Cursor(Option<ObjectId>),
 }
 
-/// Returns the start of the requested page of SCIM search results, and the maximum number of resources on it.
+/// Returns the start of the requested page of SCIM search results, and the maximum number of
+/// resources on it.
 pub(super) fn part_of(
     parameters: &ScimSearchParameters,
 ) -> Result<(ScimPageStart, usize), ScimError> {

@@ -16,8 +16,8 @@ use super::{
 pub(super) struct ScimResource {
     #[serde(flatten)]
     attributes: Map<String, Json>,
-    /// The group whose members belong to the resource. They are read while the response is sent, because a group can have
-    /// as many members as there are accounts.
+    /// The group whose members belong to the resource. They are read while the response is sent,
+    /// because a group can have as many members as there are accounts.
     #[serde(skip)]
     pub(super) members_of: Option<ObjectId>,
     /// Value of the `ETag` header for the SCIM resource.
@@ -33,8 +33,8 @@ pub(super) struct ScimResourceBuilder<'a> {
     pub(super) of: ScimResourceType,
     /// URL of the SCIM service, with which the URLs of all resources begin.
     pub(super) base: &'a str,
-    /// Name under which the external ids of this SCIM client are stored. The client does not see the external ids of
-    /// other clients.
+    /// Name under which the external ids of this SCIM client are stored. The client does not see
+    /// the external ids of other clients.
     pub(super) client: &'a str,
     pub(super) wanted: &'a ScimAttributeSelection,
 }
@@ -126,7 +126,8 @@ impl ScimResourceBuilder<'_> {
         }
     }
 
-    /// Groups of a user for a SCIM response, including groups to which the user belongs through nested groups.
+    /// Groups of a user for a SCIM response, including groups to which the user belongs through
+    /// nested groups.
     fn groups(&self, user: &DirectoryObject) -> Result<Vec<Json>, ServiceError> {
         let groups = self.reading.memberships(&user.id)?.into_iter();
         let shown = groups.map(|group| {
@@ -141,7 +142,8 @@ impl ScimResourceBuilder<'_> {
     }
 }
 
-/// SCIM resource type for a kind of object. `None` for service accounts, which are not SCIM resources.
+/// SCIM resource type for a kind of object. `None` for service accounts, which are not SCIM
+/// resources.
 pub(super) fn type_of(kind: ObjectKind) -> Option<ScimResourceType> {
     match kind {
         ObjectKind::User => Some(ScimResourceType::User),
@@ -155,8 +157,8 @@ fn object_at<'m>(attributes: &'m mut Map<String, Json>, name: &str) -> &'m mut M
     entry.as_object_mut().expect("only objects stand there")
 }
 
-/// Computes the ETag of a SCIM resource from the version of the object and a checksum of a user's groups, because these
-/// groups can change without a new version of the account.
+/// Computes the ETag of a SCIM resource from the version of the object and a checksum of a user's
+/// groups, because these groups can change without a new version of the account.
 fn etag(version: Revision, groups: &[Json]) -> String {
     if groups.is_empty() {
         return format!("W/\"{}\"", version.etag());
@@ -166,8 +168,8 @@ fn etag(version: Revision, groups: &[Json]) -> String {
     format!("W/\"{}.{sum:08x}\"", version.etag())
 }
 
-/// Whether an `If-Match` header contains the version of an object. The checksum of the user's groups in the ETag is
-/// ignored.
+/// Whether an `If-Match` header contains the version of an object. The checksum of the user's
+/// groups in the ETag is ignored.
 pub(super) fn names_version(condition: &str, version: Revision) -> bool {
     tags(condition).any(|tag| {
         let own = tag.split('.').next().unwrap_or_default();

@@ -21,7 +21,8 @@ pub(super) const LIST: &str = "urn:ietf:params:scim:api:messages:2.0:ListRespons
 /// Maximum number of SCIM search results that the server sorts by an attribute.
 const SORTED_MAX: usize = 10_000;
 
-/// Result of a SCIM search: ids of the resources on the requested page, with the data for pagination.
+/// Result of a SCIM search: ids of the resources on the requested page, with the data for
+/// pagination.
 #[derive(Debug, Default)]
 pub(super) struct ScimSearchResult {
     ids: Vec<ObjectId>,
@@ -35,8 +36,8 @@ pub(super) struct ScimSearchResult {
 #[serde(rename_all = "camelCase")]
 struct ScimListResponse {
     schemas: [&'static str; 1],
-    /// Number of all results of a SCIM search. `None` for a page that starts at a cursor, because the results are not
-    /// counted then.
+    /// Number of all results of a SCIM search. `None` for a page that starts at a cursor, because
+    /// the results are not counted then.
     #[serde(skip_serializing_if = "Option::is_none")]
     total_results: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -54,8 +55,8 @@ enum ScimSortCriterion<'s> {
     Row(&'s SchemaAttribute),
 }
 
-/// Runs a SCIM search. If the search needs much memory, it first waits for the reservation `room` and keeps it until
-/// the search ends.
+/// Runs a SCIM search. If the search needs much memory, it first waits for the reservation `room`
+/// and keeps it until the search ends.
 pub(super) async fn search(
     shows: &ScimResourceBuilder<'_>,
     parameters: &ScimSearchParameters,
@@ -78,7 +79,8 @@ pub(super) async fn search(
     let mut search = reading.search(condition, after).await?;
     let mut kept = None;
     if sorted.is_some() || search.is_long() {
-        // The search is dropped while it waits for a memory reservation, so that it holds no memory.
+        // The search is dropped while it waits for a memory reservation, so that it holds no
+        // memory.
         let filter = search.into_filter();
         kept = Some(room.await);
         search = reading.search(filter, after).await?;
@@ -152,8 +154,8 @@ impl ScimSearchResult {
     }
 }
 
-/// Returns the sort criterion of a SCIM search, and whether the order is descending. `None` without the parameter
-/// `sortBy`: the results are then in the order of their creation.
+/// Returns the sort criterion of a SCIM search, and whether the order is descending. `None` without
+/// the parameter `sortBy`: the results are then in the order of their creation.
 fn sorted_by<'s>(
     shows: &ScimResourceBuilder<'s>,
     parameters: &ScimSearchParameters,

@@ -17,7 +17,8 @@ pub(super) struct ScimAttributeSelection {
 }
 
 impl ScimAttributeSelection {
-    /// Parses the SCIM parameters `attributes` and `excludedAttributes`, which are lists separated by commas.
+    /// Parses the SCIM parameters `attributes` and `excludedAttributes`, which are lists separated
+    /// by commas.
     pub(super) fn new(of: ScimResourceType, only: &str, without: &str) -> Self {
         let read = |list: &str| {
             let names = list
@@ -67,8 +68,8 @@ impl ScimAttributeSelection {
     }
 }
 
-/// Converts a SCIM attribute path to the JSON keys that lead to the attribute. A schema extension is a JSON object
-/// under the name of its schema.
+/// Converts a SCIM attribute path to the JSON keys that lead to the attribute. A schema extension
+/// is a JSON object under the name of its schema.
 fn steps(of: ScimResourceType, path: AttributePath) -> Vec<String> {
     let schema = path
         .schema
@@ -89,8 +90,8 @@ fn slices(all: &[Vec<String>]) -> Vec<&[String]> {
     all.iter().map(Vec::as_slice).collect()
 }
 
-/// Filters the attributes of a SCIM resource: keeps only the attributes in `named` if `keep` is true, and otherwise
-/// removes them.
+/// Filters the attributes of a SCIM resource: keeps only the attributes in `named` if `keep` is
+/// true, and otherwise removes them.
 fn filter_attributes(attributes: &mut Map<String, Json>, named: &[&[String]], keep: bool) {
     attributes.retain(|name, value| {
         let mut deeper = Vec::new();

@@ -79,12 +79,14 @@ impl DataDirectoryProblem {
 pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirError> {
     let directory = Arc::new(ReadOnlyDataDirectory::open(path)?);
     directory.evict();
-    // The server's identity file was already read when the data directory was opened, so `identity()` cannot fail.
+    // The server's identity file was already read when the data directory was opened, so
+    // `identity()` cannot fail.
     let identity = directory.identity().unwrap_or_default();
     let is_alone = identity
         .as_ref()
         .is_some_and(|identity| identity.is_alone());
-    // The first problem has the advice. This one may say that the directory is the only copy of some changes.
+    // The first problem has the advice. This one may say that the directory is the only copy of
+    // some changes.
     let refusal = identity
         .iter()
         .find_map(|identity| StartRefusal::check_identity(identity).err());

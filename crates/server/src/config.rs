@@ -72,7 +72,8 @@ pub enum LogMessageFormat {
     Json,
 }
 
-/// Settings for the scheduled backups in a directory. What they leave out is taken from the site's settings.
+/// Settings for the scheduled backups in a directory. What they leave out is taken from the site's
+/// settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScheduledBackupSettings {
     /// Directory for the backup files.
@@ -105,7 +106,8 @@ pub struct ValidatedServerConfig {
     /// Highest feature level that this server supports. It is not configurable; simulations lower
     /// it.
     pub supports: FeatureLevel,
-    /// Time after which a SCIM object is sent again, if a late request may have changed it. Only simulations shorten it.
+    /// Time after which a SCIM object is sent again, if a late request may have changed it. Only
+    /// simulations shorten it.
     pub delivery_repeat: Duration,
     pub tls: ServerTlsFilePaths,
     pub certificate_warning_days: u64,
@@ -207,7 +209,8 @@ impl ValidatedServerConfig {
         }
     }
 
-    /// Adds the defaults of missing settings and validates all settings. It reads no environment variable.
+    /// Adds the defaults of missing settings and validates all settings. It reads no environment
+    /// variable.
     pub fn from_settings(settings: ServerSettings) -> Result<Self, ServerConfigError> {
         Self::validate(settings, &ProxyVariables::default())
     }

@@ -1,4 +1,5 @@
-//! The Quorid server, put together: its settings, `quorid serve`, backups, and the commands for a stopped server.
+//! The Quorid server, put together: its settings, `quorid serve`, backups, and the commands for a
+//! stopped server.
 //!
 //! This crate is internal: its public items may change in any version.
 

@@ -39,7 +39,8 @@ pub struct SurvivingServerSummary {
     pub committed: Option<RaftLogPosition>,
     /// Description of the entries that damage has made unusable, if a recovery would lose any.
     pub loss: Option<String>,
-    /// Whether the log is gone or ends before the state. Nothing tells then whether it had later entries.
+    /// Whether the log is gone or ends before the state. Nothing tells then whether it had later
+    /// entries.
     pub is_log_behind: bool,
     /// Whether the log is known to end where it should.
     pub is_end_proven: bool,
@@ -68,7 +69,8 @@ pub struct ClusterRecoverySummary {
     pub accounts: u64,
     /// Number of groups in the recovered directory.
     pub groups: u64,
-    /// SHA-256 of all replicated data in the recovered directory before any session was ended, in hexadecimal.
+    /// SHA-256 of all replicated data in the recovered directory before any session was ended, in
+    /// hexadecimal.
     pub digest: String,
     /// Folder to which the previous content of the data directory was moved.
     pub replaced: Option<PathBuf>,

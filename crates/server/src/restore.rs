@@ -1,5 +1,5 @@
-//! The command `quorid restore`: creates the data directory for the first server of a new cluster from a backup, or
-//! from a data directory of format version 1.
+//! The command `quorid restore`: creates the data directory for the first server of a new cluster
+//! from a backup, or from a data directory of format version 1.
 
 mod certificates;
 mod format_one;
@@ -77,7 +77,8 @@ pub struct BackupRestoreSummary {
     pub unreachable: Vec<NonCanonicalAccount>,
     /// Whether single sign-on is set up in the restored directory.
     pub has_sso: bool,
-    /// Whether single sign-on needs a cluster secret that neither the backup nor the data directory had.
+    /// Whether single sign-on needs a cluster secret that neither the backup nor the data directory
+    /// had.
     pub lacks_secret: bool,
     /// Feature level of the restored directory.
     pub level: FeatureLevel,
@@ -126,7 +127,8 @@ pub enum BackupRestoreError {
          restored into an empty one"
     )]
     Taken {
-        /// Path of the data directory that was chosen for the restore, although it belongs to a server.
+        /// Path of the data directory that was chosen for the restore, although it belongs to a
+        /// server.
         path: String,
         /// Server id of the server to which the data directory chosen for the restore belongs.
         server_id: u64,
@@ -170,11 +172,12 @@ impl BackupRestoreError {
     }
 }
 
-/// Creates a data directory from a backup, or from a data directory of format version 1, for a new cluster with this
-/// server only.
+/// Creates a data directory from a backup, or from a data directory of format version 1, for a new
+/// cluster with this server only.
 ///
-/// Verifies the whole backup first. The old content of the data directory is replaced only when the new content is
-/// complete, so an interrupted restore leaves nothing that a server could start with.
+/// Verifies the whole backup first. The old content of the data directory is replaced only when the
+/// new content is complete, so an interrupted restore leaves nothing that a server could start
+/// with.
 pub fn restore(
     from: &Path,
     keys: &BackupDecryptionKeys,
@@ -278,8 +281,8 @@ fn install(
     Ok(summary)
 }
 
-/// Replaces the content of a data directory by that of a new cluster. `fill` copies the restored rows into the new
-/// cluster's state.
+/// Replaces the content of a data directory by that of a new cluster. `fill` copies the restored
+/// rows into the new cluster's state.
 fn make(
     directory: &Path,
     replacement: DataDirectoryReplacement,

@@ -92,13 +92,15 @@ pub fn all() -> impl Iterator<Item = (&'static str, String)> {
         .chain(quorid_web::routes())
 }
 
-/// Time for which a request of single sign-on waits for a server that starts, as it would for a leader.
+/// Time for which a request of single sign-on waits for a server that starts, as it would for a
+/// leader.
 const START_WAIT: Duration = Duration::from_secs(5);
 /// Maximum number of such requests. The limits of the interfaces do not hold yet.
 const WAITING_MAX: usize = 256;
 
-/// HTTP router of the client port, which opens before the server is ready. Until then, requests get a response that
-/// says why the server is not ready. Those of single sign-on wait first, because OAuth clients try no other server.
+/// HTTP router of the client port, which opens before the server is ready. Until then, requests get
+/// a response that says why the server is not ready. Those of single sign-on wait first, because
+/// OAuth clients try no other server.
 #[derive(Debug, Clone, Default)]
 pub struct LateRouter(Arc<SetOnce<Router>>);
 
@@ -151,7 +153,8 @@ fn probes() -> [(&'static str, MethodRouter<Arc<Web>>); 4] {
     ]
 }
 
-/// Handles `/readyz`, which succeeds if this server can process requests. Anybody may ask, so it reads nothing of the state.
+/// Handles `/readyz`, which succeeds if this server can process requests. Anybody may ask, so it
+/// reads nothing of the state.
 async fn ready(State(web): State<Arc<Web>>, request: Request) -> Response {
     let remote = request.extensions().get::<Remote>();
     if remote
@@ -162,8 +165,8 @@ async fn ready(State(web): State<Arc<Web>>, request: Request) -> Response {
     readiness(&web)
 }
 
-/// Handles `/readyz` for a client with this server's own key: keepalived's check, or the command that
-/// waits for it. Joining servers copy the floating IP, so nobody else may report it.
+/// Handles `/readyz` for a client with this server's own key: keepalived's check, or the command
+/// that waits for it. Joining servers copy the floating IP, so nobody else may report it.
 fn ready_for_browsers(web: &Web, uri: &Uri) -> Response {
     let reported = uri
         .query()
@@ -193,8 +196,8 @@ fn readiness(web: &Web) -> Response {
     (StatusCode::SERVICE_UNAVAILABLE, reason).into_response()
 }
 
-/// Handles `/leader`, which succeeds if this server is the Raft leader. Load balancers use it to send requests to the
-/// leader only.
+/// Handles `/leader`, which succeeds if this server is the Raft leader. Load balancers use it to
+/// send requests to the leader only.
 async fn leads(State(web): State<Arc<Web>>) -> Response {
     let leads =
         web.phase() == ShutdownPhase::Serving && web.service.cluster().watch().borrow().leads();
@@ -209,8 +212,8 @@ async fn leads(State(web): State<Arc<Web>>) -> Response {
     }
 }
 
-/// Body of a successful response to `/readyz`, with a warning if disk space is low. The server stays ready then,
-/// because load balancers must still send it the requests that free space.
+/// Body of a successful response to `/readyz`, with a warning if disk space is low. The server
+/// stays ready then, because load balancers must still send it the requests that free space.
 fn serves(service: &DirectoryService) -> String {
     let mut text = "ready\n".to_owned();
     if let Some(shortage) = service.cluster().shortage() {
@@ -289,7 +292,8 @@ fn fault(error: &ServiceError) -> Response {
     (StatusCode::INTERNAL_SERVER_ERROR, format!("{error}\n")).into_response()
 }
 
-/// Responds to a request with an unknown path: with a gRPC status for gRPC clients, else with HTTP status 404.
+/// Responds to a request with an unknown path: with a gRPC status for gRPC clients, else with HTTP
+/// status 404.
 async fn elsewhere(request: Request) -> Response {
     if is_grpc(request.headers()) {
         let path = request.uri().path();

@@ -1,5 +1,5 @@
-//! Reads the changes in the data of a server that has left its cluster, for the command `quorid salvage`. Nothing is
-//! written to the disk.
+//! Reads the changes in the data of a server that has left its cluster, for the command
+//! `quorid salvage`. Nothing is written to the disk.
 
 use std::{path::Path, sync::Arc};
 
@@ -17,7 +17,8 @@ use quorid_storage::{
 pub struct DirectoryCopy {
     /// Id of the cluster to which the server belonged, if its identity file says so.
     pub cluster_id: Option<String>,
-    /// Revision up to which the server knows its changes to be committed. Later ones may never have been acknowledged.
+    /// Revision up to which the server knows its changes to be committed. Later ones may never have
+    /// been acknowledged.
     pub committed: Revision,
     view: ReadView,
     _state: DirectoryStore,
@@ -35,8 +36,8 @@ pub enum DirectoryCopyError {
 }
 
 impl DirectoryCopy {
-    /// Opens the data directory of a stopped server, or a state file that a server has set aside. The log of a data
-    /// directory is applied in memory.
+    /// Opens the data directory of a stopped server, or a state file that a server has set aside.
+    /// The log of a data directory is applied in memory.
     pub fn open(path: &Path) -> Result<Self, DirectoryCopyError> {
         let has_log = !path.is_file();
         let directory = Arc::new(if has_log {

@@ -76,8 +76,8 @@ impl RevokedError {
 }
 
 impl DiskFullError {
-    /// Adds the explanation `DiskFullError` to an error if the disk is full. Errors from the storage
-    /// libraries do not always contain the cause, and never the path.
+    /// Adds the explanation `DiskFullError` to an error if the disk is full. Errors from the
+    /// storage libraries do not always contain the cause, and never the path.
     fn explained(error: anyhow::Error, disk: &dyn Disk, directory: &Path) -> anyhow::Error {
         match disk.free_bytes() {
             Ok(free_bytes) if free_bytes < FULL_BELOW_BYTES => error.context(Self {
@@ -177,8 +177,8 @@ pub fn hint(error: &anyhow::Error) -> Option<String> {
     error.downcast_ref::<ServerStartError>()?.hint()
 }
 
-/// Whether another start may fix the error with which a server has ended: its state was damaged, a task has panicked,
-/// or an address to listen on was not available.
+/// Whether another start may fix the error with which a server has ended: its state was damaged, a
+/// task has panicked, or an address to listen on was not available.
 #[must_use]
 pub fn may_restart(error: &anyhow::Error) -> bool {
     let lacks_address = |error: &io::Error| {

@@ -1,5 +1,5 @@
-//! Rules of the architecture that Cargo does not enforce: the dependencies that a manifest must not get, the use of the
-//! standard library, and the documented log events.
+//! Rules of the architecture that Cargo does not enforce: the dependencies that a manifest must not
+//! get, the use of the standard library, and the documented log events.
 
 use std::{
     collections::BTreeSet,
@@ -12,7 +12,8 @@ fn crates() -> PathBuf {
     server.parent().expect("crates/").to_owned()
 }
 
-/// Returns the dependencies of a crate in a release, without those that only builds, tests and the fuzzer need.
+/// Returns the dependencies of a crate in a release, without those that only builds, tests and the
+/// fuzzer need.
 fn dependencies(manifest: &Path) -> Vec<String> {
     let text = fs::read_to_string(manifest).expect("a Cargo.toml");
     let manifest: toml::Table = text.parse().expect("TOML");

@@ -429,7 +429,8 @@ impl Cluster<'_> {
         revoked_in(&self.service.node.read()?)
     }
 
-    /// Checks that the client may let this server send a test email, and writes that to the audit log.
+    /// Checks that the client may let this server send a test email, and writes that to the audit
+    /// log.
     pub async fn authorize_test_email(self, caller: &Caller, to: &str) -> Result<(), ServiceError> {
         let service = self.service;
         let principal = service

@@ -85,7 +85,8 @@ pub enum ServiceError {
     /// A backup must have the cluster secret, and no server that answers has it.
     #[error("{}", BackupError::SecretMissing)]
     SecretMissing,
-    /// The keys of single sign-on were just replaced, and the new cluster secret has not reached this server.
+    /// The keys of single sign-on were just replaced, and the new cluster secret has not reached
+    /// this server.
     #[error("this server is still waiting for the single sign-on keys")]
     KeysPending,
     /// The password was not checked, because the LDAP source of the user does not answer.

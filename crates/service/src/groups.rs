@@ -213,7 +213,8 @@ impl Groups<'_> {
         AtRevision::read_from(&view, page)
     }
 
-    /// Returns up to `limit` direct members of a group that follow the member `after`, sorted by kind and id.
+    /// Returns up to `limit` direct members of a group that follow the member `after`, sorted by
+    /// kind and id.
     pub async fn members(
         self,
         caller: &Caller,

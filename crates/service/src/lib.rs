@@ -165,7 +165,8 @@ pub struct DirectoryService {
 }
 
 impl DirectoryService {
-    /// Creates the service, which offers its operations on top of a node of the Raft cluster. `http` calls providers.
+    /// Creates the service, which offers its operations on top of a node of the Raft cluster.
+    /// `http` calls providers.
     #[must_use]
     pub fn new(
         node: RaftNode,

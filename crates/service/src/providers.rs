@@ -1,7 +1,8 @@
 //! Other providers: their settings, logins by them, links to them, and their workloads.
 //!
-//! `quorid_oidc::provider` makes and verifies the messages, and the rules in `quorid_directory::providers` decide which
-//! account a verified user gets. Only this module decrypts a provider's secret.
+//! `quorid_oidc::provider` makes and verifies the messages, and the rules in
+//! `quorid_directory::providers` decide which account a verified user gets. Only this module
+//! decrypts a provider's secret.
 //!
 //! The browser carries a login attempt in an encrypted cookie.
 
@@ -33,8 +34,8 @@ pub use self::{
 };
 use crate::{Caller, DirectoryService, Issuer, SecondFactorError, ServiceError};
 
-/// Path at the issuer below which each provider has its redirect URI. With one for all, a provider could pass off
-/// another one's response as its own (RFC 9700, section 4.4).
+/// Path at the issuer below which each provider has its redirect URI. With one for all, a provider
+/// could pass off another one's response as its own (RFC 9700, section 4.4).
 const CALLBACK_PATH: &str = "/login/callback";
 /// Most providers that are listed.
 const PROVIDERS_MAX: usize = 1_000;

@@ -98,7 +98,8 @@ pub fn check_secret(protocol: Protocol, secret: &str) -> Result<(), Error> {
     Err(Error::Invalid(why.to_owned()))
 }
 
-/// Checks a header for webhooks, and returns it as `name: value`. An empty text is no header. The error does not contain it.
+/// Checks a header for webhooks, and returns it as `name: value`. An empty text is no header. The
+/// error does not contain it.
 pub fn normal_header(text: &str) -> Result<Zeroizing<String>, Error> {
     if text.is_empty() {
         return Ok(Zeroizing::default());
@@ -185,7 +186,8 @@ impl Deliveries<'_> {
             .await
     }
 
-    /// Sets the header by which a webhook endpoint checks the sender's login. An empty one removes it.
+    /// Sets the header by which a webhook endpoint checks the sender's login. An empty one removes
+    /// it.
     pub async fn set_header(
         self,
         caller: &Caller,

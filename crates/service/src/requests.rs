@@ -32,14 +32,14 @@ pub struct Caller {
     pub if_not_leader: IfNotLeader,
     /// Freshness of the request's read barriers.
     pub freshness: Freshness,
-    /// Whether this server's state is known to include all changes that were acknowledged before the
-    /// request. If so, the request needs no other read barrier.
+    /// Whether this server's state is known to include all changes that were acknowledged before
+    /// the request. If so, the request needs no other read barrier.
     pub(crate) state_is_current: bool,
     /// Whether the client's changes are only validated: they get the result that they would have
     /// now, and nothing is changed.
     pub dry_run: bool,
-    /// Whether the interface asks for a second factor where one is needed, as pages in a browser do. Other interfaces
-    /// refuse the password of a user who needs one.
+    /// Whether the interface asks for a second factor where one is needed, as pages in a browser
+    /// do. Other interfaces refuse the password of a user who needs one.
     pub checks_second_factor: bool,
     /// Interface of the request. On the web, stricter rules for new passwords apply.
     pub interface: Interface,
@@ -70,7 +70,8 @@ impl Caller {
         self.login.as_ref()
     }
 
-    /// Replaces the login. The service will verify the new one, even if it has authenticated the client before.
+    /// Replaces the login. The service will verify the new one, even if it has authenticated the
+    /// client before.
     #[must_use]
     pub fn with_login(self, login: Option<LoginCredentials>) -> Self {
         Self {
@@ -107,7 +108,8 @@ impl Caller {
         }
     }
 
-    /// Returns the scope in which this client's tries share the hashing of a password for an account.
+    /// Returns the scope in which this client's tries share the hashing of a password for an
+    /// account.
     pub(super) fn scope<'a>(&self, account: &'a [u8]) -> Scope<'a> {
         let source = self.source();
         Scope { source, account }
@@ -299,8 +301,8 @@ impl From<&PasswordChange> for PasswordAction {
     }
 }
 
-/// Request to change an account or a group. It is executed completely or not at all. Attributes that it does not
-/// contain stay as they are.
+/// Request to change an account or a group. It is executed completely or not at all. Attributes
+/// that it does not contain stay as they are.
 #[derive(Debug, Clone)]
 pub struct ChangeRequest {
     /// Account or group to change, by id or name.
@@ -374,8 +376,8 @@ pub struct VisibleObject {
     pub schema: Schema,
     /// Accounts to which attributes of the object refer, at most 16. Deleted accounts are missing.
     pub referenced: Vec<ReferencedAccount>,
-    /// Usernames of the accounts that created the object and last changed it. `None` for other authors, and for deleted
-    /// accounts.
+    /// Usernames of the accounts that created the object and last changed it. `None` for other
+    /// authors, and for deleted accounts.
     pub actors: [Option<String>; 2],
 }
 
@@ -454,12 +456,14 @@ pub struct ObjectWithParentGroups {
 pub struct ListPage<Item, Cursor> {
     /// Entries on this page, in the order of the list.
     pub items: Vec<Item>,
-    /// Position after which the next page starts. It need not be that of an entry. None on the last page.
+    /// Position after which the next page starts. It need not be that of an entry. None on the last
+    /// page.
     pub next: Option<Cursor>,
 }
 
 impl<Item, Cursor> ListPage<Item, Cursor> {
-    /// Creates a page. If `more` entries follow, the next page starts after the position of the last one.
+    /// Creates a page. If `more` entries follow, the next page starts after the position of the
+    /// last one.
     pub(super) fn new(items: Vec<Item>, more: bool, cursor: impl FnOnce(&Item) -> Cursor) -> Self {
         let next = if more { items.last().map(cursor) } else { None };
         Self { items, next }

@@ -3,7 +3,8 @@
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
-/// A short digest by which an admin tells whether the servers have this secret of a provider or a target.
+/// A short digest by which an admin tells whether the servers have this secret of a provider or a
+/// target.
 #[must_use]
 pub fn secret_fingerprint(secret: &[u8]) -> String {
     HEXLOWER.encode(

@@ -41,16 +41,17 @@ pub trait SourceClient: Send + Sync {
     /// Checks the settings without any request. An error has the name of a setting and the cause.
     fn validate(&self, source: &LdapSource, schema: &Schema) -> Result<(), (&'static str, String)>;
 
-    /// Reads users at every URL, and returns a line about each. An error says which one fails, and why.
+    /// Reads users at every URL, and returns a line about each. An error says which one fails, and
+    /// why.
     fn test<'a>(
         &'a self,
         source: &'a LdapSource,
         secret: &'a str,
     ) -> BoxFuture<'a, Result<Vec<String>, String>>;
 
-    /// Binds as the entry with this immutable ID, if it is a user of the source.
-    /// `secret` is the password of the source's service account. An error says why no server answers.
-    /// `is_sent` is set before the password is sent, which happens at most once.
+    /// Binds as the entry with this immutable ID, if it is a user of the source. `secret` is the
+    /// password of the source's service account. An error says why no server answers. `is_sent` is
+    /// set before the password is sent, which happens at most once.
     fn bind<'a>(
         &'a self,
         source: &'a LdapSource,

@@ -1,11 +1,13 @@
-//! Conversion between the types of the directory and the protobuf messages in which they are stored.
+//! Conversion between the types of the directory and the protobuf messages in which they are
+//! stored.
 //!
-//! [`ProtobufFieldCodec`] converts in both directions. This file implements it for single values. The file of each
-//! table lists the fields of its messages once, with the macros of this file. They need the trait, `Fault` and `proto`
-//! in scope.
+//! [`ProtobufFieldCodec`] converts in both directions. This file implements it for single values.
+//! The file of each table lists the fields of its messages once, with the macros of this file. They
+//! need the trait, `Fault` and `proto` in scope.
 //!
-//! All stored data was checked before it was written. So a field that cannot be converted means that the file is
-//! damaged or that this program is too old for it, and the conversion returns a [`Fault`].
+//! All stored data was checked before it was written. So a field that cannot be converted means
+//! that the file is damaged or that this program is too old for it, and the conversion returns a
+//! [`Fault`].
 
 use quorid_directory::{
     AttributeNumber, ClientAddress, CommonName, DirectoryLimit, DirectorySetting, FeatureLevel,
@@ -36,8 +38,8 @@ pub(super) fn encode_as<M: prost::Message>(value: &impl ProtobufFieldCodec<M>) -
     value.store().encode_to_vec()
 }
 
-/// Implements [`ProtobufFieldCodec`] for each listed type, from one expression that encodes it and one that
-/// decodes it.
+/// Implements [`ProtobufFieldCodec`] for each listed type, from one expression that encodes it and
+/// one that decodes it.
 macro_rules! stored {
     ($($Type:ty as $Field:ty: |$value:ident| $store:expr, |$field:ident| $load:expr;)*) => {$(
         impl ProtobufFieldCodec<$Field> for $Type {
@@ -55,8 +57,9 @@ macro_rules! stored {
 
 /// Implements [`ProtobufFieldCodec`] for a struct that is stored as a message with the same fields.
 ///
-/// `time as time_ms` names a field that has another name in the message. With `required as "name"`, the struct can also
-/// be a field of another message, and the fault for a missing one has this name.
+/// `time as time_ms` names a field that has another name in the message. With `required as "name"`,
+/// the struct can also be a field of another message, and the fault for a missing one has this
+/// name.
 macro_rules! stored_struct {
     ($Type:ty as $Message:ident $(, required as $what:literal)? { $($field:ident $(as $stored:ident)?),* $(,)? }) => {
         impl ProtobufFieldCodec<proto::$Message> for $Type {
@@ -77,12 +80,13 @@ macro_rules! stored_struct {
     };
 }
 
-/// Implements [`ProtobufFieldCodec`] for an enum that is stored as a `oneof`. The fault for a missing one has the name
-/// after `required as`.
+/// Implements [`ProtobufFieldCodec`] for an enum that is stored as a `oneof`. The fault for a
+/// missing one has the name after `required as`.
 ///
-/// Each row has a variant and its stored form, with the same names for the same fields. `in Message.field` names a
-/// message that consists of the `oneof` alone. Variants that need more than a row have ordinary match arms after
-/// `store` and `load`, where the `oneof` is called `Stored`.
+/// Each row has a variant and its stored form, with the same names for the same fields.
+/// `in Message.field` names a message that consists of the `oneof` alone. Variants that need more
+/// than a row have ordinary match arms after `store` and `load`, where the `oneof` is called
+/// `Stored`.
 macro_rules! stored_oneof {
     ($Type:ty as $module:ident::$Oneof:ident $(in $Message:ident.$oneof:ident)?, required as $what:literal {
         $($Variant:ident $(($value:ident))? $({ $($field:ident),* })? => $Stored:ident($($form:tt)*),)*
@@ -201,7 +205,8 @@ stored! {
         |field| (!field.is_empty()).then(|| load(field)).transpose();
 }
 
-/// Implements [`ProtobufFieldCodec`] for enums without fields that are stored as protobuf enums with the same values.
+/// Implements [`ProtobufFieldCodec`] for enums without fields that are stored as protobuf enums
+/// with the same values.
 ///
 /// `Value(Stored)` names a value that has another name in the protobuf enum.
 macro_rules! stored_enum {

@@ -8,8 +8,8 @@ mod api_commands;
 mod factor_commands;
 pub mod log_entries;
 
-/// Adds rows of the table with this number to `sum`, the checksum over all rows of the state. Does nothing if no table
-/// has this number.
+/// Adds rows of the table with this number to `sum`, the checksum over all rows of the state. Does
+/// nothing if no table has this number.
 pub fn add_rows<'r>(
     sum: &mut StateRowHashSum,
     number: u32,

@@ -2,8 +2,8 @@
 //! record has a file of its own. The tables are in `quorid_storage`, which knows only ordered keys
 //! and bytes.
 //!
-//! **Invariant:** `storage` knows bytes and their order, not their meaning. One list, `TABLES`, defines the name of
-//! each table, whether the digest covers it, and how its rows are checked.
+//! **Invariant:** `storage` knows bytes and their order, not their meaning. One list, `TABLES`,
+//! defines the name of each table, whether the digest covers it, and how its rows are checked.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -119,8 +119,8 @@ const TABLES: StateTableDefinitions = &[
 /// Memory limit of the search index, as a multiple of the cache. The default fits a million users.
 const SEARCH_INDEX_CACHES: usize = 10;
 
-/// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a snapshot is valid if
-/// `check_row` accepts each row.
+/// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a
+/// snapshot is valid if `check_row` accepts each row.
 const fn table(number: u32, name: &'static str, check_row: SnapshotRowValidatorFn) -> StateTable {
     StateTable {
         number,
@@ -166,8 +166,8 @@ pub struct DirectoryStore {
 }
 
 impl DirectoryStore {
-    /// Opens the directory's state on disk, or creates an empty one. After a crash, the opened state is that of the
-    /// last checkpoint.
+    /// Opens the directory's state on disk, or creates an empty one. After a crash, the opened
+    /// state is that of the last checkpoint.
     pub fn open(disk: Arc<dyn Disk>, options: StateStoreOptions) -> Result<Self, Fault> {
         let search_index =
             SearchIndex::new(options.cache_bytes.saturating_mul(SEARCH_INDEX_CACHES));
@@ -209,7 +209,8 @@ impl DirectoryStore {
         ))
     }
 
-    /// Memory of the search index in bytes. It is 0 until a search needs it, and if it has outgrown its limit.
+    /// Memory of the search index in bytes. It is 0 until a search needs it, and if it has outgrown
+    /// its limit.
     #[must_use]
     pub fn search_index_bytes(&self) -> usize {
         self.search_index.bytes()
@@ -229,7 +230,8 @@ impl DirectoryStore {
         Ok(())
     }
 
-    /// Fingerprint of the cluster secret that single sign-on uses. The receiver is notified of every change.
+    /// Fingerprint of the cluster secret that single sign-on uses. The receiver is notified of
+    /// every change.
     #[must_use]
     pub fn current_secret(&self) -> watch::Receiver<Option<[u8; 16]>> {
         self.current_secret.subscribe()
@@ -253,7 +255,8 @@ impl DirectoryStore {
         *self.schema.write() = schema;
     }
 
-    /// Replaces the directory's state by a loaded snapshot. Open read transactions continue to read the old state.
+    /// Replaces the directory's state by a loaded snapshot. Open read transactions continue to read
+    /// the old state.
     pub fn install(&self, loaded: SnapshotReadyToInstall) -> Result<StatePosition, Fault> {
         // No reader may see the rows of a drill before the flag.
         self.is_drill
@@ -273,8 +276,8 @@ impl DirectoryStore {
         Ok(position)
     }
 
-    /// The revision of this state's last change, if a loaded snapshot should have that change in its history and does
-    /// not.
+    /// The revision of this state's last change, if a loaded snapshot should have that change in
+    /// its history and does not.
     pub fn last_change_missing_in(
         &self,
         loaded: &SnapshotReadyToInstall,

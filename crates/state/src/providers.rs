@@ -1,4 +1,5 @@
-//! Encodes and decodes the commands that concern providers. Links are attributes and secrets are tokens, so there is no table.
+//! Encodes and decodes the commands that concern providers. Links are attributes and secrets are
+//! tokens, so there is no table.
 
 use quorid_directory::{
     FactorCredential, ProviderLogin,

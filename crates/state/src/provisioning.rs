@@ -41,14 +41,15 @@ pub(super) const TABLE: StateTable = table(37, "receivers", |batch, key, value| 
     Ok(())
 });
 
-/// Copies at SCIM targets. Key: the target's `since` (8 bytes, big-endian) and the item. An item is the id of the object,
-/// and the id of the group or zeros (16 bytes each). Value: `RemoteCopy`.
+/// Copies at SCIM targets. Key: the target's `since` (8 bytes, big-endian) and the item. An item is
+/// the id of the object, and the id of the group or zeros (16 bytes each). Value: `RemoteCopy`.
 pub(super) const COPIES: StateTable = table(38, "remote_copies", |_, key, value| {
     item_in(key, 8)?;
     decode_copy(value).map(drop)
 });
 
-/// Copies that are sent again. Key: `since` and `due` (8 bytes each, big-endian) and the item. Value: empty.
+/// Copies that are sent again. Key: `since` and `due` (8 bytes each, big-endian) and the item.
+/// Value: empty.
 pub(super) const DUE: StateTable = StateTable {
     check_whole,
     ..table(39, "remote_copies_due", check_due)
@@ -75,8 +76,8 @@ impl ReadView {
         Ok(found)
     }
 
-    /// The next ids after `after` of objects that have copies at a target. With `with_others`, all existing objects count
-    /// too. An empty list is the end.
+    /// The next ids after `after` of objects that have copies at a target. With `with_others`, all
+    /// existing objects count too. An empty list is the end.
     pub fn compared_objects(
         &self,
         since: Revision,

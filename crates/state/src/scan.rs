@@ -2,7 +2,8 @@
 
 use quorid_storage::{Fault, StateTable, StateTableReader};
 
-/// Decodes the rows whose keys are longer than `prefix` and begin with it, in the order of their keys.
+/// Decodes the rows whose keys are longer than `prefix` and begin with it, in the order of their
+/// keys.
 pub(super) fn rows_with_prefix<T>(
     rows: &impl StateTableReader,
     table: &StateTable,

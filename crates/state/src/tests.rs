@@ -768,7 +768,8 @@ fn from_level_14_the_groups_that_new_members_have_do_not_limit_their_number() {
         reply.expect("written").outcome.result.map(drop)
     };
     create(1_000, users.clone()).expect("created");
-    // Each of 25 groups above the first one is in the same 25 others: 651 memberships above each user.
+    // Each of 25 groups above the first one is in the same 25 others: 651 memberships above each
+    // user.
     for index in 1_001..=1_050 {
         let inner = if index <= 1_025 {
             1_000..=1_000

@@ -1,12 +1,12 @@
-//! Advice for the admin of a server that cannot use its data. None recommends deleting anything, because the data
-//! directory may be the only copy.
+//! Advice for the admin of a server that cannot use its data. None recommends deleting anything,
+//! because the data directory may be the only copy.
 
 use std::io;
 
 use crate::damage::is_wrong_data;
 
-/// Advice for a damaged log or identity. Unless the server is known to be alone, it ends with a command to which the
-/// server's name can be added.
+/// Advice for a damaged log or identity. Unless the server is known to be alone, it ends with a
+/// command to which the server's name can be added.
 #[must_use]
 pub fn damage_advice(is_alone: bool) -> &'static str {
     if is_alone {
@@ -19,7 +19,8 @@ pub fn damage_advice(is_alone: bool) -> &'static str {
     }
 }
 
-/// Advice for an error at reading the data directory. After an error of the operating system, the data may be intact.
+/// Advice for an error at reading the data directory. After an error of the operating system, the
+/// data may be intact.
 #[must_use]
 pub fn remedy(error: &io::Error, is_alone: bool) -> &'static str {
     if is_wrong_data(error) {

@@ -19,9 +19,11 @@ use super::{
     tail::{self, Tail, Tails},
 };
 
-/// Number of checkpoints that merge all deferred rows, if these take all their memory and no others are added.
+/// Number of checkpoints that merge all deferred rows, if these take all their memory and no others
+/// are added.
 const CHECKPOINTS_PER_SWEEP: usize = 256;
-/// Number of merges after a new row. Two make room for it. More are due only after a start with a smaller cache.
+/// Number of merges after a new row. Two make room for it. More are due only after a start with a
+/// smaller cache.
 const MERGES_PER_ROW_MAX: usize = 3;
 
 /// The rows that a write transaction keeps in memory between its batches.
@@ -46,18 +48,21 @@ pub struct TableWriteBatch<'t> {
     applied: Option<RaftLogPosition>,
     sum: StateRowHashSum,
     sum_before: StateRowHashSum,
-    /// The checksum over all rows after each log entry that this batch applies, with the entry's index.
+    /// The checksum over all rows after each log entry that this batch applies, with the entry's
+    /// index.
     pub(super) sums: Vec<(u64, StateRowHashSum)>,
     /// Total size of the commands that this batch applies, in bytes.
     pub(super) bytes: u64,
     changed_rows: usize,
     pub(super) rows_read: RowCounter,
-    /// Other work that can wait for the disk: writes to a tree, and rows that are scanned for a filter.
+    /// Other work that can wait for the disk: writes to a tree, and rows that are scanned for a
+    /// filter.
     pub(super) steps: RowCounter,
 }
 
 impl<'t> TableWriteBatch<'t> {
-    /// Begins a batch of changes to a state without deferred rows. `sum` is the checksum over all rows before the batch.
+    /// Begins a batch of changes to a state without deferred rows. `sum` is the checksum over all
+    /// rows before the batch.
     pub(super) fn new(
         transaction: &'t WriteTransaction,
         tables: StateTableDefinitions,
@@ -99,8 +104,8 @@ impl<'t> TableWriteBatch<'t> {
         Ok(batch)
     }
 
-    /// Lets this batch defer new rows of [scattered](StateTable::is_scattered) tables. Readers notice no difference, but
-    /// programs before 0.3 would open the state without these rows.
+    /// Lets this batch defer new rows of [scattered](StateTable::is_scattered) tables. Readers
+    /// notice no difference, but programs before 0.3 would open the state without these rows.
     pub fn allow_deferring(&mut self) {
         self.may_defer = true;
     }
@@ -138,8 +143,8 @@ impl<'t> TableWriteBatch<'t> {
         Ok(self.filters[index].as_mut().expect("it was made just now"))
     }
 
-    /// Returns an open table of the batch. A table is opened at its first use, because opening takes longer than
-    /// reading a row.
+    /// Returns an open table of the batch. A table is opened at its first use, because opening
+    /// takes longer than reading a row.
     pub(super) fn opened(&self, table: &StateTable) -> Result<&RedbWriteTable<'t>, Fault> {
         let place = table_index(self.tables, table);
         let cell = &self.opened[place];
@@ -225,7 +230,8 @@ impl<'t> TableWriteBatch<'t> {
         Ok(was_deferred)
     }
 
-    /// Puts a row into its table or that table's tail, and returns the value that it replaces there.
+    /// Puts a row into its table or that table's tail, and returns the value that it replaces
+    /// there.
     fn store(
         &mut self,
         table: &StateTable,
@@ -270,8 +276,8 @@ impl<'t> TableWriteBatch<'t> {
         Ok(())
     }
 
-    /// Merges a small part of the deferred rows before a checkpoint. That is all of them unless the server is busy, so
-    /// the journal of most servers never reaches the disk.
+    /// Merges a small part of the deferred rows before a checkpoint. That is all of them unless the
+    /// server is busy, so the journal of most servers never reaches the disk.
     pub(super) fn prepare_checkpoint(&mut self) -> Result<(), Fault> {
         for _ in 0..=self.deferred_bytes_max / LEAF_BYTES / CHECKPOINTS_PER_SWEEP {
             self.merge_next()?;
@@ -280,8 +286,8 @@ impl<'t> TableWriteBatch<'t> {
         self.deferred.join_records()
     }
 
-    /// Updates the checksum over all rows of the state after a row was replaced, inserted or removed. `before` and
-    /// `now` are its old and its new value.
+    /// Updates the checksum over all rows of the state after a row was replaced, inserted or
+    /// removed. `before` and `now` are its old and its new value.
     fn changed(
         &mut self,
         table: &StateTable,
@@ -331,7 +337,8 @@ impl<'t> TableWriteBatch<'t> {
         }
     }
 
-    /// Adds the size of an applied command, in bytes. These sizes determine when the next checkpoint is due.
+    /// Adds the size of an applied command, in bytes. These sizes determine when the next
+    /// checkpoint is due.
     pub fn command_bytes(&mut self, bytes: u64) {
         self.bytes += bytes;
     }
@@ -369,7 +376,8 @@ impl<'t> TableWriteBatch<'t> {
         })
     }
 
-    /// Ends a batch that has loaded rows of a snapshot. Unlike [`finish`](Self::finish), it stores no checksum.
+    /// Ends a batch that has loaded rows of a snapshot. Unlike [`finish`](Self::finish), it stores
+    /// no checksum.
     pub(super) fn finish_load(self) -> Result<(), Fault> {
         drop(self.opened);
         tail::append_all(self.transaction, self.tables, self.tails)

@@ -1,4 +1,5 @@
-//! A check that the consensus thread does not wait for the disk. Only builds with debug assertions make it.
+//! A check that the consensus thread does not wait for the disk. Only builds with debug assertions
+//! make it.
 
 use std::cell::Cell;
 

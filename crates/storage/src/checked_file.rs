@@ -1,17 +1,19 @@
 //! A file of blocks with checksums, which every read of a block verifies.
 //!
-//! A disk may return other bytes than were written. The `redb` database does not check its pages: with a flipped bit,
-//! it could miss existing accounts. So each block of 4 KiB has a checksum, which is stored apart from the block.
-//! Reading a block with a wrong checksum fails.
+//! A disk may return other bytes than were written. The `redb` database does not check its pages:
+//! with a flipped bit, it could miss existing accounts. So each block of 4 KiB has a checksum,
+//! which is stored apart from the block. Reading a block with a wrong checksum fails.
 //!
-//! The file begins with copies of the content's first block, in which the database stores the locations of all other
-//! data. Only this block is overwritten in place. So there are four copies: two of the last version and two of the
-//! version before. A power cut damages at most one pair, and a flipped bit at most one copy of a pair. After the
-//! copies, the file consists of groups: a block of checksums, followed by the blocks that these checksums cover.
+//! The file begins with copies of the content's first block, in which the database stores the
+//! locations of all other data. Only this block is overwritten in place. So there are four copies:
+//! two of the last version and two of the version before. A power cut damages at most one pair, and
+//! a flipped bit at most one copy of a pair. After the copies, the file consists of groups: a block
+//! of checksums, followed by the blocks that these checksums cover.
 //!
-//! The database overwrites no other block that its last commit needs. So the stored checksums of these blocks do not
-//! change either, and a power cut during a write cannot damage them. Blocks that were written after the last sync may
-//! differ from their checksums after a power cut. The database writes these blocks again before it reads them.
+//! The database overwrites no other block that its last commit needs. So the stored checksums of
+//! these blocks do not change either, and a power cut during a write cannot damage them. Blocks
+//! that were written after the last sync may differ from their checksums after a power cut. The
+//! database writes these blocks again before it reads them.
 //!
 //! **Invariant:** every block that is read from the state file is compared with its checksum.
 //!
@@ -29,13 +31,14 @@ use super::{
     state_file::RandomAccessStateFile,
 };
 
-/// Size of a block in bytes. Each block has one checksum. The database reads and writes pages of this size or of
-/// multiples of it.
+/// Size of a block in bytes. Each block has one checksum. The database reads and writes pages of
+/// this size or of multiples of it.
 pub(crate) const BLOCK: usize = 4096;
 /// Number of content blocks whose checksums fill one block. These blocks form a block group.
 const GROUP: u64 = (BLOCK / SUM_BYTES) as u64;
 const SUM_BYTES: usize = size_of::<u32>();
-/// Number of copies of the first content block that a file with checksums stores: two of each of its last two versions.
+/// Number of copies of the first content block that a file with checksums stores: two of each of
+/// its last two versions.
 const HEADS: u64 = 4;
 const PAIRS: usize = 2;
 /// Number of bytes that are stored of the first content block. The database uses 320 of them.
@@ -43,14 +46,16 @@ const HEAD_BYTES: usize = 1024;
 /// The first bytes of each copy of the first content block. They identify the file format.
 const MAGIC: [u8; 16] = *b"quorid state   1";
 
-/// A file whose blocks have checksums. Offsets count the bytes of the content, without the checksums.
+/// A file whose blocks have checksums. Offsets count the bytes of the content, without the
+/// checksums.
 #[derive(Debug)]
 pub(crate) struct ChecksummedFile {
     file: Box<dyn RandomAccessStateFile>,
     damage: DamageReporter,
     head: Mutex<Head>,
     sums: RwLock<FileBlockChecksums>,
-    /// Whether one version of the first content block is unreadable, so that the other version may be outdated.
+    /// Whether one version of the first content block is unreadable, so that the other version may
+    /// be outdated.
     is_doubtful: bool,
 }
 
@@ -86,14 +91,16 @@ struct ChecksummedFileFirstBlock {
 /// Checksums of all blocks of the file, in memory.
 #[derive(Debug, Default)]
 struct FileBlockChecksums {
-    /// Checksum of each block; 0 for a block that was never written. The item for the first block is unused.
+    /// Checksum of each block; 0 for a block that was never written. The item for the first block
+    /// is unused.
     of: Vec<u32>,
     /// Groups of blocks whose checksums have changed since they were last written to the file.
     changed: BTreeSet<u64>,
 }
 
 impl ChecksummedFile {
-    /// Opens a file of blocks with checksums. Reads the first block and all checksums. An empty file is treated as new.
+    /// Opens a file of blocks with checksums. Reads the first block and all checksums. An empty
+    /// file is treated as new.
     pub(crate) fn open(
         file: Box<dyn RandomAccessStateFile>,
         damage: DamageReporter,
@@ -138,11 +145,12 @@ impl ChecksummedFile {
         })
     }
 
-    /// Whether both copies of one version of the first block were unreadable when the file was opened.
+    /// Whether both copies of one version of the first block were unreadable when the file was
+    /// opened.
     ///
-    /// Usually a power cut has damaged the newer version, and the older one is valid. But if the newer version was
-    /// damaged later, blocks that the older one refers to may have been overwritten since, with correct checksums. So
-    /// the caller must check the whole database.
+    /// Usually a power cut has damaged the newer version, and the older one is valid. But if the
+    /// newer version was damaged later, blocks that the older one refers to may have been
+    /// overwritten since, with correct checksums. So the caller must check the whole database.
     pub(crate) fn may_be_outdated(&self) -> bool {
         self.is_doubtful
     }
@@ -237,8 +245,8 @@ impl ChecksummedFile {
             head.changed = false;
             head.version += 1;
             let bytes = head.encode();
-            // Overwrite the older version of the first block. Its two copies are not next to each other, so that a
-            // single fault does not damage both.
+            // Overwrite the older version of the first block. Its two copies are not next to each
+            // other, so that a single fault does not damage both.
             let pair = head.version % 2;
             for copy in [pair, pair + 2] {
                 self.file.write(copy * BLOCK as u64, &bytes)?;
@@ -284,8 +292,8 @@ impl RandomAccessStateFile for ChecksummedFile {
         let head = &mut head.committed;
         let shrinks = blocks < head.blocks;
         if blocks > head.blocks {
-            // Extend the file on disk before the first block contains the new size. Otherwise a power cut could leave a
-            // file that is shorter than its first block states.
+            // Extend the file on disk before the first block contains the new size. Otherwise a
+            // power cut could leave a file that is shorter than its first block states.
             self.file.set_size(size_of_blocks(blocks))?;
             // With the checksums in this sync, the next one can write the first block at once.
             self.write_checksums()?;
@@ -299,8 +307,8 @@ impl RandomAccessStateFile for ChecksummedFile {
         sums.of
             .resize(usize::try_from(blocks).map_err(io::Error::other)?, 0);
         if shrinks {
-            // Remove the checksums of blocks beyond the new end of the file. Otherwise blocks that are written there
-            // later would be compared with them.
+            // Remove the checksums of blocks beyond the new end of the file. Otherwise blocks that
+            // are written there later would be compared with them.
             let last = group_of(blocks.saturating_sub(1).max(1));
             sums.changed.retain(|group| *group < last);
             sums.changed.extend((blocks > 1).then_some(last));
@@ -368,8 +376,8 @@ impl ChecksummedFileFirstBlock {
         }
     }
 
-    /// Encodes the first block: magic, version and number of blocks (8 bytes each, big-endian), content, zeros, and a
-    /// checksum of the bytes before it (4 bytes).
+    /// Encodes the first block: magic, version and number of blocks (8 bytes each, big-endian),
+    /// content, zeros, and a checksum of the bytes before it (4 bytes).
     fn encode(&self) -> [u8; BLOCK] {
         let mut bytes = [0; BLOCK];
         let mut at = 0;
@@ -422,8 +430,8 @@ impl FileBlockChecksums {
     }
 }
 
-/// Reads the newest valid version of the file's first block. The flag is true if the other version is unreadable. The
-/// inner error is the reason why no copy is valid.
+/// Reads the newest valid version of the file's first block. The flag is true if the other version
+/// is unreadable. The inner error is the reason why no copy is valid.
 fn read_head(
     file: &dyn RandomAccessStateFile,
     size: u64,
@@ -457,7 +465,8 @@ fn read_head(
 fn read_sums(file: &dyn RandomAccessStateFile, blocks: u64) -> io::Result<Vec<u32>> {
     let count = usize::try_from(blocks).map_err(io::Error::other)?;
     let mut sums = Vec::with_capacity(count);
-    // Placeholder for the checksum of the first block, which is stored in several copies with their own checksums.
+    // Placeholder for the checksum of the first block, which is stored in several copies with their
+    // own checksums.
     sums.push(0);
     let mut group = 0;
     while sums.len() < count {
@@ -504,8 +513,8 @@ fn stretches(offset: u64, len: usize) -> impl Iterator<Item = FileBlockIoRange> 
     })
 }
 
-/// Checksum of a block; it is never 0. The checksum covers the block's number too, so that blocks which were swapped on
-/// disk are detected.
+/// Checksum of a block; it is never 0. The checksum covers the block's number too, so that blocks
+/// which were swapped on disk are detected.
 fn sum_of(block: u64, bytes: &[u8]) -> u32 {
     let mut hash = crc32fast::Hasher::new();
     hash.update(&block.to_be_bytes());
@@ -528,7 +537,8 @@ fn checksums_offset(group: u64) -> u64 {
     (HEADS + group * (GROUP + 1)) * BLOCK as u64
 }
 
-/// Offset of a content block in the file. It is not valid for the first block, which has several copies.
+/// Offset of a content block in the file. It is not valid for the first block, which has several
+/// copies.
 fn block_offset(block: u64) -> u64 {
     (HEADS + group_of(block) + block) * BLOCK as u64
 }

@@ -1,4 +1,5 @@
-//! File format of the cluster secrets in the data directory: a header line, the secrets, and a checksum.
+//! File format of the cluster secrets in the data directory: a header line, the secrets, and a
+//! checksum.
 
 use std::{
     fs::{self, File},
@@ -68,7 +69,8 @@ pub(super) fn with_newest(
         .collect()
 }
 
-/// Renames the file to `cluster-secrets.damaged-N`, with the first free number. The caller syncs the directory.
+/// Renames the file to `cluster-secrets.damaged-N`, with the first free number. The caller syncs
+/// the directory.
 pub(super) fn set_aside(directory: &Path) -> io::Result<()> {
     let path = |number: u64| directory.join(format!("{CLUSTER_SECRETS}.damaged-{number}"));
     let mut number = 1;
@@ -78,8 +80,9 @@ pub(super) fn set_aside(directory: &Path) -> io::Result<()> {
     fs::rename(directory.join(CLUSTER_SECRETS), path(number))
 }
 
-/// Values that may be cluster secrets, from all readable files of a data directory whose names begin with
-/// `cluster-secrets`. Checksums are ignored: the caller recognises a secret by its fingerprint.
+/// Values that may be cluster secrets, from all readable files of a data directory whose names
+/// begin with `cluster-secrets`. Checksums are ignored: the caller recognises a secret by its
+/// fingerprint.
 #[must_use]
 pub fn secret_candidates(directory: &Path) -> Vec<[u8; SECRET_BYTES]> {
     let mut all = Vec::new();

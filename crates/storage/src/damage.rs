@@ -33,14 +33,15 @@ impl DamageReporter {
         }
     }
 
-    /// Sets whether the state file that this reporter watches for damage is the server's current state.
+    /// Sets whether the state file that this reporter watches for damage is the server's current
+    /// state.
     pub(crate) fn set_in_use(&self, in_use: bool) {
         self.in_use.store(in_use, Ordering::Release);
     }
 
-    /// Converts a description of damage into an error. If the damaged file is the current state, also reports the
-    /// damage to the server. Damage in a snapshot that is still being received, or in a replaced state, concerns only
-    /// the reader of that file.
+    /// Converts a description of damage into an error. If the damaged file is the current state,
+    /// also reports the damage to the server. Damage in a snapshot that is still being received, or
+    /// in a replaced state, concerns only the reader of that file.
     pub(crate) fn found(&self, why: String) -> io::Error {
         if self.in_use.load(Ordering::Acquire) {
             self.found.send_replace(Some(why.clone()));
@@ -91,7 +92,8 @@ pub(super) struct StateChangesLostError {
     pub(super) cause: Option<Fault>,
 }
 
-/// Whether the state can no longer be read or written after this fault, because the disk failed or changes were lost.
+/// Whether the state can no longer be read or written after this fault, because the disk failed or
+/// changes were lost.
 pub(super) fn is_final(fault: &Fault) -> bool {
     let why = fault.why();
     match storage_error(fault) {

@@ -1,4 +1,5 @@
-//! The `redb` database in a state file. Reads verify checksums, and errors name the original disk error.
+//! The `redb` database in a state file. Reads verify checksums, and errors name the original disk
+//! error.
 
 use std::{io, ops::Deref, sync::Arc};
 
@@ -18,14 +19,16 @@ use super::{
     write_behind::WriteBehindFile,
 };
 
-/// A `redb` database, with the last disk error. After most disk errors, `redb` refuses all operations and reports only
-/// that there was an earlier error: see <https://github.com/cberner/redb/pull/836>.
+/// A `redb` database, with the last disk error. After most disk errors, `redb` refuses all
+/// operations and reports only that there was an earlier error: see
+/// <https://github.com/cberner/redb/pull/836>.
 pub(super) struct StateDatabase {
     database: Database,
     checked: Arc<ChecksummedFile>,
     /// The file below the checksums.
     pub(super) file: WriteBehindFile,
-    /// The deferred rows of the last commit. They are missing here while a transaction has open batches.
+    /// The deferred rows of the last commit. They are missing here while a transaction has open
+    /// batches.
     pub(super) deferred: Mutex<DeferredRows>,
     /// A batch takes the filters, and returns them if it succeeds.
     pub(super) filters: Mutex<KeyFilters>,
@@ -35,8 +38,8 @@ pub(super) struct StateDatabase {
     pub(super) readers: Arc<()>,
 }
 
-/// The last disk error. It is the cause of all later refusals of `redb`: if `redb` recovers from an error, it refuses
-/// nothing; after any other error, it does not access the disk again.
+/// The last disk error. It is the cause of all later refusals of `redb`: if `redb` recovers from an
+/// error, it refuses nothing; after any other error, it does not access the disk again.
 #[derive(Debug, Clone, Default)]
 struct LastDiskError(Arc<Mutex<Option<(io::ErrorKind, String)>>>);
 
@@ -56,8 +59,8 @@ impl LastDiskError {
 }
 
 impl StateDatabase {
-    /// Opens the database in a state file and creates missing tables. Damage that later reads find is reported to
-    /// `damage`.
+    /// Opens the database in a state file and creates missing tables. Damage that later reads find
+    /// is reported to `damage`.
     pub(super) fn open(
         file: Box<dyn RandomAccessStateFile>,
         tables: StateTableDefinitions,
@@ -96,16 +99,16 @@ impl StateDatabase {
         queued.or_fault("writing a checkpoint")?
     }
 
-    /// Returns unused space of the database to the disk. This takes about a second for each 10 MB of remaining data,
-    /// and hardly any time if no space is unused. It needs no free disk space.
+    /// Returns unused space of the database to the disk. This takes about a second for each 10 MB
+    /// of remaining data, and hardly any time if no space is unused. It needs no free disk space.
     pub(super) fn compact(&mut self) -> Result<(), Fault> {
         let compacted = self.database.compact(CompactionMode::Balanced);
         let compacted = compacted.or_fault("compacting the state");
         self.with_disk_error(compacted).map(drop)
     }
 
-    /// Adds the original disk error to a fault. After a disk error, `redb` refuses all operations without naming that
-    /// error.
+    /// Adds the original disk error to a fault. After a disk error, `redb` refuses all operations
+    /// without naming that error.
     pub(super) fn with_disk_error<T>(&self, result: Result<T, Fault>) -> Result<T, Fault> {
         result.map_err(|fault| match self.disk_error.get() {
             Some(error) if follows_from_another(&fault) => fault.because(error),
@@ -145,7 +148,8 @@ fn create_tables(database: &Database, tables: StateTableDefinitions) -> Result<(
     transaction.commit().or_fault("making the tables")
 }
 
-/// Adapter from a state file to the storage interface of `redb`, which takes ownership of its backend.
+/// Adapter from a state file to the storage interface of `redb`, which takes ownership of its
+/// backend.
 #[derive(Debug)]
 pub(super) struct RedbFileBackend<F> {
     file: Arc<F>,
@@ -329,8 +333,9 @@ mod tests {
         assert_eq!(counts, [2]);
     }
 
-    /// Simulates a power cut that interrupts a commit, and later damage to both newer copies of the first block. The
-    /// older copies then refer to blocks that were overwritten, with correct checksums.
+    /// Simulates a power cut that interrupts a commit, and later damage to both newer copies of the
+    /// first block. The older copies then refer to blocks that were overwritten, with correct
+    /// checksums.
     #[test]
     fn a_state_with_only_older_first_blocks_is_refused_or_whole() {
         let memory = InMemoryTestStateFile::default();

@@ -1,13 +1,15 @@
-//! New rows of tables with scattered keys wait in memory, and reach their tables in the order of the keys.
+//! New rows of tables with scattered keys wait in memory, and reach their tables in the order of
+//! the keys.
 //!
-//! A row with a random key changes a page of its own, which the next checkpoint writes whole. So such a row is only
-//! appended to a journal at first. A cursor sweeps over the waiting rows, and merges neighbours into a page together.
+//! A row with a random key changes a page of its own, which the next checkpoint writes whole. So
+//! such a row is only appended to a journal at first. A cursor sweeps over the waiting rows, and
+//! merges neighbours into a page together.
 //!
-//! **Invariant:** a key is either deferred or in its table or that table's tail, never both. Only new keys are deferred,
-//! so a scan skips no removed rows.
+//! **Invariant:** a key is either deferred or in its table or that table's tail, never both. Only
+//! new keys are deferred, so a scan skips no removed rows.
 //!
-//! **Invariant:** the journal changes in the same transaction as the tables. Every committed transaction therefore has
-//! what [`DeferredRows::load`] needs.
+//! **Invariant:** the journal changes in the same transaction as the tables. Every committed
+//! transaction therefore has what [`DeferredRows::load`] needs.
 
 mod row_map;
 
@@ -20,12 +22,14 @@ use redb::{
 pub(crate) use self::row_map::{LEAF_BYTES, ROW_BYTES_MAX, RowKey, RowMap};
 use super::{Fault, IntoStorageFault as _};
 
-/// Key: number of the record. Value: [`Record`]. The table exists only while rows are deferred. It is local to a server,
-/// so neither snapshots nor digests have it.
+/// Key: number of the record. Value: [`Record`]. The table exists only while rows are deferred. It
+/// is local to a server, so neither snapshots nor digests have it.
 const JOURNAL: TableDefinition<'_, u64, &[u8]> = TableDefinition::new("deferred");
-/// Size of the changes at which a record ends, in bytes. Small records fill the pages of the journal better.
+/// Size of the changes at which a record ends, in bytes. Small records fill the pages of the
+/// journal better.
 const RECORD_BYTES: usize = 512;
-/// Size at which a checkpoint ends a joined record, in bytes. It fits a page of 64 KiB, which a start reads at once.
+/// Size at which a checkpoint ends a joined record, in bytes. It fits a page of 64 KiB, which a
+/// start reads at once.
 const JOINED_BYTES: usize = 62 * 1024;
 /// Maximum size of the tag and the length before a change in a record, in bytes.
 const FRAMING_BYTES: usize = 3;
@@ -33,7 +37,8 @@ const FRAMING_BYTES: usize = 3;
 const READING: &str = "reading the journal of deferred rows";
 const WRITING: &str = "writing the journal of deferred rows";
 
-/// The rows that are not in their tables yet. Cloning is cheap, and a clone does not see later changes.
+/// The rows that are not in their tables yet. Cloning is cheap, and a clone does not see later
+/// changes.
 #[derive(Clone, Default)]
 pub(crate) struct DeferredRows {
     pub(crate) map: RowMap,
@@ -172,7 +177,8 @@ impl<'t> Writer<'t> {
         Ok(())
     }
 
-    /// Takes some rows that follow the cursor, at least one if any is deferred. The caller stores them in their tables.
+    /// Takes some rows that follow the cursor, at least one if any is deferred. The caller stores
+    /// them in their tables.
     pub(crate) fn take_next(&mut self) -> Result<RowMap, Fault> {
         if !self.unwritten.0.is_empty() {
             self.write_record()?;
@@ -214,7 +220,8 @@ impl<'t> Writer<'t> {
         }
     }
 
-    /// Replaces the records since the last checkpoint by few large ones, without the rows that were merged meanwhile.
+    /// Replaces the records since the last checkpoint by few large ones, without the rows that were
+    /// merged meanwhile.
     pub(crate) fn join_records(&mut self) -> Result<(), Fault> {
         self.flush()?;
         for number in self.rows.first_unjoined..self.rows.next_record {

@@ -1,4 +1,5 @@
-//! The data directory of a server, and the trait [`Disk`], which a simulation implements differently.
+//! The data directory of a server, and the trait [`Disk`], which a simulation implements
+//! differently.
 
 use std::{
     fs::{self, DirBuilder, File, OpenOptions, Permissions, TryLockError},
@@ -31,8 +32,9 @@ use super::{
     wal::FileBackedRaftLog,
 };
 
-/// Identity of this server in its cluster, as the file `identity.json` stores it. The server writes the file when it
-/// joins the cluster, and updates it at each start and when its knowledge of the members changes.
+/// Identity of this server in its cluster, as the file `identity.json` stores it. The server writes
+/// the file when it joins the cluster, and updates it at each start and when its knowledge of the
+/// members changes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerIdentity {
     /// Format version of the data directory.
@@ -41,13 +43,14 @@ pub struct ServerIdentity {
     pub cluster_id: String,
     /// Server id, which the cluster has assigned. A server id is never reused.
     pub server_id: u64,
-    /// Name of the server, which the admin has chosen. The server's certificate contains the same name.
+    /// Name of the server, which the admin has chosen. The server's certificate contains the same
+    /// name.
     pub name: String,
-    /// Whether the server has ever written its log or state. If so and both are missing, they were removed, and the
-    /// server must not continue under its old id.
+    /// Whether the server has ever written its log or state. If so and both are missing, they were
+    /// removed, and the server must not continue under its old id.
     pub formed: bool,
-    /// Number of times that the server has started since it joined the cluster. An outdated copy of the data directory
-    /// is recognised by its lower number.
+    /// Number of times that the server has started since it joined the cluster. An outdated copy of
+    /// the data directory is recognised by its lower number.
     #[serde(default)]
     pub starts: u64,
     /// Random numbers of the last starts, the newest first.
@@ -64,11 +67,12 @@ pub struct ServerIdentity {
     pub replay_attempts: u32,
     /// Log index of the last committed cluster membership that is known to include this server.
     pub member_as_of: Option<u64>,
-    /// Whether the cluster has removed this server. If so, the server must not continue under its id.
+    /// Whether the cluster has removed this server. If so, the server must not continue under its
+    /// id.
     #[serde(default)]
     pub removed: bool,
-    /// The last known members of the cluster, including this server. The server contacts them when its state does not
-    /// contain the members.
+    /// The last known members of the cluster, including this server. The server contacts them when
+    /// its state does not contain the members.
     #[serde(default)]
     pub members: Vec<IdentityFileClusterMember>,
 }
@@ -84,7 +88,8 @@ impl ServerIdentity {
 /// Random numbers that a server chose at consecutive starts, the newest first; 0 if unknown.
 pub type StartMarks = [u64; 8];
 
-/// Reason why a data directory must not be used in its cluster any more, with a description of the evidence.
+/// Reason why a data directory must not be used in its cluster any more, with a description of the
+/// evidence.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StoredStartRefusal {
@@ -109,8 +114,8 @@ pub struct IdentityFileClusterMember {
     /// it has acknowledged them.
     #[serde(default)]
     pub acknowledged: ExpectedProgress,
-    /// Peer address of this member in the Raft log. It is set if an admin has changed the address while the servers
-    /// were stopped and the log does not contain the new one yet.
+    /// Peer address of this member in the Raft log. It is set if an admin has changed the address
+    /// while the servers were stopped and the log does not contain the new one yet.
     #[serde(default)]
     pub moved_from: Option<String>,
 }
@@ -122,18 +127,19 @@ pub struct IdentityFileClusterMember {
 pub struct ExpectedProgress {
     /// Number of times that the server has started.
     pub starts: u64,
-    /// Random number that the server chose at its last start; 0 if unknown. Two servers that run with copies of the
-    /// same data directory have different numbers.
+    /// Random number that the server chose at its last start; 0 if unknown. Two servers that run
+    /// with copies of the same data directory have different numbers.
     pub mark: u64,
-    /// Random numbers of the starts before the last one. An older copy of the data directory has others, however often
-    /// it is started.
+    /// Random numbers of the starts before the last one. An older copy of the data directory has
+    /// others, however often it is started.
     #[serde(default)]
     pub earlier_marks: StartMarks,
     /// Highest Raft term in which the server is known to have voted.
     pub term: u64,
     /// Log index of a committed entry that the server is known to have stored.
     pub index: u64,
-    /// Raft term of an entry, at `index` or later, that the server is known to have stored; 0 if unknown.
+    /// Raft term of an entry, at `index` or later, that the server is known to have stored; 0 if
+    /// unknown.
     #[serde(default)]
     pub committed_term: u64,
 }
@@ -214,7 +220,8 @@ impl DataDirError {
     }
 }
 
-/// Adds the path to a disk error, and for some errors the cause: the owner of a file, or the limit of open files.
+/// Adds the path to a disk error, and for some errors the cause: the owner of a file, or the limit
+/// of open files.
 fn with_cause(path: &Path, error: &io::Error) -> io::Error {
     let shown = path.display();
     let facts = if error.kind() == io::ErrorKind::PermissionDenied {
@@ -236,7 +243,8 @@ fn with_cause(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{shown}: {error}{facts}"))
 }
 
-/// Finds a file or folder at or below `path` that does not belong to `user`. Returns its path and the id of its owner.
+/// Finds a file or folder at or below `path` that does not belong to `user`. Returns its path and
+/// the id of its owner.
 fn find_foreign_file(path: &Path, user: u32) -> Option<(PathBuf, u32)> {
     // Symbolic links are not followed, because they could form a loop.
     let metadata = fs::symlink_metadata(path).ok()?;
@@ -248,13 +256,15 @@ fn find_foreign_file(path: &Path, user: u32) -> Option<(PathBuf, u32)> {
     below.find_map(|entry| find_foreign_file(&entry.path(), user))
 }
 
-/// The disk with the log, the state, the identity and the cluster secrets of a server. File names contain no folders.
+/// The disk with the log, the state, the identity and the cluster secrets of a server. File names
+/// contain no folders.
 pub trait Disk: Send + Sync + 'static {
     /// Opens the server's Raft log. Creates it if it does not exist.
     fn open_log(&self, options: &LogOptions) -> io::Result<Arc<dyn DurableRaftLog>>;
     /// Opens a state file. Creates it if it does not exist. With `empty`, removes its content.
     fn open_state(&self, name: &str, empty: bool) -> io::Result<Box<dyn RandomAccessStateFile>>;
-    /// Renames a file and replaces an existing file with the new name. The change is on disk when this returns.
+    /// Renames a file and replaces an existing file with the new name. The change is on disk when
+    /// this returns.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
     /// Removes a file of the data directory, if it exists.
     fn remove(&self, name: &str) -> io::Result<()>;
@@ -264,13 +274,15 @@ pub trait Disk: Send + Sync + 'static {
     fn identity(&self) -> io::Result<Option<ServerIdentity>>;
     /// Stores the identity of the server. The identity is on disk when this returns.
     fn save_identity(&self, identity: &ServerIdentity) -> io::Result<()>;
-    /// Reads the cluster secrets, the newest first; none if the server has none. An error states the path of the file.
+    /// Reads the cluster secrets, the newest first; none if the server has none. An error states
+    /// the path of the file.
     fn cluster_secrets(&self) -> io::Result<Vec<[u8; 32]>>;
     /// Replaces the stored cluster secrets by at most
     /// [`CLUSTER_SECRETS_MAX`](super::CLUSTER_SECRETS_MAX) new ones, the newest first. They are on
     /// disk when this returns.
     fn save_cluster_secrets(&self, secrets: &[[u8; 32]]) -> io::Result<()>;
-    /// The [values that may be cluster secrets](super::secret_candidates) in damaged or copied files.
+    /// The [values that may be cluster secrets](super::secret_candidates) in damaged or copied
+    /// files.
     fn secret_candidates(&self) -> Vec<[u8; 32]> {
         Vec::new()
     }
@@ -278,8 +290,8 @@ pub trait Disk: Send + Sync + 'static {
     fn state_bytes(&self) -> u64;
     /// Free disk space that the server can use, in bytes.
     fn free_bytes(&self) -> io::Result<u64>;
-    /// Fails if the log or the state was removed or replaced while the server runs. The open files would still work,
-    /// but their data would be lost when the server stops.
+    /// Fails if the log or the state was removed or replaced while the server runs. The open files
+    /// would still work, but their data would be lost when the server stops.
     fn check_not_replaced(&self) -> io::Result<()>;
 }
 
@@ -304,7 +316,8 @@ pub const FULL_DISK_ADVICE: &str = "free up space on that disk or enlarge it, an
 pub(super) const LOG: &str = "log";
 
 impl DataDirectory {
-    /// Opens and locks a data directory. Creates it if it does not exist. The directory gets the mode 0700.
+    /// Opens and locks a data directory. Creates it if it does not exist. The directory gets the
+    /// mode 0700.
     pub fn open(path: &Path) -> Result<Self, DataDirError> {
         let lock = make_and_lock(path)?;
         create_directory(&path.join(LOG)).map_err(inaccessible(path, "create its log folder"))?;
@@ -319,8 +332,8 @@ impl DataDirectory {
         Ok(directory)
     }
 
-    /// Writes and removes a test file, so that the server reports a full disk at startup and not at the first write of
-    /// a client.
+    /// Writes and removes a test file, so that the server reports a full disk at startup and not at
+    /// the first write of a client.
     fn check_room(&self) -> io::Result<()> {
         let name = "room-check";
         let mut file = private()
@@ -383,8 +396,8 @@ fn inaccessible(path: &Path, action: &'static str) -> impl FnOnce(io::Error) -> 
     move |error| DataDirError::io(path, action, error, ACCESS_ADVICE)
 }
 
-/// Creates a data directory if it does not exist, and locks it. If an earlier process was interrupted while it replaced
-/// the directory's content, finishes the replacement.
+/// Creates a data directory if it does not exist, and locks it. If an earlier process was
+/// interrupted while it replaced the directory's content, finishes the replacement.
 pub(super) fn make_and_lock(path: &Path) -> Result<File, DataDirError> {
     create_directory(path).map_err(inaccessible(path, "create it"))?;
     fs::set_permissions(path, Permissions::from_mode(0o700))
@@ -396,8 +409,8 @@ pub(super) fn make_and_lock(path: &Path) -> Result<File, DataDirError> {
     Ok(lock)
 }
 
-/// Locks an existing data directory. If an earlier process was interrupted while it replaced the directory's content,
-/// finishes the replacement.
+/// Locks an existing data directory. If an earlier process was interrupted while it replaced the
+/// directory's content, finishes the replacement.
 pub(super) fn lock_existing(path: &Path) -> Result<File, DataDirError> {
     // A copy of a data directory may lack the empty file.
     if !path.join(LOCK).exists() && path.join(IDENTITY).exists() && path.join(STATE).exists() {
@@ -473,7 +486,8 @@ pub fn read_identity(directory: &Path) -> io::Result<Option<ServerIdentity>> {
         }
         noted == Some(checksum(&value).into())
     };
-    // The caller refuses an unsupported format version. Its checksum matters only if it shows that the version is damaged.
+    // The caller refuses an unsupported format version. Its checksum matters only if it shows that
+    // the version is damaged.
     let is_damaged = if DIRECTORY_FORMATS.read(identity.format_version) {
         !was_written_as(identity.format_version)
     } else {
@@ -489,14 +503,14 @@ pub fn read_identity(directory: &Path) -> io::Result<Option<ServerIdentity>> {
     Ok(Some(identity))
 }
 
-/// Checksum of a server's identity as 8 hexadecimal digits. The caller has removed the checksum field from the
-/// identity.
+/// Checksum of a server's identity as 8 hexadecimal digits. The caller has removed the checksum
+/// field from the identity.
 fn checksum(identity: &serde_json::Value) -> String {
     format!("{:08x}", crc32fast::hash(identity.to_string().as_bytes()))
 }
 
-/// Reads the cluster secrets from a data directory, the newest first; none if the directory has none. An error states the
-/// path of the file.
+/// Reads the cluster secrets from a data directory, the newest first; none if the directory has
+/// none. An error states the path of the file.
 pub(super) fn read_cluster_secrets(directory: &Path) -> io::Result<Vec<[u8; 32]>> {
     let path = directory.join(CLUSTER_SECRETS);
     match fs::read(&path) {
@@ -507,8 +521,8 @@ pub(super) fn read_cluster_secrets(directory: &Path) -> io::Result<Vec<[u8; 32]>
     .map_err(|error| with_cause(&path, &error))
 }
 
-/// Replaces the cluster secrets in a data directory. They are on disk when this returns. A file that cannot be read is
-/// kept under another name.
+/// Replaces the cluster secrets in a data directory. They are on disk when this returns. A file
+/// that cannot be read is kept under another name.
 pub(super) fn write_cluster_secrets(directory: &Path, secrets: &[[u8; 32]]) -> io::Result<()> {
     if read_cluster_secrets(directory).is_err() {
         cluster_secrets::set_aside(directory)?;
@@ -521,7 +535,8 @@ pub(super) fn write_cluster_secrets(directory: &Path, secrets: &[[u8; 32]]) -> i
     )
 }
 
-/// Writes a file of the data directory, or replaces it atomically. The file is on disk when this returns.
+/// Writes a file of the data directory, or replaces it atomically. The file is on disk when this
+/// returns.
 pub(super) fn write_file(directory: &Path, name: &str, content: &[u8]) -> io::Result<()> {
     let new = directory.join(format!("{name}.new"));
     let mut file = private().create(true).truncate(true).open(&new)?;

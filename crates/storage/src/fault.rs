@@ -6,11 +6,11 @@ use super::damage;
 
 type BoxedError = Box<dyn Error + Send + Sync>;
 
-/// A disk error or a bug. The caller did nothing wrong, and a retry on the same server does not help. A server whose
-/// log or state returns a fault stops.
+/// A disk error or a bug. The caller did nothing wrong, and a retry on the same server does not
+/// help. A server whose log or state returns a fault stops.
 ///
-/// `Display` includes the cause, because the consensus engine and `redb` do not print the source of an error. For the
-/// same reason, `source` skips the cause and returns the cause's own source.
+/// `Display` includes the cause, because the consensus engine and `redb` do not print the source of
+/// an error. For the same reason, `source` skips the cause and returns the cause's own source.
 #[derive(Debug, Clone)]
 pub struct Fault {
     what: Arc<str>,
@@ -32,15 +32,15 @@ impl Fault {
         &*self.why
     }
 
-    /// Whether stored data is damaged, so that a retry would fail too. False if the data is only inaccessible at the
-    /// moment.
+    /// Whether stored data is damaged, so that a retry would fail too. False if the data is only
+    /// inaccessible at the moment.
     #[must_use]
     pub fn is_damage(&self) -> bool {
         damage::is_damage(self)
     }
 
-    /// Whether this server's disk has failed, so that the server must stop. Another server may still execute the
-    /// request.
+    /// Whether this server's disk has failed, so that the server must stop. Another server may
+    /// still execute the request.
     #[must_use]
     pub fn is_final(&self) -> bool {
         damage::is_final(self)

@@ -1,10 +1,11 @@
 //! Format versions of stored data and of messages between servers.
 //!
-//! Additions to the replicated state, to commands and to messages between servers need a new feature level. They do not
-//! change the format version, so servers of two program versions have equal states during an upgrade.
+//! Additions to the replicated state, to commands and to messages between servers need a new
+//! feature level. They do not change the format version, so servers of two program versions have
+//! equal states during an upgrade.
 //!
-//! A change that released programs cannot read increases `newest`. It needs a conversion from every version since
-//! `oldest`, and test data in the previous version (`compatibility/`).
+//! A change that released programs cannot read increases `newest`. It needs a conversion from every
+//! version since `oldest`, and test data in the previous version (`compatibility/`).
 
 /// The range of format versions that this program reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,7 +22,8 @@ pub const DIRECTORY_FORMATS: FormatVersionRange = FormatVersionRange {
     newest: 9,
 };
 
-/// Format versions that this program reads of rows in backups and snapshots, and of messages between servers.
+/// Format versions that this program reads of rows in backups and snapshots, and of messages
+/// between servers.
 pub const ROW_FORMATS: FormatVersionRange = FormatVersionRange {
     oldest: 9,
     newest: 9,

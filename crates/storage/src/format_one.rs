@@ -1,6 +1,7 @@
 //! Read access to data directories of format version 1. Their content is never changed.
 //!
-//! The state in such a directory is a plain `redb` file. It has no separate checksums for its blocks.
+//! The state in such a directory is a plain `redb` file. It has no separate checksums for its
+//! blocks.
 
 use std::{
     collections::BTreeSet,
@@ -36,11 +37,12 @@ const OTHER_COPY: &str =
 const START_ONCE: &str = "start the servers of its cluster once more with the version of quorid that they ran, stop \
     them with SIGTERM, and run this again";
 
-/// A data directory of format version 1 whose server was stopped regularly, so that its state has every change in its
-/// log.
+/// A data directory of format version 1 whose server was stopped regularly, so that its state has
+/// every change in its log.
 pub struct FormatV1DataDirectory {
     path: PathBuf,
-    /// Open lock file of the data directory. `None` for a copy of a directory that was made without the lock file.
+    /// Open lock file of the data directory. `None` for a copy of a directory that was made without
+    /// the lock file.
     lock: Option<File>,
     applied: RaftLogPosition,
     view: StateReadView,
@@ -49,8 +51,9 @@ pub struct FormatV1DataDirectory {
 }
 
 impl FormatV1DataDirectory {
-    /// Opens the data directory of a stopped server. Reads the complete log and state, and verifies their checksums.
-    /// `tables` are the tables of the state that the caller reads, beginning with the table of single values.
+    /// Opens the data directory of a stopped server. Reads the complete log and state, and verifies
+    /// their checksums. `tables` are the tables of the state that the caller reads, beginning with
+    /// the table of single values.
     pub fn open(path: &Path, tables: StateTableDefinitions) -> Result<Self, DataDirError> {
         check_version(path)?;
         let lock = lock(path)?;
@@ -142,8 +145,8 @@ fn lock(path: &Path) -> Result<Option<File>, DataDirError> {
     }
 }
 
-/// Opens the state of the data directory and verifies all checksums. `redb` repairs a state that was not closed
-/// properly; the overlay keeps these writes in memory, so the file does not change.
+/// Opens the state of the data directory and verifies all checksums. `redb` repairs a state that
+/// was not closed properly; the overlay keeps these writes in memory, so the file does not change.
 fn open_state(path: &Path) -> io::Result<Database> {
     let file = File::open(path.join(STATE));
     let file = file.map_err(|error| io::Error::new(error.kind(), format!("{STATE}: {error}")))?;
@@ -159,8 +162,8 @@ fn open_state(path: &Path) -> io::Result<Database> {
     Ok(opened.or_fault(STATE)?)
 }
 
-/// Returns the position of the last log entry that was applied to the state. Refuses a log with commands that were not
-/// applied; a killed server leaves such a log.
+/// Returns the position of the last log entry that was applied to the state. Refuses a log with
+/// commands that were not applied; a killed server leaves such a log.
 fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, DataDirError> {
     let applied = state
         .applied()

@@ -1,5 +1,5 @@
-//! Functions for the fuzz targets and for tests with inputs that fuzzing found: decoding of log records, and an
-//! in-memory disk.
+//! Functions for the fuzz targets and for tests with inputs that fuzzing found: decoding of log
+//! records, and an in-memory disk.
 
 mod memory_disk;
 pub mod records;

@@ -1,4 +1,5 @@
-//! Read-only access to a data directory. Damage that a server would repair at startup stays unchanged.
+//! Read-only access to a data directory. Damage that a server would repair at startup stays
+//! unchanged.
 
 use std::{
     collections::BTreeMap,
@@ -24,7 +25,8 @@ use super::{
     },
 };
 
-/// Read-only access to the data directory of a stopped server. The server cannot start while this value exists.
+/// Read-only access to the data directory of a stopped server. The server cannot start while this
+/// value exists.
 ///
 /// As a [`Disk`], it keeps writes in memory only, and it has no log.
 #[derive(Debug)]
@@ -57,7 +59,8 @@ impl ReadOnlyDataDirectory {
         })
     }
 
-    /// Gives access to a state file that was set aside. A server may run in the data directory that contains it.
+    /// Gives access to a state file that was set aside. A server may run in the data directory that
+    /// contains it.
     #[must_use]
     pub fn with_state_file(file: &Path) -> Self {
         Self {
@@ -165,8 +168,8 @@ struct ChangedFileBlocks {
 const BLOCK: usize = 4096;
 
 impl CopyOnWriteStateFile {
-    /// Opens a state file whose changes stay in memory. `below` is the file on disk; with `None`, the content is empty
-    /// at first.
+    /// Opens a state file whose changes stay in memory. `below` is the file on disk; with `None`,
+    /// the content is empty at first.
     pub(super) fn over(below: Option<File>) -> io::Result<Self> {
         let below = below.map(OnDiskStateFile::new).transpose()?;
         let size = below.as_ref().map_or(Ok(0), RandomAccessStateFile::size)?;
@@ -191,7 +194,8 @@ impl CopyOnWriteStateFile {
     }
 }
 
-/// Splits a range of bytes into blocks. Each item is a block's number and the range within the block.
+/// Splits a range of bytes into blocks. Each item is a block's number and the range within the
+/// block.
 fn parts(offset: u64, len: usize) -> impl Iterator<Item = (u64, std::ops::Range<usize>)> {
     let mut done = 0;
     std::iter::from_fn(move || {

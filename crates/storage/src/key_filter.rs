@@ -1,10 +1,12 @@
-//! A Bloom filter of the keys of a scattered table. Without it, each new name would cost the read of a random page.
+//! A Bloom filter of the keys of a scattered table. Without it, each new name would cost the read
+//! of a random page.
 //!
-//! A filter exists only in memory, and only batches use it. A start does not wait for it: each insertion pays for the
-//! scan of some rows, and the filter excludes nothing before that scan has ended.
+//! A filter exists only in memory, and only batches use it. A start does not wait for it: each
+//! insertion pays for the scan of some rows, and the filter excludes nothing before that scan has
+//! ended.
 //!
-//! **Invariant:** a filter has every key up to the position of its scan. A rollback may bring back keys that the scan
-//! did not see, so a batch that fails drops all filters.
+//! **Invariant:** a filter has every key up to the position of its scan. A rollback may bring back
+//! keys that the scan did not see, so a batch that fails drops all filters.
 
 use twox_hash::XxHash3_64;
 
@@ -22,7 +24,8 @@ const SCANNED_PER_INSERTION: usize = 32;
 /// Maximum number of rows that one batch scans.
 const SCANNED_MAX: usize = 4096;
 
-/// The filters of a database, in the order of the tables. A scattered table gets one at its first insertion.
+/// The filters of a database, in the order of the tables. A scattered table gets one at its first
+/// insertion.
 pub(crate) type KeyFilters = Vec<Option<KeyFilter>>;
 
 pub(crate) struct KeyFilter {
@@ -42,7 +45,8 @@ struct Scan {
 }
 
 impl KeyFilter {
-    /// Begins the filter of a table with this number of rows. With too few bytes, it excludes fewer keys.
+    /// Begins the filter of a table with this number of rows. With too few bytes, it excludes fewer
+    /// keys.
     pub(crate) fn new(rows: u64, bytes_max: usize) -> Self {
         let rows = (rows as usize).max(ROWS_MIN);
         let words = (GROWTH * rows / KEYS_PER_WORD).min(bytes_max / size_of::<u64>());

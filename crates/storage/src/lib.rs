@@ -1,8 +1,8 @@
 //! Storage of a server: the Raft log, the state, the server's identity, and the cluster secrets.
 //!
-//! This crate contains no rules for accounts, elections or the network. The log is a sequence of opaque payloads. The
-//! state is a list of tables with ordered bytes, which the caller defines. Both access the disk through the trait
-//! [`Disk`], which a simulation implements differently.
+//! This crate contains no rules for accounts, elections or the network. The log is a sequence of
+//! opaque payloads. The state is a list of tables with ordered bytes, which the caller defines.
+//! Both access the disk through the trait [`Disk`], which a simulation implements differently.
 
 mod advice;
 mod batch;

@@ -2,9 +2,9 @@
 
 use std::{env, process::Command};
 
-/// Runs one test in a new process and panics unless it passes. `shell` is the shell command that sets the limits,
-/// `module` is the test's `module_path!()`, and the environment variable `variable` tells the test that it runs in that
-/// process.
+/// Runs one test in a new process and panics unless it passes. `shell` is the shell command that
+/// sets the limits, `module` is the test's `module_path!()`, and the environment variable
+/// `variable` tells the test that it runs in that process.
 pub(crate) fn passes(shell: &str, module: &str, test: &str, variable: (&str, &str)) {
     let (_, path) = module.split_once("::").expect("a module of a crate");
     let output = Command::new("bash")

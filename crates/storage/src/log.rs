@@ -101,7 +101,8 @@ pub struct LogOptions {
     pub cache_bytes: usize,
     /// Size in bytes at which a log file is closed and a new one is started.
     pub file_bytes: u64,
-    /// The last file is filled with zeros up to the next multiple of this size, in bytes. Must not be 0.
+    /// The last file is filled with zeros up to the next multiple of this size, in bytes. Must not
+    /// be 0.
     pub preallocated_bytes: u64,
     /// Syncs a file and evicts it from the page cache. The simulation has a cache of its own.
     pub sync_and_evict: fn(&Path) -> io::Result<()>,
@@ -118,12 +119,12 @@ impl Default for LogOptions {
     }
 }
 
-/// A Raft log on disk. Votes and entries are written in the order of the calls: when a [`RaftLogFlushCallback`] reports
-/// success, all earlier writes are on disk too. No write waits for the disk, so the caller must limit how much it
-/// appends before the callbacks have run.
+/// A Raft log on disk. Votes and entries are written in the order of the calls: when a
+/// [`RaftLogFlushCallback`] reports success, all earlier writes are on disk too. No write waits for
+/// the disk, so the caller must limit how much it appends before the callbacks have run.
 ///
-/// An error of a write or a sync is final: the log accepts no more writes, and the server stops. A repeated fsync could
-/// report success although data was lost.
+/// An error of a write or a sync is final: the log accepts no more writes, and the server stops. A
+/// repeated fsync could report success although data was lost.
 pub trait DurableRaftLog: Send + Sync + 'static {
     /// Returns the last, purged and committed positions of the Raft log, and the last vote.
     fn state(&self) -> RaftLogSummary;
@@ -150,10 +151,11 @@ pub trait DurableRaftLog: Send + Sync + 'static {
     }
     /// Like [`read`](Self::read), but leaves it to the caller which thread waits for the disk.
     fn begin_read(&self, from: u64, to: u64) -> io::Result<LogRead>;
-    /// Returns the index after the last entry from `from` on that still fits into about `bytes_max`, but at most `to`. The
-    /// first entry always fits. Reads nothing from the disk.
+    /// Returns the index after the last entry from `from` on that still fits into about
+    /// `bytes_max`, but at most `to`. The first entry always fits. Reads nothing from the disk.
     fn end_index_within(&self, from: u64, to: u64, bytes_max: u64) -> u64;
-    /// Reads the next few MiB of the log from the disk, and waits for that. Returns the same damage until it is purged.
+    /// Reads the next few MiB of the log from the disk, and waits for that. Returns the same damage
+    /// until it is purged.
     fn scrub(&self) -> io::Result<Option<LogDamage>>;
     /// Size of the records of the Raft log in bytes.
     fn disk_bytes(&self) -> u64;

@@ -1,13 +1,15 @@
 //! Makes reads come from the disk instead of the page cache.
 //!
-//! After a failed sync, Linux marks the unwritten pages as clean and keeps them (Rebello et al., *Can Applications
-//! Recover from fsync Failures?*, 2020). The next process would read them, and its own sync would succeed.
+//! After a failed sync, Linux marks the unwritten pages as clean and keeps them (Rebello et al.,
+//! *Can Applications Recover from fsync Failures?*, 2020). The next process would read them, and
+//! its own sync would succeed.
 
 use std::{fs::File, io, num::NonZeroU64, path::Path};
 
 use crate::fsync;
 
-/// Syncs a file and evicts it from the cache. Everything that is read from it afterwards is on disk.
+/// Syncs a file and evicts it from the cache. Everything that is read from it afterwards is on
+/// disk.
 pub(crate) fn sync_and_evict(path: &Path) -> io::Result<()> {
     let file = File::open(path)?;
     fsync::sync_data(&file)?;

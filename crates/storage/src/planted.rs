@@ -1,7 +1,8 @@
-//! Deliberate bugs in the storage. The simulation switches them on to test that its checks find them.
+//! Deliberate bugs in the storage. The simulation switches them on to test that its checks find
+//! them.
 //!
-//! They exist only with the feature `planted-bugs`, which no release build has. Without it, the compiler removes their
-//! code.
+//! They exist only with the feature `planted-bugs`, which no release build has. Without it, the
+//! compiler removes their code.
 
 /// A deliberate bug in the storage that the simulation must find.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -12,7 +13,8 @@ pub enum PlantedStorageBug {
     SnapshotForgetsATable,
     /// Deliberate bug: a received snapshot replaces the state before it is on disk.
     SnapshotSwapNotSynced,
-    /// Deliberate bug: readers see only committed batches, although later batches were already acknowledged to clients.
+    /// Deliberate bug: readers see only committed batches, although later batches were already
+    /// acknowledged to clients.
     ReadUnsettled,
     /// Deliberate bug: checksums of the state are not verified when it is read.
     ChecksumNotCompared,

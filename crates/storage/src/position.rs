@@ -1,17 +1,19 @@
-//! The log position of a state: how far the log was applied. It is stored in the same transaction as the applied
-//! changes.
+//! The log position of a state: how far the log was applied. It is stored in the same transaction
+//! as the applied changes.
 
 use prost::Message as _;
 
 use super::{Fault, IntoStorageFault as _, log::RaftLogPosition, rows::StateTableReader};
 
-/// Name under which the state stores the position of the last applied log entry. The value is a protobuf `LogId`.
+/// Name under which the state stores the position of the last applied log entry. The value is a
+/// protobuf `LogId`.
 pub(crate) const APPLIED: &str = "applied";
-/// Name under which the state stores the last applied cluster membership, as the caller has encoded it.
+/// Name under which the state stores the last applied cluster membership, as the caller has encoded
+/// it.
 pub(crate) const MEMBERSHIP: &str = "membership";
 
-/// Name under which a state that was received as a snapshot stores the snapshot's log position. The value is a protobuf
-/// `LogId`.
+/// Name under which a state that was received as a snapshot stores the snapshot's log position. The
+/// value is a protobuf `LogId`.
 pub(crate) const RECEIVED: &str = "received";
 
 /// Log position of a state, and the cluster membership at that position.
@@ -21,8 +23,8 @@ pub struct StatePosition {
     pub applied: Option<RaftLogPosition>,
     /// The last applied cluster membership, encoded.
     pub membership: Vec<u8>,
-    /// Log position of the snapshot from which the state was created; `None` if the state was not received from another
-    /// server. The log may end before this position.
+    /// Log position of the snapshot from which the state was created; `None` if the state was not
+    /// received from another server. The log may end before this position.
     pub received: Option<RaftLogPosition>,
 }
 
@@ -31,16 +33,16 @@ pub struct StatePosition {
 pub enum LogCoverage {
     /// The log has all entries that were not applied to the state.
     Whole,
-    /// The log ends before the position of the state, although the state was not received as a snapshot. So the log has
-    /// lost entries that this server had acknowledged.
+    /// The log ends before the position of the state, although the state was not received as a
+    /// snapshot. So the log has lost entries that this server had acknowledged.
     LogBehind,
     /// The log begins after the position of the state, so the entries between them are missing.
     StateBehind,
 }
 
 impl StatePosition {
-    /// Checks whether the log has all entries after this position of the state. `last` is the position of the last log
-    /// entry, `purged` that of the last purged one.
+    /// Checks whether the log has all entries after this position of the state. `last` is the
+    /// position of the last log entry, `purged` that of the last purged one.
     pub fn log_coverage(
         &self,
         last: Option<RaftLogPosition>,

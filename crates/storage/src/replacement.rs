@@ -1,8 +1,9 @@
 //! Replaces the whole content of a data directory atomically, even if the process is interrupted.
 //!
-//! The directory itself may be the root of a disk, which cannot be renamed. So the new content is prepared in a folder
-//! inside it. When the new content is complete and on disk, that folder is renamed. From then on, the new content is
-//! valid, and the next process that opens the directory finishes moving the files.
+//! The directory itself may be the root of a disk, which cannot be renamed. So the new content is
+//! prepared in a folder inside it. When the new content is complete and on disk, that folder is
+//! renamed. From then on, the new content is valid, and the next process that opens the directory
+//! finishes moving the files.
 
 use std::{
     fs::{self, File},
@@ -29,12 +30,14 @@ const REPLACED: &str = "replaced";
 
 const REPLACED_LOG: &str = "replaced/log";
 
-/// The files and folders of a data directory, in the order in which they are replaced. The identity is the last one,
-/// because a log and a state without an identity are not used. The cluster secrets stay as they are.
+/// The files and folders of a data directory, in the order in which they are replaced. The identity
+/// is the last one, because a log and a state without an identity are not used. The cluster secrets
+/// stay as they are.
 const PARTS: [&str; 4] = [LOG, STATE, DAMAGED_STATE, IDENTITY];
 
-/// A replacement of a data directory's content. The directory is locked until this value is dropped. Without a call of
-/// [`put_in_place`](Self::put_in_place), the directory keeps its old content.
+/// A replacement of a data directory's content. The directory is locked until this value is
+/// dropped. Without a call of [`put_in_place`](Self::put_in_place), the directory keeps its old
+/// content.
 #[derive(Debug)]
 pub struct DataDirectoryReplacement {
     path: PathBuf,
@@ -42,7 +45,8 @@ pub struct DataDirectoryReplacement {
 }
 
 impl DataDirectoryReplacement {
-    /// Begins to replace the content of a data directory. Creates the directory if it does not exist.
+    /// Begins to replace the content of a data directory. Creates the directory if it does not
+    /// exist.
     pub fn begin(path: &Path) -> Result<Self, DataDirError> {
         let lock = disk::make_and_lock(path)?;
         let begun = Self {
@@ -74,7 +78,8 @@ impl DataDirectoryReplacement {
         LogTail::read(&self.path.join(LOG), checkpoint)
     }
 
-    /// Copies the state from the old content of the data directory into the new content, if there is one.
+    /// Copies the state from the old content of the data directory into the new content, if there
+    /// is one.
     pub fn copy_state(&self) -> io::Result<()> {
         match fs::copy(self.path.join(STATE), self.partial().join(STATE)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
@@ -95,14 +100,15 @@ impl DataDirectoryReplacement {
         disk::write_cluster_secrets(&self.path, &with_newest(secret, &stored))
     }
 
-    /// Opens the new content as a data directory. The caller must close it before [`put_in_place`](Self::put_in_place).
+    /// Opens the new content as a data directory. The caller must close it before
+    /// [`put_in_place`](Self::put_in_place).
     pub fn open(&self) -> Result<Arc<DataDirectory>, DataDirError> {
         DataDirectory::open(&self.partial()).map(Arc::new)
     }
 
-    /// Replaces the old content of the data directory by the new content. Returns the folder with the old content, if
-    /// there was any. After an error, the new content may already be valid; then the next process that opens the
-    /// directory finishes the replacement.
+    /// Replaces the old content of the data directory by the new content. Returns the folder with
+    /// the old content, if there was any. After an error, the new content may already be valid;
+    /// then the next process that opens the directory finishes the replacement.
     pub fn put_in_place(self) -> io::Result<Option<PathBuf>> {
         let partial = self.partial();
         fs::remove_file(partial.join(LOCK))?;
@@ -130,8 +136,8 @@ impl Drop for DataDirectoryReplacement {
     }
 }
 
-/// Finishes an interrupted replacement of a data directory's content, if the new content is complete. Removes
-/// incomplete new content.
+/// Finishes an interrupted replacement of a data directory's content, if the new content is
+/// complete. Removes incomplete new content.
 pub(super) fn complete(path: &Path) -> io::Result<()> {
     remove_partial(path)?;
     while let Some(step) = next_step(path)? {
@@ -147,8 +153,8 @@ fn remove_partial(path: &Path) -> io::Result<()> {
     }
 }
 
-/// One step of the replacement of a data directory's content. The files in the directory alone determine the next step,
-/// so the replacement can continue after a crash.
+/// One step of the replacement of a data directory's content. The files in the directory alone
+/// determine the next step, so the replacement can continue after a crash.
 #[derive(Debug, PartialEq, Eq)]
 enum ReplacementStep {
     SetAside(&'static str),
@@ -207,8 +213,8 @@ impl ReplacementStep {
     }
 }
 
-/// Changes the owner of a file or folder, with its content, to the owner of the data directory. This is needed when
-/// root runs a command for the user who runs the server.
+/// Changes the owner of a file or folder, with its content, to the owner of the data directory.
+/// This is needed when root runs a command for the user who runs the server.
 pub(super) fn give_to_owner_of(directory: &Path, path: &Path) -> io::Result<()> {
     let (owner, found) = (fs::metadata(directory)?, fs::symlink_metadata(path)?);
     if (owner.uid(), owner.gid()) != (found.uid(), found.gid()) {
@@ -257,7 +263,8 @@ mod tests {
         }
     }
 
-    /// Creates a data directory whose new content is complete but not moved yet, as after a power cut at that moment.
+    /// Creates a data directory whose new content is complete but not moved yet, as after a power
+    /// cut at that moment.
     fn with_next(folder: &Path) -> PathBuf {
         let path = folder.join("data");
         fill(&DataDirectory::open(&path).expect("opened"), &path, 1);
@@ -331,7 +338,8 @@ mod tests {
         let replaced = replacement.put_in_place().expect("in place");
         holds(&path, 3);
         holds(&replaced.expect("there was something"), 1);
-        // The first replacement kept the old content of the data directory. A second replacement must not overwrite it.
+        // The first replacement kept the old content of the data directory. A second replacement
+        // must not overwrite it.
         DataDirectoryReplacement::begin(&path).expect_err("something is there");
     }
 

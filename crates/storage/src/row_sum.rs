@@ -1,5 +1,5 @@
-//! The row sum: a checksum over all rows of the state, which is updated with each change. Servers compare it to find
-//! differences between their states.
+//! The row sum: a checksum over all rows of the state, which is updated with each change. Servers
+//! compare it to find differences between their states.
 
 use std::{collections::VecDeque, fmt};
 
@@ -7,11 +7,12 @@ use twox_hash::{XxHash3_64, XxHash3_128};
 
 use super::{Fault, IntoStorageFault as _, rows::StateTableReader, table::StateTable};
 
-/// Name under which the state stores the checksum over all rows. The value has 16 bytes, big-endian.
+/// Name under which the state stores the checksum over all rows. The value has 16 bytes,
+/// big-endian.
 pub(crate) const SUM: &str = "row_sum";
 
-/// Sum of the hashes of all rows in the state, independent of their order. It detects accidental differences only: an
-/// attacker could construct two states with the same sum.
+/// Sum of the hashes of all rows in the state, independent of their order. It detects accidental
+/// differences only: an attacker could construct two states with the same sum.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct StateRowHashSum(u128);
 
@@ -69,21 +70,22 @@ pub(crate) fn stored(rows: &impl StateTableReader) -> Result<StateRowHashSum, Fa
 /// Number of applied log entries for which the checksum over all rows is kept in memory.
 const REMEMBERED: usize = 8192;
 
-/// The checksum over all rows of the state after each of the last applied log entries, for comparison with other
-/// servers.
+/// The checksum over all rows of the state after each of the last applied log entries, for
+/// comparison with other servers.
 #[derive(Debug, Default)]
 pub(crate) struct RecentStateRowHashSums(VecDeque<(u64, StateRowHashSum)>);
 
 impl RecentStateRowHashSums {
-    /// Adds the checksums over all rows after further log entries, in the order of the log. The oldest checksums are
-    /// dropped.
+    /// Adds the checksums over all rows after further log entries, in the order of the log. The
+    /// oldest checksums are dropped.
     pub(crate) fn extend(&mut self, sums: impl IntoIterator<Item = (u64, StateRowHashSum)>) {
         self.0.extend(sums);
         let beyond = self.0.len().saturating_sub(REMEMBERED);
         self.0.drain(..beyond);
     }
 
-    /// Drops all stored checksums and stores only the checksum over all rows after the log entry `at`.
+    /// Drops all stored checksums and stores only the checksum over all rows after the log entry
+    /// `at`.
     pub(crate) fn restart(&mut self, at: Option<u64>, sum: StateRowHashSum) {
         self.0.clear();
         self.0.extend(at.map(|at| (at, sum)));

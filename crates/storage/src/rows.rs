@@ -18,7 +18,8 @@ pub trait StateTableReader {
     /// Definitions of all tables of the state.
     fn tables(&self) -> StateTableDefinitions;
 
-    /// Finds the row with this key and passes its value to `read`. `None` if the row does not exist.
+    /// Finds the row with this key and passes its value to `read`. `None` if the row does not
+    /// exist.
     fn get<T>(
         &self,
         table: &StateTable,
@@ -26,8 +27,8 @@ pub trait StateTableReader {
         read: impl FnOnce(&[u8]) -> Result<T, Fault>,
     ) -> Result<Option<T>, Fault>;
 
-    /// Passes the rows of a table to `row` in the order of their keys, until `row` returns false. Begins after the key
-    /// `after`, or with the first row.
+    /// Passes the rows of a table to `row` in the order of their keys, until `row` returns false.
+    /// Begins after the key `after`, or with the first row.
     fn scan(
         &self,
         table: &StateTable,
@@ -38,7 +39,8 @@ pub trait StateTableReader {
     /// Number of rows in a table.
     fn count(&self, table: &StateTable) -> Result<u64, Fault>;
 
-    /// Finds a single value, such as a counter, by its name and passes it to `read`. `None` if it does not exist.
+    /// Finds a single value, such as a counter, by its name and passes it to `read`. `None` if it
+    /// does not exist.
     fn value<T>(
         &self,
         name: &str,
@@ -74,8 +76,8 @@ pub(crate) fn number_in(bytes: &[u8]) -> Result<u64, Fault> {
     bytes.or_fault("reading a stored number")
 }
 
-/// Implements `StateTableReader` for a type with open tables. This is a macro because the `redb` tables of a batch and
-/// of a view have different types.
+/// Implements `StateTableReader` for a type with open tables. This is a macro because the `redb`
+/// tables of a batch and of a view have different types.
 macro_rules! read_opened {
     ($($Type:ty),*) => {
         $(impl StateTableReader for $Type {
@@ -150,7 +152,8 @@ macro_rules! read_opened {
 }
 read_opened!(TableWriteBatch<'_>, StateReadView);
 
-/// Passes the pending and the stored rows of a table to `row` in the order of their keys, until it returns false.
+/// Passes the pending and the stored rows of a table to `row` in the order of their keys, until it
+/// returns false.
 fn interleave<'a>(
     pending: impl Iterator<Item = (&'a [u8], &'a [u8])>,
     scan_stored: impl FnOnce(&mut RowVisitor<'_>) -> Result<(), Fault>,

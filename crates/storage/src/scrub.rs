@@ -1,12 +1,14 @@
-//! Reads the whole state in small steps, to find damage while other servers still have intact copies.
+//! Reads the whole state in small steps, to find damage while other servers still have intact
+//! copies.
 
 use super::{Fault, StateStore, rows::StateTableReader as _, table::StateTableDefinitions};
 
-/// Progress of a complete read of the state that looks for damage. Rows that are added or removed in the meantime may
-/// be skipped.
+/// Progress of a complete read of the state that looks for damage. Rows that are added or removed
+/// in the meantime may be skipped.
 #[derive(Debug)]
 pub struct StateScrubProgress {
-    /// Tables that are not completely read yet. `after` is the last key that was read from the first of them.
+    /// Tables that are not completely read yet. `after` is the last key that was read from the
+    /// first of them.
     rest: StateTableDefinitions,
     after: Option<Vec<u8>>,
 }
@@ -20,10 +22,11 @@ impl StateScrubProgress {
         }
     }
 
-    /// Reads about `bytes` more bytes of rows, and returns whether it reached the end of the state. Fails if it finds
-    /// damage, which [`StateStore::damaged`] reports too.
+    /// Reads about `bytes` more bytes of rows, and returns whether it reached the end of the state.
+    /// Fails if it finds damage, which [`StateStore::damaged`] reports too.
     pub fn read_on(&mut self, store: &StateStore, bytes: usize) -> Result<bool, Fault> {
-        // Each step of the scrub uses a new read view, because an open view prevents the reuse of old pages.
+        // Each step of the scrub uses a new read view, because an open view prevents the reuse of
+        // old pages.
         let view = store.uncounted_view()?;
         let mut read = 0;
         while let [table, rest @ ..] = self.rest {

@@ -1,11 +1,11 @@
 //! Snapshots: copies of the whole state, which servers send to each other.
 //!
-//! A snapshot is read from a read view, so the state can change in the meantime. It is sent in chunks, each with rows
-//! of one table in the order of their keys and with a checksum. The receiver loads the chunks into a new file beside
-//! its state. Only a complete snapshot replaces the state.
+//! A snapshot is read from a read view, so the state can change in the meantime. It is sent in
+//! chunks, each with rows of one table in the order of their keys and with a checksum. The receiver
+//! loads the chunks into a new file beside its state. Only a complete snapshot replaces the state.
 //!
-//! **Invariant:** a snapshot replaces the state only when it is complete and synced. The next start removes a partial
-//! one.
+//! **Invariant:** a snapshot replaces the state only when it is complete and synced. The next start
+//! removes a partial one.
 
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
@@ -69,7 +69,8 @@ impl SnapshotChunk {
     }
 }
 
-/// Number of rows and checksum of a complete snapshot. The receiver compares them with the chunks that it got.
+/// Number of rows and checksum of a complete snapshot. The receiver compares them with the chunks
+/// that it got.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct SnapshotTotals {
     /// Number of rows in all tables of the snapshot.
@@ -105,7 +106,8 @@ impl SnapshotTotalsBuilder {
 pub struct SnapshotReader {
     view: StateReadView,
     position: StatePosition,
-    /// Tables that are not completely read yet. `after` is the last key that was read from the first of them.
+    /// Tables that are not completely read yet. `after` is the last key that was read from the
+    /// first of them.
     rest: StateTableDefinitions,
     after: Option<Vec<u8>>,
     totals: SnapshotTotalsBuilder,
@@ -239,8 +241,9 @@ impl ChunkChecker {
     }
 }
 
-/// Checks a snapshot without storing it. The checksum over all rows proves that the rows are those of one state.
-/// Whether each row is valid is checked only when the snapshot is [loaded](IncomingSnapshotWriter).
+/// Checks a snapshot without storing it. The checksum over all rows proves that the rows are those
+/// of one state. Whether each row is valid is checked only when the snapshot is
+/// [loaded](IncomingSnapshotWriter).
 pub struct SnapshotVerifier {
     tables: StateTableDefinitions,
     sequence: ChunkChecker,
@@ -310,7 +313,8 @@ impl SnapshotVerifier {
     }
 }
 
-/// The file into which a snapshot is loaded. Dropping this value removes the file, unless it has replaced the state.
+/// The file into which a snapshot is loaded. Dropping this value removes the file, unless it has
+/// replaced the state.
 struct IncomingSnapshotFile {
     disk: Arc<dyn Disk>,
     name: String,
@@ -364,8 +368,8 @@ impl IncomingSnapshotWriter {
         })
     }
 
-    /// Stores the next snapshot chunk. Fails if its rows are not valid. If such rows were stored, this server would
-    /// stop later because of the sender's mistake.
+    /// Stores the next snapshot chunk. Fails if its rows are not valid. If such rows were stored,
+    /// this server would stop later because of the sender's mistake.
     pub fn add(&mut self, chunk: &SnapshotChunk) -> Result<(), Fault> {
         let table = self.sequence.next(self.tables, chunk)?;
         self.store(table, chunk)
@@ -387,8 +391,8 @@ impl IncomingSnapshotWriter {
         transaction.commit().or_fault(STORING)
     }
 
-    /// Ends the load and writes the snapshot to disk. Fails if chunks are missing or rows are inconsistent with each
-    /// other.
+    /// Ends the load and writes the snapshot to disk. Fails if chunks are missing or rows are
+    /// inconsistent with each other.
     pub fn finish(self, expected: SnapshotTotals) -> Result<SnapshotReadyToInstall, Fault> {
         self.sequence.check_totals(expected)?;
         const STORING: &str = "storing a received snapshot";
@@ -443,7 +447,8 @@ impl SnapshotReadyToInstall {
         &self.position
     }
 
-    /// Renames the snapshot file to its final name. The new name is on disk when this returns. The database stays open.
+    /// Renames the snapshot file to its final name. The new name is on disk when this returns. The
+    /// database stays open.
     pub(super) fn put_in_place(
         mut self,
         name: &str,

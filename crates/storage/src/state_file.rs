@@ -14,7 +14,8 @@ use crate::fsync;
 pub trait RandomAccessStateFile: fmt::Debug + Send + Sync + 'static {
     /// Size of the file in bytes.
     fn size(&self) -> io::Result<u64>;
-    /// Fills `out` with the bytes of the file from `offset` on. Fails if the file ends before `out` is full.
+    /// Fills `out` with the bytes of the file from `offset` on. Fails if the file ends before `out`
+    /// is full.
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()>;
     /// Changes the size of the file. Added bytes are zeros.
     fn set_size(&self, size: u64) -> io::Result<()>;

@@ -1,13 +1,16 @@
 //! The state of a server: tables of ordered bytes in a `redb` database.
 //!
-//! Changes are made in batches. Readers see a batch at once. The next checkpoint writes it to disk. After a crash, the
-//! log restores later batches, because it keeps all entries since the last checkpoint.
+//! Changes are made in batches. Readers see a batch at once. The next checkpoint writes it to disk.
+//! After a crash, the log restores later batches, because it keeps all entries since the last
+//! checkpoint.
 //!
-//! `redb` shows readers only committed transactions, and a commit costs as much as a few changes. So batches share one
-//! transaction until a reader needs the state. The reader commits the transaction first.
+//! `redb` shows readers only committed transactions, and a commit costs as much as a few changes.
+//! So batches share one transaction until a reader needs the state. The reader commits the
+//! transaction first.
 //!
-//! **Invariant:** a reader sees every batch that was applied before. Batches between two reads share one `redb`
-//! transaction; opening a view commits it first, and if that fails, the server reads nothing more.
+//! **Invariant:** a reader sees every batch that was applied before. Batches between two reads
+//! share one `redb` transaction; opening a view commits it first, and if that fails, the server
+//! reads nothing more.
 
 use std::sync::{
     Arc,
@@ -40,23 +43,27 @@ use super::{
 pub(super) const STATE: &str = "state.redb";
 /// Name to which a damaged state file is renamed.
 pub const DAMAGED_STATE: &str = "damaged.redb";
-/// Name to which a state file is renamed whose rows differ from those of the majority. Only an admin removes it.
+/// Name to which a state file is renamed whose rows differ from those of the majority. Only an
+/// admin removes it.
 pub const DIFFERING_STATE: &str = "differing.redb";
 
 /// Maximum number of batches in one transaction.
 const OPEN_BATCHES_MAX: u32 = 256;
-/// Maximum size of the commands in one transaction, in bytes. Their changes stay in memory until the commit.
+/// Maximum size of the commands in one transaction, in bytes. Their changes stay in memory until
+/// the commit.
 const OPEN_BYTES_MAX: u64 = 1 << 20;
 
 /// Options of the state's database.
 #[derive(Debug, Clone)]
 pub struct StateStoreOptions {
-    /// Size of the database's page cache in bytes. Deferred rows take up to half as much again, and each filter of keys a quarter.
+    /// Size of the database's page cache in bytes. Deferred rows take up to half as much again, and
+    /// each filter of keys a quarter.
     pub cache_bytes: usize,
     /// Total size of applied commands after which a checkpoint is due, in bytes.
     pub checkpoint_bytes: u64,
-    /// If the disk has fewer free bytes than this when the state is opened, the database is compacted. Without
-    /// compaction, the space of deleted rows is reused but never returned to the disk.
+    /// If the disk has fewer free bytes than this when the state is opened, the database is
+    /// compacted. Without compaction, the space of deleted rows is reused but never returned to the
+    /// disk.
     pub compact_below_free_bytes: u64,
 }
 
@@ -82,14 +89,16 @@ pub struct StateStore {
     replaced: Mutex<Vec<Arc<StateDatabase>>>,
     /// A read view of the current state, which all readers share until the next change.
     view: Mutex<Option<Arc<StateReadView>>>,
-    /// Lock for async tasks that will write to the state. They wait for it without blocking their thread.
+    /// Lock for async tasks that will write to the state. They wait for it without blocking their
+    /// thread.
     writer_lock: Arc<tokio::sync::Mutex<()>>,
     /// Lock for async tasks that write a checkpoint. It is held until the checkpoint is on disk.
     checkpoint_lock: Arc<tokio::sync::Mutex<()>>,
-    /// Held while a batch is written, and while a thread waits for the only write transaction of `redb`. It must be
-    /// locked before `open_batches`.
+    /// Held while a batch is written, and while a thread waits for the only write transaction of
+    /// `redb`. It must be locked before `open_batches`.
     writing: Mutex<()>,
-    /// Batches since the last commit. Locked while a batch is added, during a commit, and while a view is opened.
+    /// Batches since the last commit. Locked while a batch is added, during a commit, and while a
+    /// view is opened.
     open_batches: Mutex<WriteTransactionStatus>,
     /// Log position of the last checkpoint.
     durable: Mutex<StatePosition>,
@@ -106,7 +115,8 @@ pub struct StateStore {
     queue_drained: Notify,
 }
 
-/// A checkpoint that is not on disk yet. Until it is finished, all writes to the state stay in memory.
+/// A checkpoint that is not on disk yet. Until it is finished, all writes to the state stay in
+/// memory.
 #[must_use]
 pub struct PendingCheckpoint {
     database: Arc<StateDatabase>,
@@ -124,8 +134,8 @@ enum WriteTransactionStatus {
         batches: u32,
         bytes: u64,
     },
-    /// A transaction with earlier batches failed. The state can no longer be read or written. Contains the fault of
-    /// the batch that caused this; `None` if a commit failed.
+    /// A transaction with earlier batches failed. The state can no longer be read or written.
+    /// Contains the fault of the batch that caused this; `None` if a commit failed.
     Lost(Option<Fault>),
 }
 
@@ -136,7 +146,8 @@ impl std::fmt::Debug for StateStore {
 }
 
 impl StateStore {
-    /// Opens the state, or creates an empty one. After a crash, the state is that of the last checkpoint.
+    /// Opens the state, or creates an empty one. After a crash, the state is that of the last
+    /// checkpoint.
     ///
     /// # Panics
     ///
@@ -190,8 +201,8 @@ impl StateStore {
         })
     }
 
-    /// Returns a consistent read view of the current state. Drop the view soon: while it exists, the database cannot
-    /// reuse old pages.
+    /// Returns a consistent read view of the current state. Drop the view soon: while it exists,
+    /// the database cannot reuse old pages.
     pub fn view(&self) -> Result<Arc<StateReadView>, Fault> {
         blocking::assert_allowed();
         let mut shared = self.view.lock();
@@ -216,9 +227,10 @@ impl StateStore {
 
     /// Waits for the lock for writing to the state, without blocking the thread.
     ///
-    /// While a checkpoint begins or a snapshot is installed, [`write`](Self::write) blocks its thread. So a task on a
-    /// thread with other work takes this lock before it writes, and so do checkpoints and snapshots. If the blocks that
-    /// wait for the disk take more memory than the cache, this also waits until they are written.
+    /// While a checkpoint begins or a snapshot is installed, [`write`](Self::write) blocks its
+    /// thread. So a task on a thread with other work takes this lock before it writes, and so do
+    /// checkpoints and snapshots. If the blocks that wait for the disk take more memory than the
+    /// cache, this also waits until they are written.
     pub async fn lock_writer(&self) -> OwnedMutexGuard<()> {
         let drained = self.queue_drained.notified();
         if self.database().file.queued_bytes() > self.options.cache_bytes {
@@ -227,14 +239,15 @@ impl StateStore {
         Arc::clone(&self.writer_lock).lock_owned().await
     }
 
-    /// Waits for the lock for a checkpoint. A task takes it before the lock for writing, and holds it until
-    /// [`finish_checkpoint`](Self::finish_checkpoint) has returned.
+    /// Waits for the lock for a checkpoint. A task takes it before the lock for writing, and holds
+    /// it until [`finish_checkpoint`](Self::finish_checkpoint) has returned.
     pub async fn lock_checkpoint(&self) -> OwnedMutexGuard<()> {
         Arc::clone(&self.checkpoint_lock).lock_owned().await
     }
 
-    /// Writes a batch of changes to the state: all changes of `work`, or none if it fails. `work` must record the last
-    /// applied log entry with [`TableWriteBatch::record_applied`](crate::TableWriteBatch::record_applied).
+    /// Writes a batch of changes to the state: all changes of `work`, or none if it fails. `work`
+    /// must record the last applied log entry with
+    /// [`TableWriteBatch::record_applied`](crate::TableWriteBatch::record_applied).
     pub fn write<T>(
         &self,
         work: impl FnOnce(&mut TableWriteBatch<'_>) -> Result<T, Fault>,
@@ -264,8 +277,9 @@ impl StateStore {
                 }
                 WriteTransactionStatus::Committed => {
                     *made = WriteTransactionStatus::Committed;
-                    // Unlock the open batches while waiting for the write transaction, so that readers are not blocked.
-                    // A checkpoint holds that transaction while it commits in memory.
+                    // Unlock the open batches while waiting for the write transaction, so that
+                    // readers are not blocked. A checkpoint holds that transaction while it commits
+                    // in memory.
                     drop(made);
                     let transaction = begin_batch(database)?;
                     made = self.open_batches.lock();
@@ -303,7 +317,8 @@ impl StateStore {
             }
         };
         if !is_planted(PlantedStorageBug::ReadUnsettled) {
-            // Only the rollback of a first batch needs the committed rows. With a second owner, each new row would copy its leaf.
+            // Only the rollback of a first batch needs the committed rows. With a second owner,
+            // each new row would copy its leaf.
             *database.deferred.lock() = DeferredRows::default();
         }
         *made = WriteTransactionStatus::Open {
@@ -350,10 +365,11 @@ impl StateStore {
         self.finish_checkpoint(self.begin_checkpoint()?)
     }
 
-    /// Makes a checkpoint of all changes so far in memory. Waits for a batch that is being written, and blocks the next
-    /// one until it returns.
+    /// Makes a checkpoint of all changes so far in memory. Waits for a batch that is being written,
+    /// and blocks the next one until it returns.
     pub fn begin_checkpoint(&self) -> Result<PendingCheckpoint, Fault> {
-        // Readers share this view while rows are merged. Without one, they would wait for the batch.
+        // Readers share this view while rows are merged. Without one, they would wait for the
+        // batch.
         self.view()?;
         self.write(|batch| batch.prepare_checkpoint())?;
         let database = self.database();
@@ -371,7 +387,8 @@ impl StateStore {
         drained.or_fault("writing a checkpoint")
     }
 
-    /// Writes a checkpoint to disk and returns its log position. Batches and readers continue meanwhile.
+    /// Writes a checkpoint to disk and returns its log position. Batches and readers continue
+    /// meanwhile.
     pub fn finish_checkpoint(
         &self,
         PendingCheckpoint { database, position }: PendingCheckpoint,
@@ -389,16 +406,16 @@ impl StateStore {
     fn commit_checkpoint(&self, database: &StateDatabase) -> Result<StatePosition, Fault> {
         let mut transaction = {
             let _writing = self.writing.lock();
-            // Commit the open batches first, in a transaction without a sync. If they became visible only with the
-            // checkpoint, readers would have to wait for it.
+            // Commit the open batches first, in a transaction without a sync. If they became
+            // visible only with the checkpoint, readers would have to wait for it.
             self.commit_batches()?;
             database.begin_write().or_fault("beginning a checkpoint")?
         };
         transaction
             .set_durability(Durability::Immediate)
             .or_fault("beginning a checkpoint")?;
-        // `set_quick_repair` also stores the state of the database's page allocator, so that opening the database after
-        // a crash need not read all tables.
+        // `set_quick_repair` also stores the state of the database's page allocator, so that
+        // opening the database after a crash need not read all tables.
         transaction.set_quick_repair(true);
         self.bytes.store(0, Ordering::Relaxed);
         let durable = read_position(&self.batch(&transaction, PendingRows::default())?)?;
@@ -427,13 +444,15 @@ impl StateStore {
         self.durable.lock().clone()
     }
 
-    /// Returns a reader of the current state, with which it can be sent to another server as a snapshot.
+    /// Returns a reader of the current state, with which it can be sent to another server as a
+    /// snapshot.
     pub fn snapshot(&self) -> Result<SnapshotReader, Fault> {
         let reader = SnapshotReader::new(self.uncounted_view()?);
         self.database().with_disk_error(reader)
     }
 
-    /// Returns a view for a reader of the whole state, which [`rows_read`](Self::rows_read) leaves out.
+    /// Returns a view for a reader of the whole state, which [`rows_read`](Self::rows_read) leaves
+    /// out.
     pub(super) fn uncounted_view(&self) -> Result<StateReadView, Fault> {
         blocking::assert_allowed();
         let mut open = self.open_batches.lock();
@@ -447,19 +466,20 @@ impl StateStore {
         self.view_reads.get() + self.batch_reads.get()
     }
 
-    /// A number that grows as long as batches, or the checkpoint for which they wait, get on, however slowly.
+    /// A number that grows as long as batches, or the checkpoint for which they wait, get on,
+    /// however slowly.
     pub fn progress(&self) -> u64 {
         self.batch_reads.get() + self.batch_steps.get() + self.database().file.steps_done()
     }
 
-    /// Checksum over all rows of the state after the log entry with this index; `None` if the entry is not among the
-    /// last few thousand applied ones.
+    /// Checksum over all rows of the state after the log entry with this index; `None` if the entry
+    /// is not among the last few thousand applied ones.
     pub fn sum_at(&self, index: u64) -> Option<StateRowHashSum> {
         self.sums.lock().at(index)
     }
 
-    /// Index of the last applied log entry, and the checksum over all rows of the state after it. No view shows a
-    /// later entry. This does not wait for the disk.
+    /// Index of the last applied log entry, and the checksum over all rows of the state after it.
+    /// No view shows a later entry. This does not wait for the disk.
     pub fn last_sum(&self) -> Option<(u64, StateRowHashSum)> {
         self.sums.lock().last()
     }
@@ -469,15 +489,15 @@ impl StateStore {
         self.damage.wait().await
     }
 
-    /// Renames the state file, so that the next start does not use the damaged state. A running server continues to use
-    /// the renamed file.
+    /// Renames the state file, so that the next start does not use the damaged state. A running
+    /// server continues to use the renamed file.
     pub fn rename_damaged_state(disk: &dyn Disk) -> Result<(), Fault> {
         disk.rename(STATE, DAMAGED_STATE)
             .or_fault("renaming the damaged state")
     }
 
-    /// Renames the state file because its rows differ from those of the majority. Returns false and renames nothing if
-    /// an earlier state is still kept under that name.
+    /// Renames the state file because its rows differ from those of the majority. Returns false and
+    /// renames nothing if an earlier state is still kept under that name.
     pub fn rename_differing_state(disk: &dyn Disk) -> Result<bool, Fault> {
         const RENAMING: &str = "renaming the differing state";
         let earlier = disk.open_state(DIFFERING_STATE, false);
@@ -493,8 +513,8 @@ impl StateStore {
         StateReadView::open(&loaded.database, self.tables)
     }
 
-    /// Returns a loader for a snapshot from another server. The loader writes to a new file and leaves the current
-    /// state unchanged.
+    /// Returns a loader for a snapshot from another server. The loader writes to a new file and
+    /// leaves the current state unchanged.
     pub fn loader(&self) -> Result<IncomingSnapshotWriter, Fault> {
         blocking::assert_allowed();
         let load = self.loads.fetch_add(1, Ordering::Relaxed);
@@ -576,8 +596,8 @@ fn commit(
     Ok(())
 }
 
-/// The fault for any use of a state that has lost changes. It names their cause, because the server may stop with this
-/// fault before the failed batch is reported.
+/// The fault for any use of a state that has lost changes. It names their cause, because the server
+/// may stop with this fault before the failed batch is reported.
 fn lost(status: &mut WriteTransactionStatus, doing: &'static str, cause: Option<Fault>) -> Fault {
     *status = WriteTransactionStatus::Lost(cause.clone());
     Fault::new(doing, StateChangesLostError { cause })
@@ -593,9 +613,9 @@ fn open_or_make(
         .open_state(STATE, false)
         .or_fault("opening the state")?;
     if file.size().or_fault("opening the state")? == 0 {
-        // Create the new database in another file and rename that file, like a snapshot. `redb` cannot open a file if
-        // the power failed while it was created, because the magic number is written last:
-        // https://github.com/cberner/redb/pull/914.
+        // Create the new database in another file and rename that file, like a snapshot. `redb`
+        // cannot open a file if the power failed while it was created, because the magic number is
+        // written last: https://github.com/cberner/redb/pull/914.
         drop(file);
         let loader = IncomingSnapshotWriter::new(disk, 0, tables, options, damage)?;
         let made = loader.finish(SnapshotTotals::default())?;

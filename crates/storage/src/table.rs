@@ -8,10 +8,12 @@ use redb::{
 
 use super::{Fault, IntoStorageFault as _, StateReadView, TableWriteBatch};
 
-/// The tables of a state, in the order of their numbers. The first table contains the single values, such as counters.
+/// The tables of a state, in the order of their numbers. The first table contains the single
+/// values, such as counters.
 pub type StateTableDefinitions = &'static [&'static StateTable];
 
-/// Checks the key and the value of a table row from a snapshot. The batch contains the rows that were received before.
+/// Checks the key and the value of a table row from a snapshot. The batch contains the rows that
+/// were received before.
 pub type SnapshotRowValidatorFn = fn(&TableWriteBatch<'_>, &[u8], &[u8]) -> Result<(), Fault>;
 
 /// Definition of a table in the state. Its rows have a key and a value, and are ordered by key.
@@ -28,10 +30,11 @@ pub struct StateTable {
     pub is_scattered: bool,
     /// Which part of the table the digest of the state covers.
     pub digested: TableDigestCoverage,
-    /// Rejects a row from a snapshot that no server would write. All tables with lower numbers are complete by then.
+    /// Rejects a row from a snapshot that no server would write. All tables with lower numbers are
+    /// complete by then.
     pub check_row: SnapshotRowValidatorFn,
-    /// Rejects a received state if the rows of this table are inconsistent with other rows. Each single row was checked
-    /// before.
+    /// Rejects a received state if the rows of this table are inconsistent with other rows. Each
+    /// single row was checked before.
     pub check_whole: fn(&StateReadView) -> Result<(), Fault>,
 }
 
@@ -93,15 +96,17 @@ pub enum TableDigestCoverage {
     /// The state's digest covers only the named counters in this table. They are hashed after the
     /// rows of all other tables, and a missing counter is hashed as 0.
     Numbers {
-        /// Names of the counters that the digest always covers, because every program version has them.
+        /// Names of the counters that the digest always covers, because every program version has
+        /// them.
         always: &'static [&'static str],
-        /// Names of counters that later program versions added. The digest omits them while they are 0, so that servers
-        /// of earlier versions compute the same digest.
+        /// Names of counters that later program versions added. The digest omits them while they
+        /// are 0, so that servers of earlier versions compute the same digest.
         once_set: &'static [&'static str],
     },
 }
 
-/// `redb` stores `[u8; 16]` in the same way, but converts and compares that type byte by byte, with allocations.
+/// `redb` stores `[u8; 16]` in the same way, but converts and compares that type byte by byte, with
+/// allocations.
 type RedbIdBytes = &'static [u8; 16];
 type RedbByteSlice = &'static [u8];
 type RedbTextKey = &'static str;
@@ -187,8 +192,8 @@ pub(crate) enum InvalidDatum {
 
 /// The key or the value of a table row in the representation of `redb`.
 pub(crate) trait Datum: Value + 'static {
-    /// Converts bytes to a key or a value, or returns the reason why they are invalid. `redb` panics when it reads back
-    /// invalid keys or values, so they must be refused here.
+    /// Converts bytes to a key or a value, or returns the reason why they are invalid. `redb`
+    /// panics when it reads back invalid keys or values, so they must be refused here.
     fn decode(bytes: &[u8]) -> Result<Self::SelfType<'_>, InvalidDatum>;
 
     fn bytes<'a, 'b: 'a>(cell: &'a Self::SelfType<'b>) -> &'a [u8];
@@ -239,7 +244,8 @@ pub(crate) fn get<K: Key + Datum, V: Datum, T>(
     }
 }
 
-/// A trait object, because a copy of [`scan`] for each caller and type of table makes the build much longer.
+/// A trait object, because a copy of [`scan`] for each caller and type of table makes the build
+/// much longer.
 pub(crate) type RowVisitor<'a> = dyn FnMut(&[u8], &[u8]) -> Result<bool, Fault> + 'a;
 
 /// Passes the table's rows after the key `after` to `row`, in order, until `row` returns false.
@@ -249,8 +255,8 @@ pub(crate) fn scan<K: Key + Datum, V: Datum>(
     after: Option<&[u8]>,
     row: &mut RowVisitor<'_>,
 ) -> Result<(), Fault> {
-    // Without a start key, the first row is read alone, because most callers need only one row. Reading a range would
-    // also search for the end of the range.
+    // Without a start key, the first row is read alone, because most callers need only one row.
+    // Reading a range would also search for the end of the range.
     let first;
     let from = match after {
         Some(key) => K::decode(key).or_fault(table.operation("reading"))?,

@@ -1,9 +1,10 @@
 //! New rows at the end of a table wait in memory, and are appended together.
 //!
-//! Most keys begin with a time or a revision. `redb` descends through the tree for each single row, but fills whole
-//! pages from a sorted run. The lookup of such a key reads no page either.
+//! Most keys begin with a time or a revision. `redb` descends through the tree for each single row,
+//! but fills whole pages from a sorted run. The lookup of such a key reads no page either.
 //!
-//! **Invariant:** a tail lives within one write transaction, and is appended before the commit. Views know nothing of it.
+//! **Invariant:** a tail lives within one write transaction, and is appended before the commit.
+//! Views know nothing of it.
 
 use std::ops::Bound;
 
@@ -19,7 +20,8 @@ use super::{
 
 /// Size of the rows at which a tail is appended, in bytes. A reader may have to wait for that.
 const FULL_BYTES: usize = 64 << 10;
-/// Number of rows from which a cursor is faster than single insertions. It builds the last page anew.
+/// Number of rows from which a cursor is faster than single insertions. It builds the last page
+/// anew.
 const RUN_ROWS_MIN: usize = 4;
 
 /// The tails of a transaction, in the order of the tables. A table gets one at its first insertion.

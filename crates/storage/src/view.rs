@@ -84,8 +84,8 @@ impl StateReadView {
         None
     }
 
-    /// Returns an open table of the view. A table is opened at its first use, because opening takes longer than reading
-    /// a row.
+    /// Returns an open table of the view. A table is opened at its first use, because opening takes
+    /// longer than reading a row.
     pub(super) fn opened(&self, table: &StateTable) -> Result<&RedbReadTable, Fault> {
         let place = table_index(self.tables, table);
         let cell = &self.opened[place];
@@ -112,9 +112,9 @@ impl StateReadView {
         read_position(self)
     }
 
-    /// SHA-256 digest of the replicated state: the rows of all tables in order, then the replicated counters. Servers
-    /// at the same log position must have the same digest. Computing it reads the whole state, and fails if the rows do
-    /// not match the stored checksum over all rows.
+    /// SHA-256 digest of the replicated state: the rows of all tables in order, then the replicated
+    /// counters. Servers at the same log position must have the same digest. Computing it reads the
+    /// whole state, and fails if the rows do not match the stored checksum over all rows.
     pub fn digest(&self) -> Result<[u8; 32], Fault> {
         let mut digest = StateDigestBuilder::default();
         for table in self.tables {
@@ -159,8 +159,8 @@ impl StateDigestBuilder {
         }
     }
 
-    /// Adds the replicated counters and returns the digest. Fails if the rows do not match `kept`, the stored checksum
-    /// over all rows.
+    /// Adds the replicated counters and returns the digest. Fails if the rows do not match `kept`,
+    /// the stored checksum over all rows.
     pub(crate) fn finish(
         mut self,
         tables: StateTableDefinitions,

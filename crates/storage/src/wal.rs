@@ -1,9 +1,10 @@
 //! The Raft log on disk: one sequence of records, which is split into files.
 //!
-//! A call encodes its records and updates the log's summary and index in memory. The thread of [`writer`] does all
-//! writes to the disk.
+//! A call encodes its records and updates the log's summary and index in memory. The thread of
+//! [`writer`] does all writes to the disk.
 //!
-//! **Invariant:** votes and entries are in one ordered log, and a vote is on disk before it is granted.
+//! **Invariant:** votes and entries are in one ordered log, and a vote is on disk before it is
+//! granted.
 
 mod entries;
 mod extent;
@@ -45,7 +46,8 @@ pub(super) struct FileBackedRaftLog(Mutex<OpenLog>);
 struct OpenLog {
     summary: RaftLogSummary,
     entries: LogEntryIndex,
-    /// The files that are full, the oldest first, each with the last position of the log at its end.
+    /// The files that are full, the oldest first, each with the last position of the log at its
+    /// end.
     full_files: VecDeque<(Arc<LogFile>, Option<RaftLogPosition>)>,
     last_file: Arc<LogFile>,
     /// Offset at which the next record begins.
@@ -58,18 +60,20 @@ struct OpenLog {
     next_flush: LogFlush,
     file_bytes_max: u64,
     writer: LogWriter,
-    /// The locked folder. It is the last field, so that the lock lasts until the writer thread has ended.
+    /// The locked folder. It is the last field, so that the lock lasts until the writer thread has
+    /// ended.
     _lock: File,
 }
 
 impl FileBackedRaftLog {
-    /// Opens the log in an existing folder. Removes records at the end that a power cut has left half written; they
-    /// were never acknowledged. Any other damage is an error, and changes nothing.
+    /// Opens the log in an existing folder. Removes records at the end that a power cut has left
+    /// half written; they were never acknowledged. Any other damage is an error, and changes
+    /// nothing.
     pub(super) fn open(folder: &Path, options: &LogOptions) -> io::Result<Self> {
         let lock = File::open(folder)?;
         lock.try_lock()?;
-        // An earlier process may have been killed between a write and its sync, or that sync may have failed. Version
-        // 0.1.0 may have created one more file by then.
+        // An earlier process may have been killed between a write and its sync, or that sync may
+        // have failed. Version 0.1.0 may have created one more file by then.
         for (_, path) in files::list(folder)?.iter().rev().take(2) {
             if !is_planted(PlantedStorageBug::PageCacheTrusted) {
                 (options.sync_and_evict)(path)?;
@@ -177,7 +181,8 @@ impl OpenLog {
         Ok(start..self.end)
     }
 
-    /// Sends the added records to the writer thread, with the files that contain only purged entries.
+    /// Sends the added records to the writer thread, with the files that contain only purged
+    /// entries.
     fn flush(&mut self, done: RaftLogFlushCallback) -> io::Result<()> {
         let purged = self.summary.purged;
         let is_obsolete = |(_, last): &mut (_, _)| purged.is_some() && *last <= purged;

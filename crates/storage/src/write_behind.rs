@@ -1,9 +1,10 @@
 //! A file that can record its writes and syncs in memory, and do them later in the same order.
 //!
-//! `redb` has one writer, and a synced commit holds it until the disk has finished. During a checkpoint, this file only
-//! records what the commit asks for, so the next batch of changes can begin at once. Another thread then does the
-//! recorded work. Later writes queue up behind it, because they may reuse blocks of the previous checkpoint. So the disk
-//! goes through the same states as without the queue.
+//! `redb` has one writer, and a synced commit holds it until the disk has finished. During a
+//! checkpoint, this file only records what the commit asks for, so the next batch of changes can
+//! begin at once. Another thread then does the recorded work. Later writes queue up behind it,
+//! because they may reuse blocks of the previous checkpoint. So the disk goes through the same
+//! states as without the queue.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -23,8 +24,8 @@ use super::{
     state_file::RandomAccessStateFile,
 };
 
-/// Number of blocks that are written between two syncs. A sync of the log waits for the earlier writes to the same disk,
-/// so a checkpoint writes little at a time.
+/// Number of blocks that are written between two syncs. A sync of the log waits for the earlier
+/// writes to the same disk, so a checkpoint writes little at a time.
 const SLICE_BLOCKS: usize = 128;
 
 /// A file of whole blocks whose writes can be deferred. Clones share the file.
@@ -53,7 +54,8 @@ struct OperationQueue {
 enum FileOperation {
     /// Blocks by their offsets. They may be written in any order.
     ///
-    /// An `Arc<[u8]>` would have the size of a cached page. The allocator would mix them, and could return little.
+    /// An `Arc<[u8]>` would have the size of a cached page. The allocator would mix them, and could
+    /// return little.
     Write(BTreeMap<u64, Bytes>),
     /// A change of the size, with the size before it.
     Resize {
@@ -73,8 +75,8 @@ impl WriteBehindFile {
         }))
     }
 
-    /// Runs `work` and only queues its operations on this file. From then until [`drain`](Self::drain) has returned, a
-    /// sync orders writes, but does not make them durable.
+    /// Runs `work` and only queues its operations on this file. From then until
+    /// [`drain`](Self::drain) has returned, a sync orders writes, but does not make them durable.
     pub(crate) fn defer<T>(&self, work: impl FnOnce() -> T) -> T {
         self.0.queue.write().is_deferring = true;
         let result = work();
@@ -108,7 +110,8 @@ impl WriteBehindFile {
         self.0.steps_done.load(Ordering::Relaxed)
     }
 
-    /// Size of the blocks that wait for the disk, in bytes. It is 0 after an error, because nothing is written then.
+    /// Size of the blocks that wait for the disk, in bytes. It is 0 after an error, because nothing
+    /// is written then.
     pub(crate) fn queued_bytes(&self) -> usize {
         let queue = self.0.queue.read();
         let bytes = |operation: &FileOperation| match operation {
@@ -118,8 +121,9 @@ impl WriteBehindFile {
         queue.operations.iter().map(bytes).sum()
     }
 
-    /// Does the first queued operation, or a slice of it. Returns false if there is none. An operation stays in the
-    /// queue while it is done, so that readers find its blocks and writers queue up behind it.
+    /// Does the first queued operation, or a slice of it. Returns false if there is none. An
+    /// operation stays in the queue while it is done, so that readers find its blocks and writers
+    /// queue up behind it.
     fn do_next(&self) -> io::Result<bool> {
         let SharedFile { file, queue, .. } = &*self.0;
         let waiting = queue.read();

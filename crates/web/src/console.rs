@@ -1,7 +1,8 @@
 //! Web console: HTML pages on the client port of every server.
 //!
-//! A session of the web console is a token in a cookie, and the service checks it like any other token. The pages
-//! themselves decide no permissions. All of them work without scripts; `script.js` only adds convenience.
+//! A session of the web console is a token in a cookie, and the service checks it like any other
+//! token. The pages themselves decide no permissions. All of them work without scripts; `script.js`
+//! only adds convenience.
 
 mod accounts;
 mod apps;
@@ -67,17 +68,17 @@ use crate::{
     url::{CONSOLE, Path, Url},
 };
 
-/// Maximum size in bytes of a form that a browser sends to the web console. An account with the maximum number of SSH
-/// keys fits.
+/// Maximum size in bytes of a form that a browser sends to the web console. An account with the
+/// maximum number of SSH keys fits.
 const FORM_BYTES_MAX: usize = 64 * 1024;
 const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
 
-/// URL path at which password managers look for the form that changes a password (W3C, "A Well-Known URL for Changing
-/// Passwords").
+/// URL path at which password managers look for the form that changes a password (W3C, "A
+/// Well-Known URL for Changing Passwords").
 const CHANGE_PASSWORD: &str = "/.well-known/change-password";
 
-/// Security headers of all web console responses. Pages load resources from this server only, run no inline scripts,
-/// and cannot be shown in a frame.
+/// Security headers of all web console responses. Pages load resources from this server only, run
+/// no inline scripts, and cannot be shown in a frame.
 const HEADERS: [(&str, &str); 7] = [
     (
         "content-security-policy",
@@ -86,8 +87,8 @@ const HEADERS: [(&str, &str); 7] = [
     ),
     ("x-frame-options", "DENY"),
     ("x-content-type-options", "nosniff"),
-    // With this policy, the `Referer` header has only the host, even in requests to this server, because the path of a
-    // page can contain a link for a new password.
+    // With this policy, the `Referer` header has only the host, even in requests to this server,
+    // because the path of a page can contain a link for a new password.
     ("referrer-policy", "strict-origin"),
     ("cross-origin-opener-policy", "same-origin"),
     ("cross-origin-resource-policy", "same-origin"),
@@ -152,13 +153,15 @@ impl Reply {
 }
 
 impl LoginFormOutcome {
-    /// Converts the result to a response of the web console. A browser that has logged in continues at `next`.
+    /// Converts the result to a response of the web console. A browser that has logged in continues
+    /// at `next`.
     fn console_response(self, language: Language, next: &str) -> Reply {
         match self {
             Self::Page(page) => Reply::LoginPage(*page),
             Self::LoggedIn(session) => {
                 let next = login::safe_next_path(next).to_owned();
-                // After a form, the directive `form-action` would block redirects that end at an app.
+                // After a form, the directive `form-action` would block redirects that end at an
+                // app.
                 let response = if next.starts_with(CONSOLE) {
                     Reply::To(next)
                 } else {
@@ -191,7 +194,8 @@ pub(super) fn router(web: &Arc<Web>) -> Router {
         .with_state(Arc::clone(web))
 }
 
-/// Creates the routes of the files and the help page that the login page needs, for servers without the web console.
+/// Creates the routes of the files and the help page that the login page needs, for servers without
+/// the web console.
 pub(super) fn files_router(web: &Arc<Web>) -> Router {
     Router::new()
         .route(&Url::Style.to_string(), get(answer))
@@ -341,8 +345,8 @@ fn starts_session(web: &Web, route: Path, query: &FormValues, has_form: bool) ->
     routes::is_password_link(route)
 }
 
-/// Parses the form in a POST request to the web console. `None` for GET. Refuses forms that a page of another web site
-/// sent.
+/// Parses the form in a POST request to the web console. `None` for GET. Refuses forms that a page
+/// of another web site sent.
 async fn form(
     web: &Web,
     parts: &Parts,
@@ -368,8 +372,8 @@ async fn form(
     Ok(Some(FormValues::parse(&bytes)))
 }
 
-/// Authenticates a web console request by its session cookie. Returns the client, and the logged-in visitor if the
-/// session is valid.
+/// Authenticates a web console request by its session cookie. Returns the client, and the logged-in
+/// visitor if the session is valid.
 async fn authenticate(
     web: &Arc<Web>,
     parts: &Parts,
@@ -536,7 +540,8 @@ fn render(answer: Reply, visit: Option<&Visit>, prefix: Option<&ProxyPathPrefix>
     }
 }
 
-/// Creates a redirect with HTTP status 303, so that reloading the next page does not send the form again.
+/// Creates a redirect with HTTP status 303, so that reloading the next page does not send the form
+/// again.
 fn redirect(to: impl Into<String>, cookies: impl IntoIterator<Item = String>) -> Response {
     let mut response = StatusCode::SEE_OTHER.into_response();
     let headers = response.headers_mut();

@@ -7,7 +7,8 @@ use quorid_service::SsoAvailability;
 
 use crate::{Web, html::forms::FormValues, login::session};
 
-/// Maximum number of nested parameters `next` on the way back to an app: a login, an enrolment, and the app's request.
+/// Maximum number of nested parameters `next` on the way back to an app: a login, an enrolment, and
+/// the app's request.
 const NESTING_MAX: usize = 3;
 
 impl Web {
@@ -38,7 +39,8 @@ impl Web {
         preferences.choose().unwrap_or(self.default_language)
     }
 
-    /// Like [`ui_locales`](Self::ui_locales), for an emailed password link, whose way back to the app is in a cookie.
+    /// Like [`ui_locales`](Self::ui_locales), for an emailed password link, whose way back to the
+    /// app is in a cookie.
     fn ui_locales_of_link(&self, headers: &HeaderMap) -> String {
         let back = session::return_path(headers).and_then(|path| path.split_once('?'));
         back.map_or_else(String::new, |(_, query)| {
@@ -46,10 +48,11 @@ impl Web {
         })
     }
 
-    /// Returns `ui_locales` of the app's request that a query or a form continues, or an empty text.
+    /// Returns `ui_locales` of the app's request that a query or a form continues, or an empty
+    /// text.
     ///
-    /// Every page of a login carries that request, as `request` or within `next`. A cookie would instead give the app's
-    /// language to other tabs too.
+    /// Every page of a login carries that request, as `request` or within `next`. A cookie would
+    /// instead give the app's language to other tabs too.
     pub(crate) fn ui_locales(&self, parameters: &FormValues) -> String {
         let mut nested;
         let mut parameters = parameters;

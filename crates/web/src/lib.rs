@@ -87,7 +87,8 @@ impl Web {
         })
     }
 
-    /// URL of an app's icon, if it has one. It changes with the image, so that browsers keep no old one.
+    /// URL of an app's icon, if it has one. It changes with the image, so that browsers keep no old
+    /// one.
     fn app_icon(&self, app: &ObjectId) -> Option<String> {
         let version = crc32fast::hash(self.issuer()?.appearance.app_icons.get(app)?);
         Some(url::Url::Icon.with_query(format_args!("app={app}&v={version}")))

@@ -1,4 +1,5 @@
-//! Login pages of the web console and of single sign-on: password or passkey first, then the second factor.
+//! Login pages of the web console and of single sign-on: password or passkey first, then the second
+//! factor.
 
 pub(crate) mod browsers;
 pub(crate) mod enrolment;
@@ -30,7 +31,8 @@ use crate::{
     url::{CONSOLE, Url},
 };
 
-/// Query parameter and form field of a login that must be made anew, even in a browser that has a session.
+/// Query parameter and form field of a login that must be made anew, even in a browser that has a
+/// session.
 pub(crate) const AGAIN: &str = "again";
 /// Form field with which a user keeps the session when the browser is closed.
 const STAY: &str = "stay";
@@ -168,7 +170,8 @@ impl<'a> LoginForms<'a> {
         }
     }
 
-    /// Creates the page that asks for the second factor. `verified` proves that the password was right.
+    /// Creates the page that asks for the second factor. `verified` proves that the password was
+    /// right.
     fn second_page(
         &self,
         verified: &str,
@@ -246,8 +249,8 @@ impl<'a> LoginForms<'a> {
         }
     }
 
-    /// Handles a form of the first or the second page. Every login gets a new session secret, so that an attacker
-    /// cannot choose it.
+    /// Handles a form of the first or the second page. Every login gets a new session secret, so
+    /// that an attacker cannot choose it.
     pub(crate) async fn submit(
         &self,
         caller: &Caller,
@@ -275,7 +278,8 @@ impl<'a> LoginForms<'a> {
         outcome.unwrap_or_else(|error| {
             let second = self.second_page(verified, &browser);
             let page = second.unwrap_or_else(|_| self.password_page(name, browser.stays));
-            // The usual advice about the app's clock does not help a user who has entered a recovery code.
+            // The usual advice about the app's clock does not help a user who has entered a
+            // recovery code.
             let is_wrong_recovery_code =
                 matches!(error, SecondFactorError::WrongCode) && !is_totp_code(form.get("code"));
             LoginFormOutcome::Page(Box::new(if is_wrong_recovery_code {
@@ -333,7 +337,8 @@ impl<'a> LoginForms<'a> {
         Ok(self.logged_in(caller, &browser, session).await)
     }
 
-    /// Checks a username or email address and a password. Begins a session, or returns the page for the second factor.
+    /// Checks a username or email address and a password. Begins a session, or returns the page for
+    /// the second factor.
     async fn check_password(
         &self,
         caller: &Caller,
@@ -342,8 +347,8 @@ impl<'a> LoginForms<'a> {
         password: &str,
     ) -> Result<LoginFormOutcome, SecondFactorError> {
         let service = &self.web.service;
-        // An invalid username or password cannot belong to an account, so the visitor gets the same error as for a
-        // wrong password. Phones add a space after a word that they have completed.
+        // An invalid username or password cannot belong to an account, so the visitor gets the same
+        // error as for a wrong password. Phones add a space after a word that they have completed.
         let parsed = service
             .authenticator()
             .resolve_username(caller, name.trim())
@@ -360,7 +365,8 @@ impl<'a> LoginForms<'a> {
         self.after_first_step(caller, browser, outcome).await
     }
 
-    /// Completes a login whose password or provider was right, or returns the page for the second factor.
+    /// Completes a login whose password or provider was right, or returns the page for the second
+    /// factor.
     pub(crate) async fn after_first_step(
         &self,
         caller: &Caller,
@@ -411,9 +417,9 @@ impl<'a> LoginForms<'a> {
         Ok(self.logged_in(caller, browser, session?).await)
     }
 
-    /// Ends the browser's earlier session, unless the login has continued it. The browser forgets that session, so a later
-    /// logout could not end it, nor the access of apps in it. A failure must not lose the new session, for which a
-    /// recovery code may have been used up.
+    /// Ends the browser's earlier session, unless the login has continued it. The browser forgets
+    /// that session, so a later logout could not end it, nor the access of apps in it. A failure
+    /// must not lose the new session, for which a recovery code may have been used up.
     async fn logged_in(
         &self,
         caller: &Caller,
@@ -430,8 +436,8 @@ impl<'a> LoginForms<'a> {
     }
 }
 
-/// Adds to a page why a login or an enrolment failed, and what the visitor can do. The text does not tell whether the
-/// account exists.
+/// Adds to a page why a login or an enrolment failed, and what the visitor can do. The text does
+/// not tell whether the account exists.
 pub(crate) fn with_error(page: Page, error: &SecondFactorError) -> Page {
     let language = page.language;
     let refused = |id| (StatusCode::FORBIDDEN, language.text(id).to_owned());
@@ -478,8 +484,8 @@ pub(crate) fn path(next: &str, again: bool) -> String {
     Url::ConsoleLogin.with_query(query(next, again))
 }
 
-/// Returns the query of a login page after which the browser continues at `next`. With `again`, a browser that has a
-/// session must log in too.
+/// Returns the query of a login page after which the browser continues at `next`. With `again`, a
+/// browser that has a session must log in too.
 pub(crate) fn query(next: &str, again: bool) -> String {
     let mut query = form_urlencoded::Serializer::new(String::new());
     query.append_pair("next", next);
@@ -489,8 +495,8 @@ pub(crate) fn query(next: &str, again: bool) -> String {
     query.finish()
 }
 
-/// Returns the URL path at which the browser continues after a login. Only pages of the web console and of single
-/// sign-on are allowed, so that a link cannot lead to another web site.
+/// Returns the URL path at which the browser continues after a login. Only pages of the web console
+/// and of single sign-on are allowed, so that a link cannot lead to another web site.
 pub(crate) fn safe_next_path(next: &str) -> &str {
     let rest = next.strip_prefix(CONSOLE);
     let rest = rest.filter(|rest| rest.is_empty() || rest.starts_with(['/', '?']));

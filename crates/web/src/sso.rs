@@ -1,7 +1,9 @@
-//! Single sign-on: OpenID Connect, OAuth 2.0 and SAML endpoints, and the login page, on the client port of every server.
+//! Single sign-on: OpenID Connect, OAuth 2.0 and SAML endpoints, and the login page, on the client
+//! port of every server.
 //!
-//! `quorid_oidc` parses requests. The service decides who may open an app, and makes codes and tokens. A login in progress
-//! is stored nowhere: its request and its code are encrypted text that the browser carries, so any server can continue it.
+//! `quorid_oidc` parses requests. The service decides who may open an app, and makes codes and
+//! tokens. A login in progress is stored nowhere: its request and its code are encrypted text that
+//! the browser carries, so any server can continue it.
 
 mod admission;
 mod apps;
@@ -218,8 +220,8 @@ impl SsoEndpoint {
         }
     }
 
-    /// Whether scripts of web pages on other hosts may call the endpoint, as apps in the browser do. These endpoints use
-    /// no cookies.
+    /// Whether scripts of web pages on other hosts may call the endpoint, as apps in the browser
+    /// do. These endpoints use no cookies.
     const fn is_for_scripts(self) -> bool {
         match self {
             Self::Discovery
@@ -508,7 +510,8 @@ async fn respond(
         endpoint
     };
     request.caller.freshness = endpoint.freshness();
-    // The large futures are boxed, so that the frequent requests of proxies and APIs do not copy and wipe their memory.
+    // The large futures are boxed, so that the frequent requests of proxies and APIs do not copy
+    // and wipe their memory.
     let page = match endpoint {
         SsoEndpoint::Discovery => {
             let mut document = discovery(&request.sso.issuer, &request.sso.public_keys);
@@ -572,7 +575,8 @@ async fn respond(
     }
 }
 
-/// Apps keep the keys for an hour, so a server that is behind catches up first. But they get them without a majority too.
+/// Apps keep the keys for an hour, so a server that is behind catches up first. But they get them
+/// without a majority too.
 async fn public_keys(request: &SsoHttpRequest) -> Response {
     let current = request
         .service()

@@ -1,4 +1,5 @@
-//! The URL paths to which links, forms and redirects lead. A reverse proxy's prefix is no part of them.
+//! The URL paths to which links, forms and redirects lead. A reverse proxy's prefix is no part of
+//! them.
 
 use std::fmt::{self, Display};
 

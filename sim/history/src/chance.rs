@@ -1,15 +1,16 @@
-//! Seeded random numbers. A seed gives the same numbers on every machine and with every version of the libraries.
+//! Seeded random numbers. A seed gives the same numbers on every machine and with every version of
+//! the libraries.
 
 use std::ops::RangeInclusive;
 
-/// Seeded random number generator (SplitMix64). Each part of the simulation has its own generator, so a part that draws
-/// more numbers does not change the numbers of the other parts.
+/// Seeded random number generator (SplitMix64). Each part of the simulation has its own generator,
+/// so a part that draws more numbers does not change the numbers of the other parts.
 #[derive(Debug, Clone)]
 pub struct SeededRandomGenerator(u64);
 
 impl SeededRandomGenerator {
-    /// Creates the generator for one part of the simulation, such as `network`. The same seed and part always give
-    /// the same numbers.
+    /// Creates the generator for one part of the simulation, such as `network`. The same seed and
+    /// part always give the same numbers.
     pub fn new(seed: u64, part: &str) -> Self {
         let mut state = seed ^ 0x51_6f_72_69_64_00_00_01;
         for byte in part.bytes() {

@@ -5,27 +5,29 @@ use std::pin::pin;
 use futures_util::StreamExt as _;
 use quorid_api::{Change, ChangesBatch, Client, Error, Reason, Since};
 
-/// Changes of the directory that one subscriber received from the change stream, for the checks after the run.
+/// Changes of the directory that one subscriber received from the change stream, for the checks
+/// after the run.
 #[derive(Debug)]
 pub struct ChangesReceivedBySubscriber {
     /// Name of the subscriber to the change stream, in violations and traces.
     pub name: String,
-    /// Changes of the directory that the subscriber received, in order. A new sequence starts when the server has
-    /// discarded the changes that the subscriber needed next.
+    /// Changes of the directory that the subscriber received, in order. A new sequence starts when
+    /// the server has discarded the changes that the subscriber needed next.
     pub sequences: Vec<TestSubscriberChangeSequence>,
 }
 
-/// Consecutive changes of the directory from the change stream. They must have no gaps, even if several servers sent
-/// them.
+/// Consecutive changes of the directory from the change stream. They must have no gaps, even if
+/// several servers sent them.
 #[derive(Debug, Default)]
 pub struct TestSubscriberChangeSequence {
-    /// Revision of the directory after which the subscriber asked for changes. 0 asks for all changes that the server
-    /// still keeps.
+    /// Revision of the directory after which the subscriber asked for changes. 0 asks for all
+    /// changes that the server still keeps.
     pub since: u64,
     /// Messages that the subscriber received from the change stream, in order.
     pub batches: Vec<TestSubscriberChangeBatch>,
-    /// Set if the change stream ended because the server had discarded the changes that the subscriber needed next: the
-    /// highest log index that any server considered committed at that time.
+    /// Set if the change stream ended because the server had discarded the changes that the
+    /// subscriber needed next: the highest log index that any server considered committed at that
+    /// time.
     pub gone: Option<u64>,
 }
 
@@ -34,7 +36,8 @@ pub struct TestSubscriberChangeSequence {
 pub struct TestSubscriberChangeBatch {
     /// Changes in the message of the change stream, and the revision up to which they are complete.
     pub batch: ChangesBatch,
-    /// Highest log index that any server considered committed when the message of the change stream arrived.
+    /// Highest log index that any server considered committed when the message of the change stream
+    /// arrived.
     pub committed: u64,
 }
 
@@ -47,8 +50,8 @@ impl TestSubscriberChangeSequence {
 }
 
 impl ChangesReceivedBySubscriber {
-    /// Creates a subscriber of the change stream that has received nothing yet. `since` is the revision after which it
-    /// asks for changes; 0 means all changes that the servers still keep.
+    /// Creates a subscriber of the change stream that has received nothing yet. `since` is the
+    /// revision after which it asks for changes; 0 means all changes that the servers still keep.
     pub fn since(name: &str, since: u64) -> Self {
         Self {
             name: name.to_owned(),
@@ -65,9 +68,9 @@ impl ChangesReceivedBySubscriber {
         batches.flat_map(|given| &given.batch.changes)
     }
 
-    /// Resumes the change stream and records its messages until `enough` accepts one. The future can be dropped at
-    /// any time without losing recorded messages. Returns an error only if the server refuses the subscription for a
-    /// reason that must not occur.
+    /// Resumes the change stream and records its messages until `enough` accepts one. The future
+    /// can be dropped at any time without losing recorded messages. Returns an error only if the
+    /// server refuses the subscription for a reason that must not occur.
     pub async fn follow(
         &mut self,
         client: &Client,
@@ -93,7 +96,8 @@ impl ChangesReceivedBySubscriber {
                         self.sequences.push(TestSubscriberChangeSequence::default());
                         break;
                     }
-                    // The subscriber found no available server before its deadline. The caller's loop subscribes again.
+                    // The subscriber found no available server before its deadline. The caller's
+                    // loop subscribes again.
                     Err(Error::Unavailable(_)) => break,
                     Err(error) => return Err(error),
                 }

@@ -1,6 +1,7 @@
-//! Test clients, a record of their requests and answers, and the checks of that record. The module [witness] replays
-//! the committed log and compares every answer with it. The module [linearizability] searches for a linear order of the
-//! operations without using the log. The simulator and `quorid-torture` share this crate.
+//! Test clients, a record of their requests and answers, and the checks of that record. The module
+//! [witness] replays the committed log and compares every answer with it. The module
+//! [linearizability] searches for a linear order of the operations without using the log. The
+//! simulator and `quorid-torture` share this crate.
 
 pub mod chance;
 mod follower;

@@ -1,6 +1,7 @@
-//! Linearizability check with porcupine. It searches for one sequential order of all changes and linearizable
-//! look-ups that explains every answer and agrees with real time. The check uses neither the log nor revisions, with
-//! one exception: for a change whose answer was lost, the log decides whether the change took place.
+//! Linearizability check with porcupine. It searches for one sequential order of all changes and
+//! linearizable look-ups that explains every answer and agrees with real time. The check uses
+//! neither the log nor revisions, with one exception: for a change whose answer was lost, the log
+//! decides whether the change took place.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -22,9 +23,9 @@ pub enum UnacknowledgedChangeEffect {
     Deleted(String),
 }
 
-/// Checks the history of each cell (a separate set of usernames) for linearizability, and returns the violations.
-/// `effect` looks up in the log what a request changed. The search stops after `patience`; with `None`, it runs until
-/// it has a result.
+/// Checks the history of each cell (a separate set of usernames) for linearizability, and returns
+/// the violations. `effect` looks up in the log what a request changed. The search stops after
+/// `patience`; with `None`, it runs until it has a result.
 pub fn check(
     operations: &[RecordedClientOperation],
     effect: impl Fn(RequestId) -> Option<UnacknowledgedChangeEffect>,
@@ -61,8 +62,8 @@ pub fn check(
     wrong
 }
 
-/// Sequential model of the directory for porcupine. Its state has the accounts of one cell (a separate set of usernames),
-/// by username.
+/// Sequential model of the directory for porcupine. Its state has the accounts of one cell (a
+/// separate set of usernames), by username.
 #[derive(Clone, Debug)]
 struct SequentialDirectoryModel;
 
@@ -79,11 +80,12 @@ enum LinearizabilityModelStep {
     LookedUp(ModelAccountIdOrName, AccountOrGroupSeenByTestClient),
     /// A login succeeded. It must not succeed for a disabled account.
     LoggedIn(ModelAccountIdOrName, AccountOrGroupSeenByTestClient),
-    /// A login with the correct password was refused. In these tests, this is correct only for a disabled account.
+    /// A login with the correct password was refused. In these tests, this is correct only for a
+    /// disabled account.
     LoginRefused(ModelAccountIdOrName),
     NotFound(ModelAccountIdOrName),
-    /// The creation or renaming of an account was refused because another account has the username. The first field
-    /// is the account to rename, `None` for a creation.
+    /// The creation or renaming of an account was refused because another account has the username.
+    /// The first field is the account to rename, `None` for a creation.
     NameTaken(Option<ModelAccountIdOrName>, String),
 }
 
@@ -194,16 +196,17 @@ fn without(
     accounts
 }
 
-/// Converts an operation into a step of the linearizability check's sequential model. Returns `None` if the operation
-/// says nothing about the linear order. `keeps` is true if the history changes for how long released usernames stay
-/// reserved.
+/// Converts an operation into a step of the linearizability check's sequential model. Returns
+/// `None` if the operation says nothing about the linear order. `keeps` is true if the history
+/// changes for how long released usernames stay reserved.
 fn step(
     operation: &RecordedClientOperation,
     keeps: bool,
     effect: &impl Fn(RequestId) -> Option<UnacknowledgedChangeEffect>,
 ) -> Option<porcupine_rs::Operation<SequentialDirectoryModel>> {
     let mut returned = operation.returned_at;
-    // The answer to a retry after a purge has no values. The replay checks it, and the log supplies them here.
+    // The answer to a retry after a purge has no values. The replay checks it, and the log supplies
+    // them here.
     let is_erased = operation.request.request().is_some()
         && matches!(&operation.answer, TestClientResponse::Account { account, .. } if *account == account.erased());
     let answer = if is_erased {
@@ -211,7 +214,8 @@ fn step(
     } else {
         &operation.answer
     };
-    // The same holds for attributes that a logged-in client may no longer see when it gets the answer.
+    // The same holds for attributes that a logged-in client may no longer see when it gets the
+    // answer.
     let whole = |account: &AccountOrGroupSeenByTestClient| {
         let request = operation.login.and(operation.request.request());
         match request.and_then(effect) {
@@ -220,8 +224,8 @@ fn step(
         }
     };
     let step = match (&operation.request, answer) {
-        // The sequential model of the linearizability check has no groups, schema or feature level. Only the replay of
-        // the committed log checks them.
+        // The sequential model of the linearizability check has no groups, schema or feature level.
+        // Only the replay of the committed log checks them.
         (
             TestClientRequest::CreateGroup { .. }
             | TestClientRequest::DeleteGroup { .. }
@@ -271,7 +275,8 @@ fn step(
         ),
         (asked, TestClientResponse::Rejected { reason, .. }) => rejected(asked, reason, keeps),
         (asked, TestClientResponse::Unavailable { unknown: true }) => {
-            // The answer to the change was lost, so the change may have taken effect at any time after the call.
+            // The answer to the change was lost, so the change may have taken effect at any time
+            // after the call.
             returned = u64::MAX >> 1;
             asked.request().and_then(effect).map(|effect| {
                 let key = match asked {
@@ -312,8 +317,8 @@ fn step(
             })
         }
         (_, TestClientResponse::Unavailable { unknown: false }) => None,
-        // The answer does not match the type of the request. It becomes a step that the sequential model never allows,
-        // so the check fails.
+        // The answer does not match the type of the request. It becomes a step that the sequential
+        // model never allows, so the check fails.
         (_, TestClientResponse::Account { account, .. }) => {
             Some(LinearizabilityModelStep::Changed(
                 ModelAccountIdOrName::Name(String::new()),

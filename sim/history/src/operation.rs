@@ -14,12 +14,14 @@ pub struct RecordedClientOperation {
     pub login: Option<TestClientCredentials>,
     /// Request that the client sent.
     pub request: TestClientRequest,
-    /// Number of the cell, which is the set of usernames that the operation uses. Operations of different cells
-    /// cannot affect each other.
+    /// Number of the cell, which is the set of usernames that the operation uses. Operations of
+    /// different cells cannot affect each other.
     pub cell: u64,
-    /// Time at which the client called the library, as a logical timestamp that orders the events of all clients.
+    /// Time at which the client called the library, as a logical timestamp that orders the events
+    /// of all clients.
     pub called_at: u64,
-    /// Time at which the client got the answer, as a logical timestamp that orders the events of all clients.
+    /// Time at which the client got the answer, as a logical timestamp that orders the events of
+    /// all clients.
     pub returned_at: u64,
     /// Time at which the client got the answer, in ms on the clock of the test environment.
     pub returned_ms: u64,
@@ -163,7 +165,8 @@ pub enum TestClientRequest {
     },
     /// Raise the feature level of the directory to the highest one that all servers support.
     RaiseLevel,
-    /// Log in by checking the password of an account. The request always contains the correct password.
+    /// Log in by checking the password of an account. The request always contains the correct
+    /// password.
     LogIn {
         /// Account that logs in.
         account: TestRequestAccountSelector,
@@ -179,8 +182,8 @@ pub enum TestClientRequest {
     },
 }
 
-/// A username in canonical form, and one of its equivalent spellings. The server normalises upper case and full-width
-/// letters.
+/// A username in canonical form, and one of its equivalent spellings. The server normalises upper
+/// case and full-width letters.
 #[derive(Clone, PartialEq, Eq)]
 pub struct UsernameWithAlternateSpelling {
     /// Canonical form of the username, as the directory stores it.
@@ -207,7 +210,8 @@ pub enum TestRequestAccountSelector {
 /// Read consistency that a client asks for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TestClientReadConsistency {
-    /// Linearizable read: the answer includes every change that was acknowledged before the request.
+    /// Linearizable read: the answer includes every change that was acknowledged before the
+    /// request.
     Linearizable,
     /// Read at a minimum revision: the answer includes all changes up to it.
     AtLeast(u64),

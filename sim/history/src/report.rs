@@ -4,18 +4,19 @@ use std::{collections::BTreeMap, fmt, fs, io, path::Path};
 
 use crate::operation::{RecordedClientOperation, TestClientResponse};
 
-/// Names of two counters in the report: the number of all client operations, and of those that changed something.
+/// Names of two counters in the report: the number of all client operations, and of those that
+/// changed something.
 const OPERATIONS: &str = "operations";
 const CHANGING: &str = "operations that changed something";
-/// Minimum share of client operations that change something, in percent. With fewer changes, the checks of a test run
-/// prove little.
+/// Minimum share of client operations that change something, in percent. With fewer changes, the
+/// checks of a test run prove little.
 const CHANGING_MIN: u64 = 15;
 
 /// Counters and violations of one test run, or the sums of many runs.
 #[derive(Debug, Clone, Default)]
 pub struct TestRunReport {
-    /// Hash of the event trace, to compare two simulations with the same seed. Empty for sums of several runs and for
-    /// tests of real servers.
+    /// Hash of the event trace, to compare two simulations with the same seed. Empty for sums of
+    /// several runs and for tests of real servers.
     pub hash: String,
     /// Descriptions of the defects that the checks found.
     pub violations: Vec<String>,
@@ -75,9 +76,10 @@ impl TestRunReport {
         self.add(CHANGING, operations);
     }
 
-    /// Adds a violation to the report if too few client operations changed something. Call this only for the sum of
-    /// many runs: in a single run whose servers were mostly down, the few operations can all be reads. With other
-    /// violations, the check is skipped, because the count is then incomplete.
+    /// Adds a violation to the report if too few client operations changed something. Call this
+    /// only for the sum of many runs: in a single run whose servers were mostly down, the few
+    /// operations can all be reads. With other violations, the check is skipped, because the count
+    /// is then incomplete.
     pub fn require_changes(&mut self) {
         let (changing, all) = (self.figure(CHANGING), self.figure(OPERATIONS));
         if self.violations.is_empty() && changing * 100 < all * CHANGING_MIN {
@@ -154,14 +156,15 @@ impl TestRunReport {
     }
 }
 
-/// Shortens the description of a violation to one line of at most 600 characters, because it may contain a long
-/// history.
+/// Shortens the description of a violation to one line of at most 600 characters, because it may
+/// contain a long history.
 pub fn shortened(violation: &str) -> String {
     let line = violation.split_whitespace().collect::<Vec<_>>().join(" ");
     line.chars().take(600).collect()
 }
 
-/// Returns the percentile of the values for `per_mille` thousandths: 990 gives the 99th. `None` if there are no values.
+/// Returns the percentile of the values for `per_mille` thousandths: 990 gives the 99th. `None` if
+/// there are no values.
 fn percentile(values: &[u64], per_mille: usize) -> Option<u64> {
     let mut sorted = values.to_vec();
     sorted.sort_unstable();

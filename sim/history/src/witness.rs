@@ -1,5 +1,5 @@
-//! Checks every answer to a client by a replay of the committed log. The replay uses the directory's own rules, and
-//! must explain every answer in an order that agrees with real time.
+//! Checks every answer to a client by a replay of the committed log. The replay uses the
+//! directory's own rules, and must explain every answer in an order that agrees with real time.
 
 mod answers;
 mod changes;
@@ -40,9 +40,9 @@ pub struct CommittedLogCheckReport {
     pub forgotten_notices: Vec<String>,
 }
 
-/// Checks the history of a whole test run against the committed log: the answers to clients, the changes that
-/// subscribers received, and `listed`, the accounts at the end of the run, if known. It also runs the [linearizability]
-/// check, which gives up after `patience`.
+/// Checks the history of a whole test run against the committed log: the answers to clients, the
+/// changes that subscribers received, and `listed`, the accounts at the end of the run, if known.
+/// It also runs the [linearizability] check, which gives up after `patience`.
 pub fn check(
     log: &CommittedRaftLog,
     operations: &[RecordedClientOperation],
@@ -88,8 +88,8 @@ pub fn check(
     checked
 }
 
-/// For each logical time, the highest revision that any client had received by then. Linearizable reads that begin
-/// later must not return an older state.
+/// For each logical time, the highest revision that any client had received by then. Linearizable
+/// reads that begin later must not return an older state.
 struct MinimumReadRevisionByTime(BTreeMap<u64, u64>);
 
 impl MinimumReadRevisionByTime {

@@ -1,4 +1,5 @@
-//! Test clients that compete for a few usernames, with many changes and with retries by the client library.
+//! Test clients that compete for a few usernames, with many changes and with retries by the client
+//! library.
 
 mod call;
 mod staff;
@@ -25,26 +26,28 @@ const NAMES: [&str; 6] = ["ana", "bruno", "clara", "dino", "ema", "filip"];
 
 /// Group names that all test clients use. There are few, so that requests conflict.
 const GROUPS: [&str; 2] = ["staff", "guests"];
-/// Highest number in the names of the attributes (`of_site_0` and so on) that test clients add to the schema.
+/// Highest number in the names of the attributes (`of_site_0` and so on) that test clients add to
+/// the schema.
 const ATTRIBUTES: u64 = 11;
 /// Initial password of every account that a test client creates.
 const PASSWORD: &str = PASSWORDS[0];
 
-/// Deadlines for a request of a test client in ms, chosen at random. With the short ones, a client often gives up
-/// without knowing the outcome.
+/// Deadlines for a request of a test client in ms, chosen at random. With the short ones, a client
+/// often gives up without knowing the outcome.
 const PATIENCE_MS: &[u64] = &[120, 400, 1500, 4000];
 
-/// Environment of a test client: clocks, and the record of its operations. The simulation and the fault tests of real
-/// servers implement it.
+/// Environment of a test client: clocks, and the record of its operations. The simulation and the
+/// fault tests of real servers implement it.
 pub trait TestClientEnvironment {
     /// Returns the time of day in ms of Unix time.
     fn now_ms(&self) -> u64;
     /// Returns a new logical timestamp, higher than all earlier ones of all clients.
     fn next_timestamp(&self) -> u64;
-    /// Returns the highest log index that any server considers committed, or `u64::MAX` if that cannot be observed.
+    /// Returns the highest log index that any server considers committed, or `u64::MAX` if that
+    /// cannot be observed.
     fn highest_committed(&self) -> u64;
-    /// Returns the number of the current cell, which is a set of usernames. Operations of different cells cannot
-    /// conflict.
+    /// Returns the number of the current cell, which is a set of usernames. Operations of different
+    /// cells cannot conflict.
     fn cell(&self) -> u64;
     /// Records a finished operation of the test client for the checks after the run.
     fn record(&self, operation: RecordedClientOperation);
@@ -54,16 +57,17 @@ pub trait TestClientEnvironment {
     fn record_violation(&self, what: String);
 }
 
-/// Options of a test client. `stale_reads` and `new_request_ids` plant a bug in the client, which the checks must
-/// detect.
+/// Options of a test client. `stale_reads` and `new_request_ids` plant a bug in the client, which
+/// the checks must detect.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct TestClientOptions {
     /// Planted bug: stale reads are recorded as linearizable ones.
     pub stale_reads: bool,
     /// Planted bug: a retry gets a new request id.
     pub new_request_ids: bool,
-    /// Whether the client uses an admin's certificate and sends all types of requests. That includes groups, POSIX
-    /// numbers, logins, the schema, the feature level, and the restoration of deleted accounts.
+    /// Whether the client uses an admin's certificate and sends all types of requests. That
+    /// includes groups, POSIX numbers, logins, the schema, the feature level, and the restoration
+    /// of deleted accounts.
     pub as_admin: bool,
 }
 
@@ -78,8 +82,8 @@ pub struct TestClient<W> {
     patience_ms: &'static [u64],
     /// Number of the cell, which is the set of usernames that the test client uses now.
     cell: u64,
-    /// UUIDs of the accounts that the test client received last, for requests by UUID. The list is cleared when the
-    /// client switches to other usernames.
+    /// UUIDs of the accounts that the test client received last, for requests by UUID. The list is
+    /// cleared when the client switches to other usernames.
     ids: Vec<String>,
     /// Highest revision of the directory that the test client has received.
     revision: u64,
@@ -145,8 +149,8 @@ impl<W: TestClientEnvironment> TestClient<W> {
         }
     }
 
-    /// Sends changes until one is answered. Returns the changed account, by its new name. `None` if time ran out
-    /// before.
+    /// Sends changes until one is answered. Returns the changed account, by its new name. `None` if
+    /// time ran out before.
     async fn change(
         &mut self,
         there_is_time: impl Fn() -> bool,
@@ -227,7 +231,8 @@ impl<W: TestClientEnvironment> TestClient<W> {
         }
     }
 
-    /// Chooses a request of the types that only an admin sends, such as attributes, groups and settings.
+    /// Chooses a request of the types that only an admin sends, such as attributes, groups and
+    /// settings.
     fn choose_admin_request(&mut self, request: RequestId) -> TestClientRequest {
         match self.chance.in_range(0..=127) {
             105..=116 => TestClientRequest::Restore {
@@ -297,8 +302,8 @@ impl<W: TestClientEnvironment> TestClient<W> {
         }
     }
 
-    /// Chooses for how long deleted objects are kept and released usernames stay reserved. The times are so short
-    /// that both end within a test run.
+    /// Chooses for how long deleted objects are kept and released usernames stay reserved. The
+    /// times are so short that both end within a test run.
     fn keep(&mut self, request: RequestId) -> TestClientRequest {
         let times_ms = [0, 200, 1000, 4000];
         TestClientRequest::ChangeRetention {
@@ -355,8 +360,8 @@ impl<W: TestClientEnvironment> TestClient<W> {
         self.ask_as(asked, None).await
     }
 
-    /// Sends a request, with retries, and records the answer. `acting` is the index of the account as which the client
-    /// logs in; `None` uses the client's certificate.
+    /// Sends a request, with retries, and records the answer. `acting` is the index of the account
+    /// as which the client logs in; `None` uses the client's certificate.
     async fn ask_as(
         &mut self,
         asked: TestClientRequest,
@@ -367,13 +372,15 @@ impl<W: TestClientEnvironment> TestClient<W> {
         self.world
             .note(format_args!("{} requests {asked:?} {by:?}", self.name));
         let mut answer = self.call(&asked, acting).await;
-        // In most cases, the test client repeats the request with the same id until it knows the outcome.
+        // In most cases, the test client repeats the request with the same id until it knows the
+        // outcome.
         while answer == (TestClientResponse::Unavailable { unknown: true })
             && self.chance.percent(70)
         {
             let asked = self.retry_of(&asked);
             answer = match self.call(&asked, acting).await {
-                // Even if this retry certainly changed nothing, an earlier attempt may have succeeded.
+                // Even if this retry certainly changed nothing, an earlier attempt may have
+                // succeeded.
                 TestClientResponse::Unavailable { .. } => {
                     TestClientResponse::Unavailable { unknown: true }
                 }
@@ -426,7 +433,8 @@ impl<W: TestClientEnvironment> TestClient<W> {
         RequestId::new(Revision(self.revision), self.chance.next())
     }
 
-    /// Returns the request for a retry. It equals the first request, unless a planted bug changes the request id.
+    /// Returns the request for a retry. It equals the first request, unless a planted bug changes
+    /// the request id.
     fn retry_of(&mut self, asked: &TestClientRequest) -> TestClientRequest {
         let mut again = asked.clone();
         if self.habits.new_request_ids
@@ -443,7 +451,8 @@ impl<W: TestClientEnvironment> TestClient<W> {
         acting: Option<usize>,
     ) -> TestClientResponse {
         let patience = *self.chance.choose(self.patience_ms);
-        // The call uses a new client session, so the last revision of the session is that of this answer alone.
+        // The call uses a new client session, so the last revision of the session is that of this
+        // answer alone.
         let client = acting.map_or(&self.client, |number| &self.acting[number].client);
         let client = client.with_new_session();
         let call = TestClientRequestSender {
@@ -465,8 +474,8 @@ impl<W: TestClientEnvironment> TestClient<W> {
             Ok(TestClientSuccessResponse::Level(level)) => {
                 TestClientResponse::Level { level, revision }
             }
-            // The server refused this attempt before executing it. But an earlier attempt may still be on the network
-            // and succeed later.
+            // The server refused this attempt before executing it. But an earlier attempt may still
+            // be on the network and succeed later.
             Err(Error::Rejected(rejected))
                 if matches!(
                     rejected.reason,
@@ -492,9 +501,9 @@ impl<W: TestClientEnvironment> TestClient<W> {
     }
 }
 
-/// Finds servers that have lost leadership without noticing. One test client changes an account through the current
-/// leader. Another client then reads that account from a fixed server, with a linearizable read, which must not be
-/// stale.
+/// Finds servers that have lost leadership without noticing. One test client changes an account
+/// through the current leader. Another client then reads that account from a fixed server, with a
+/// linearizable read, which must not be stale.
 pub struct StaleReadProber<W> {
     writer: TestClient<W>,
     reader: TestClient<W>,
@@ -510,14 +519,14 @@ pub struct StaleReadProbeCounts {
 }
 
 impl<W: TestClientEnvironment> StaleReadProber<W> {
-    /// Creates a prober for stale reads. `writer` changes accounts through the leader. `reader` must be connected only
-    /// to the server whose reads are checked.
+    /// Creates a prober for stale reads. `writer` changes accounts through the leader. `reader`
+    /// must be connected only to the server whose reads are checked.
     pub fn new(writer: TestClient<W>, reader: TestClient<W>) -> Self {
         Self { writer, reader }
     }
 
-    /// Checks the reads of the server until `there_is_time` returns false. Calls `answered` after the first answer,
-    /// because from then on the reader has an open connection.
+    /// Checks the reads of the server until `there_is_time` returns false. Calls `answered` after
+    /// the first answer, because from then on the reader has an open connection.
     pub async fn probe(
         mut self,
         there_is_time: impl Fn() -> bool,
@@ -538,8 +547,8 @@ impl<W: TestClientEnvironment> StaleReadProber<W> {
         probed
     }
 
-    /// Changes an account through the leader and reads it from the checked server. Returns whether the server answered,
-    /// or `None` if time ran out.
+    /// Changes an account through the leader and reads it from the checked server. Returns whether
+    /// the server answered, or `None` if time ran out.
     pub async fn once(&mut self, there_is_time: impl Fn() -> bool) -> Option<bool> {
         let account = self.writer.change(there_is_time).await?;
         let freshness = TestClientReadConsistency::Linearizable;
@@ -562,7 +571,8 @@ impl<W: TestClientEnvironment> StaleReadProber<W> {
     }
 }
 
-/// Returns the full-width form of an ASCII character, which the server must treat as the same letter.
+/// Returns the full-width form of an ASCII character, which the server must treat as the same
+/// letter.
 fn full_width(letter: char) -> char {
     match letter {
         '!'..='~' => char::from_u32(u32::from(letter) + 0xfee0).unwrap_or(letter),

@@ -1,5 +1,5 @@
-//! Raft log on the simulated disk. Records are written in order, so a power cut keeps a prefix of the unflushed
-//! records.
+//! Raft log on the simulated disk. Records are written in order, so a power cut keeps a prefix of
+//! the unflushed records.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -55,7 +55,8 @@ pub(crate) enum SimRaftLogWrite {
     Committed(RaftLogPosition),
     Truncate(u64),
     Purge(RaftLogPosition),
-    /// Requests a flush without writing data. The flush completes when all earlier writes are durable.
+    /// Requests a flush without writing data. The flush completes when all earlier writes are
+    /// durable.
     Nothing,
 }
 
@@ -86,8 +87,8 @@ impl SimRaftLogContent {
         }
     }
 
-    /// Checks the Raft log for states that Raft never allows: missing entries, falling terms, and a vote older than the
-    /// last entry. Returns a description of the first problem.
+    /// Checks the Raft log for states that Raft never allows: missing entries, falling terms, and a
+    /// vote older than the last entry. Returns a description of the first problem.
     fn find_disorder(&self) -> Option<String> {
         let mut before = self.state.purged;
         for (&index, &(term, _)) in &self.entries {
@@ -138,8 +139,8 @@ impl SimRaftLog {
         self.pending.is_empty() && self.current.state == RaftLogSummary::default()
     }
 
-    /// Cuts the power, and keeps a random prefix of the Raft log's unflushed records. Returns how many records were
-    /// lost, and the callbacks of all unfinished flushes.
+    /// Cuts the power, and keeps a random prefix of the Raft log's unflushed records. Returns how
+    /// many records were lost, and the callbacks of all unfinished flushes.
     pub(super) fn cut(
         &mut self,
         chance: &mut SeededRandomGenerator,
@@ -225,7 +226,8 @@ impl OpenSimRaftLog {
 /// Interval in ms at which the flush task checks whether a stalled disk works again.
 const STALL_MS: u64 = 5;
 
-/// Background task that flushes all waiting records of the Raft log at once, and then calls the callbacks in order.
+/// Background task that flushes all waiting records of the Raft log at once, and then calls the
+/// callbacks in order.
 async fn flush(disk: SimDisk, power: u64, written: Arc<Notify>) {
     loop {
         written.notified().await;
@@ -290,7 +292,8 @@ impl DurableRaftLog for OpenSimRaftLog {
         let observer = self.disk.lock().observer.clone();
         for (at, payload) in &entries {
             observer.appended(*at, payload);
-            // The real Raft log also refuses to append an entry whose index does not follow the last one.
+            // The real Raft log also refuses to append an entry whose index does not follow the
+            // last one.
             if last.is_some_and(|last| at.index != last.index + 1) {
                 let why = format!("entry {at} cannot follow {last:?}");
                 return Err(io::Error::new(io::ErrorKind::InvalidInput, why));
@@ -363,7 +366,8 @@ impl DurableRaftLog for OpenSimRaftLog {
         Ok(LogRead::OnDisk(Box::new(move || Ok(entries))))
     }
 
-    /// Simulated commands are small, so a few entries stand for any size. Servers then read their logs in many pieces.
+    /// Simulated commands are small, so a few entries stand for any size. Servers then read their
+    /// logs in many pieces.
     fn end_index_within(&self, from: u64, to: u64, _: u64) -> u64 {
         let platter = self.disk.lock();
         let mut indexes = platter.stored.log.current.entries.range(from..);

@@ -1,4 +1,5 @@
-//! State file of a server on the simulated disk. A power cut can lose unsynced writes, completely or by sectors.
+//! State file of a server on the simulated disk. A power cut can lose unsynced writes, completely
+//! or by sectors.
 
 use std::{collections::BTreeMap, fmt, io};
 
@@ -18,7 +19,8 @@ pub(super) struct SimDiskFile {
     current: Vec<u8>,
     /// Writes to the file and changes of its size since the last sync.
     pending: Vec<SimUnsyncedFileChange>,
-    /// Bits of the file that are read inverted, as a mask for each byte offset, until the byte is written again.
+    /// Bits of the file that are read inverted, as a mask for each byte offset, until the byte is
+    /// written again.
     flipped: BTreeMap<usize, u8>,
 }
 
@@ -53,12 +55,13 @@ impl SimDiskFile {
         }
     }
 
-    /// Cuts the power. Each unsynced write to the file survives completely, in part (some of its sectors), or not at
-    /// all, independently of the others. Returns the numbers of lost and of torn writes.
+    /// Cuts the power. Each unsynced write to the file survives completely, in part (some of its
+    /// sectors), or not at all, independently of the others. Returns the numbers of lost and of
+    /// torn writes.
     pub(super) fn cut(&mut self, chance: &mut SeededRandomGenerator) -> (u64, u64) {
         let (mut lost, mut torn) = (0, 0);
-        // Share of the unsynced writes that survive the power cut, in percent. Disks differ: some lose every unsynced
-        // write, others very few.
+        // Share of the unsynced writes that survive the power cut, in percent. Disks differ: some
+        // lose every unsynced write, others very few.
         let kept = *chance.choose(&[0, 30, 70, 95]);
         for pending in std::mem::take(&mut self.pending) {
             if chance.percent(kept) {
@@ -123,7 +126,8 @@ impl OpenSimStateFile {
             platter.take_space()?;
         }
         platter.check(self.power)?;
-        // A file that was replaced by another one stays readable for a process that still has it open.
+        // A file that was replaced by another one stays readable for a process that still has it
+        // open.
         work(platter.stored.files.entry(self.file).or_default())
     }
 }

@@ -1,4 +1,5 @@
-//! A simulated app with a SCIM server and a webhook endpoint. It delays some requests, and refuses some.
+//! A simulated app with a SCIM server and a webhook endpoint. It delays some requests, and refuses
+//! some.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -57,7 +58,8 @@ impl App {
         self.lock().last.unwrap_or_default()
     }
 
-    /// The display names of the active users by their user names, and the user names of the group's members.
+    /// The display names of the active users by their user names, and the user names of the group's
+    /// members.
     pub(super) fn users(&self) -> (BTreeMap<String, String>, BTreeSet<String>) {
         let state = self.lock();
         let active = state

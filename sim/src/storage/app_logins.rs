@@ -1,5 +1,5 @@
-//! Generates commands of single sign-on, which refer to each other: a user logs in and opens an app, the app renews its
-//! access, and the session ends.
+//! Generates commands of single sign-on, which refer to each other: a user logs in and opens an
+//! app, the app renews its access, and the session ends.
 
 use std::iter;
 
@@ -21,11 +21,12 @@ const API: ObjectId = ObjectId::from_bytes([3; 16]);
 /// Name of the report's counter for accepted grants with an API.
 pub(super) const FIGURE: &str = "logins to apps with an API";
 
-/// Kinds of the first commands, which chance alone would seldom put in this order: the user, the app, a password, a
-/// session and a grant.
+/// Kinds of the first commands, which chance alone would seldom put in this order: the user, the
+/// app, a password, a session and a grant.
 const FIRST_KINDS: [u64; 5] = [0, 1, 11, 10, 7];
 
-/// Generator of commands of single sign-on. It remembers what the earlier commands created, if they succeeded.
+/// Generator of commands of single sign-on. It remembers what the earlier commands created, if they
+/// succeeded.
 #[derive(Default)]
 pub(super) struct RandomSsoCommandGenerator {
     /// Number of commands so far.

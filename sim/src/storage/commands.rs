@@ -1,5 +1,5 @@
-//! Generates random Raft log entries. Their directory commands use few names, so that they conflict, and some are
-//! retries.
+//! Generates random Raft log entries. Their directory commands use few names, so that they
+//! conflict, and some are retries.
 
 use bytes::Bytes;
 use quorid_directory::{
@@ -28,7 +28,8 @@ const NAMES: u64 = 12;
 const GROUPS: u64 = 5;
 const SITE_ATTRIBUTES: u64 = 3;
 
-/// Generator of random Raft log entries. Each directory command is new or the retry of an earlier one.
+/// Generator of random Raft log entries. Each directory command is new or the retry of an earlier
+/// one.
 pub(super) struct RandomRaftLogEntryGenerator {
     chance: SeededRandomGenerator,
     made: Vec<Command>,
@@ -52,8 +53,8 @@ impl RandomRaftLogEntryGenerator {
         }
     }
 
-    /// Generates the Raft log entry for an index. The first entry is always a cluster membership, so no change of the
-    /// directory has revision 0.
+    /// Generates the Raft log entry for an index. The first entry is always a cluster membership,
+    /// so no change of the directory has revision 0.
     pub(super) fn payload(&mut self, index: u64) -> LogPayload {
         self.entries += 1;
         match self.chance.in_range(0..=19) {
@@ -67,8 +68,8 @@ impl RandomRaftLogEntryGenerator {
         }
     }
 
-    /// Returns random bytes as a cluster membership, because the store does not interpret them. Some are longer than
-    /// several disk sectors.
+    /// Returns random bytes as a cluster membership, because the store does not interpret them.
+    /// Some are longer than several disk sectors.
     fn membership(&mut self) -> Bytes {
         let mut bytes = vec![0; *self.chance.choose(&[40, 700, 3000])];
         self.chance.fill(&mut bytes);
@@ -80,8 +81,8 @@ impl RandomRaftLogEntryGenerator {
         if !self.made.is_empty() && self.chance.percent(15) {
             let mut retry = self.chance.choose(&self.made).clone();
             retry.time = time;
-            // If the creation of an object is retried, the object gets another id, because the leader that receives the
-            // retry generates a new one.
+            // If the creation of an object is retried, the object gets another id, because the
+            // leader that receives the retry generates a new one.
             if let Operation::Create { id, .. } = &mut retry.operation {
                 *id = random_id(&mut self.chance);
             }
@@ -133,8 +134,8 @@ impl RandomRaftLogEntryGenerator {
 
     fn operation(&mut self) -> Operation {
         if self.made.is_empty() {
-            // The first generated command sets short retention times. Otherwise the few usernames would stay reserved
-            // for long.
+            // The first generated command sets short retention times. Otherwise the few usernames
+            // would stay reserved for long.
             let settings = [
                 DirectorySetting::Tombstones,
                 DirectorySetting::ReservedNames,
@@ -266,7 +267,8 @@ impl RandomRaftLogEntryGenerator {
         newest.unwrap_or(TokenId::from_bytes([0; 8]))
     }
 
-    /// Returns the revision of one of the last log entries. The entry may contain a command that changed nothing.
+    /// Returns the revision of one of the last log entries. The entry may contain a command that
+    /// changed nothing.
     fn lately(&mut self) -> Revision {
         let oldest = self.entries.saturating_sub(12);
         Revision(self.chance.in_range(oldest..=self.entries))
@@ -307,14 +309,15 @@ impl RandomRaftLogEntryGenerator {
         }
     }
 
-    /// Sets a retention time of at most 30 ms. It ends after a few commands, because each command is a millisecond
-    /// later than the one before.
+    /// Sets a retention time of at most 30 ms. It ends after a few commands, because each command
+    /// is a millisecond later than the one before.
     fn change_of(&mut self, setting: DirectorySetting) -> SettingChange {
         let value = Some(self.chance.in_range(0..=30));
         SettingChange::new(setting, value).expect("a value within the setting's bounds")
     }
 
-    /// Defines one of a few custom attributes of the schema. After some commands, most of them exist already.
+    /// Defines one of a few custom attributes of the schema. After some commands, most of them
+    /// exist already.
     fn define(&mut self) -> Operation {
         let number = self.chance.in_range(1..=SITE_ATTRIBUTES);
         let definition = Definition::new(AttributeProperties {
@@ -392,8 +395,8 @@ impl RandomRaftLogEntryGenerator {
         })
     }
 
-    /// Chooses group members to add or remove. The list is often empty, because a change with an unknown member is
-    /// refused.
+    /// Chooses group members to add or remove. The list is often empty, because a change with an
+    /// unknown member is refused.
     fn members(&mut self) -> Vec<ObjectSelector> {
         let members = self.chance.in_range(0..=2);
         (0..members).map(|_| self.member()).collect()

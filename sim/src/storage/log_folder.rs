@@ -1,23 +1,25 @@
 //! Folder of the real log files, and a model of the log data that a power cut leaves.
 //!
-//! The Raft log writes real files. The model observes their lengths at each acknowledged flush and at the power cut.
-//! From these it builds a folder that a real disk could have left. It relies on these properties of the log and of file
-//! systems:
+//! The Raft log writes real files. The model observes their lengths at each acknowledged flush and
+//! at the power cut. From these it builds a folder that a real disk could have left. It relies on
+//! these properties of the log and of file systems:
 //!
-//! - The log only appends. Its files are pieces of one byte sequence, and each is named after its offset there. So one
-//!   offset tells how much was written, and another one how much was synced.
-//! - The last file has zeros after its records. The log cuts them off before it begins the next file, and when it is
-//!   closed.
-//! - Data that was synced before an acknowledgement survives. Later changes of a file's length and later writes may be
-//!   lost, by sectors of 512 bytes and in any order. A lost sector reads as zeros, because file systems do not reveal
-//!   old content of a block. (With `data=writeback`, ext4 does. Then only the checksums of the records protect the
-//!   log.)
-//! - The log syncs a file before it writes to the next one. So a file is complete if the next one has data.
+//! - The log only appends. Its files are pieces of one byte sequence, and each is named after its
+//!   offset there. So one offset tells how much was written, and another one how much was synced.
+//! - The last file has zeros after its records. The log cuts them off before it begins the next
+//!   file, and when it is closed.
+//! - Data that was synced before an acknowledgement survives. Later changes of a file's length and
+//!   later writes may be lost, by sectors of 512 bytes and in any order. A lost sector reads as
+//!   zeros, because file systems do not reveal old content of a block. (With `data=writeback`, ext4
+//!   does. Then only the checksums of the records protect the log.)
+//! - The log syncs a file before it writes to the next one. So a file is complete if the next one
+//!   has data.
 //! - The sync mark is not synced itself. A power cut leaves an earlier one, or none.
 //! - The name of a new file is synced before anything is written to it.
-//! - Old files are removed, the oldest first, after the record that allows it was synced. The removals are synced
-//!   before the next flush is acknowledged. Until then, a power cut may undo some of them, the latest ones first,
-//!   because journals of file systems keep the order of changes in a folder.
+//! - Old files are removed, the oldest first, after the record that allows it was synced. The
+//!   removals are synced before the next flush is acknowledged. Until then, a power cut may undo
+//!   some of them, the latest ones first, because journals of file systems keep the order of
+//!   changes in a folder.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -33,8 +35,8 @@ use quorid_history::chance::SeededRandomGenerator;
 use super::page_cache;
 use crate::{disk::SECTOR_BYTES, mutant::SimInjectedBug};
 
-/// Folder in which the simulation creates the log files. On Linux it is in memory, which is fast enough for thousands
-/// of folders.
+/// Folder in which the simulation creates the log files. On Linux it is in memory, which is fast
+/// enough for thousands of folders.
 const MEMORY: &str = "/dev/shm";
 
 /// Name of the Raft log's folder within a server's data directory.
@@ -50,18 +52,20 @@ pub(super) struct PowerCutSimulatingLogFolder {
     chance: SeededRandomGenerator,
     /// Number of simulated power cuts so far. The names of the folders with log files contain it.
     image: u64,
-    /// Offsets of the log files that existed since the last power cut. Hard links keep the files' content when the log
-    /// removes them.
+    /// Offsets of the log files that existed since the last power cut. Hard links keep the files'
+    /// content when the log removes them.
     seen: BTreeSet<u64>,
     /// Byte offset up to which the Raft log is synced.
     synced: u64,
     /// Byte offset in the Raft log at which the last file ended at that sync, with its zeros.
     allocated: u64,
-    /// Byte offset at which the Raft log began at the last acknowledged flush. Files before it were being removed then.
+    /// Byte offset at which the Raft log began at the last acknowledged flush. Files before it were
+    /// being removed then.
     begins: u64,
     /// Byte offset in the Raft log before which the removal of all files is durable.
     gone: u64,
-    /// Content of the sync mark at each acknowledged flush since the last power cut, after an empty one.
+    /// Content of the sync mark at each acknowledged flush since the last power cut, after an empty
+    /// one.
     marks: Vec<Vec<u8>>,
     /// Whether the page cache has records that the disk lacks, until the log is opened.
     pub(super) has_stale_cache: bool,
@@ -123,8 +127,8 @@ impl PowerCutSimulatingLogFolder {
         self.root.path().join(format!("seen-{}", self.image))
     }
 
-    /// Creates hard links to new log files, so that the content of the files survives their removal. Call this before
-    /// any operation that may remove log files.
+    /// Creates hard links to new log files, so that the content of the files survives their
+    /// removal. Call this before any operation that may remove log files.
     pub(super) fn look(&mut self) -> io::Result<()> {
         let removed = self.removed();
         for (place, path) in files(&self.log())? {
@@ -135,8 +139,8 @@ impl PowerCutSimulatingLogFolder {
         Ok(())
     }
 
-    /// Registers that the Raft log was opened. Its whole content is durable then, and a power cut cannot restore
-    /// truncated files.
+    /// Registers that the Raft log was opened. Its whole content is durable then, and a power cut
+    /// cannot restore truncated files.
     pub(super) fn opened(&mut self, log_bytes: u64) -> io::Result<()> {
         let last = files(&self.log())?.keys().next_back().copied();
         for (place, path) in files(&self.removed())? {
@@ -149,9 +153,9 @@ impl PowerCutSimulatingLogFolder {
         self.acknowledged(log_bytes, true)
     }
 
-    /// Registers that a flush of the Raft log was acknowledged. The log must not have written anything since.
-    /// `log_bytes` is its length at the start of the flush. `really` is false if a planted bug acknowledged the flush
-    /// without a sync.
+    /// Registers that a flush of the Raft log was acknowledged. The log must not have written
+    /// anything since. `log_bytes` is its length at the start of the flush. `really` is false if a
+    /// planted bug acknowledged the flush without a sync.
     pub(super) fn acknowledged(&mut self, log_bytes: u64, really: bool) -> io::Result<()> {
         self.look()?;
         let files = files(&self.log())?;
@@ -173,9 +177,10 @@ impl PowerCutSimulatingLogFolder {
         }
     }
 
-    /// Replaces the log files by files that a power cut could have left. The Raft log must be closed, so that the files
-    /// contain all its writes. `log_bytes` is its length. Sometimes the cause is a failed sync instead, which loses the same
-    /// sectors and keeps them in the page cache.
+    /// Replaces the log files by files that a power cut could have left. The Raft log must be
+    /// closed, so that the files contain all its writes. `log_bytes` is its length. Sometimes the
+    /// cause is a failed sync instead, which loses the same sectors and keeps them in the page
+    /// cache.
     pub(super) fn cut(&mut self, log_bytes: u64) -> io::Result<()> {
         self.look()?;
         let left = files(&self.log())?;
@@ -253,7 +258,8 @@ impl PowerCutSimulatingLogFolder {
         needs_sync
     }
 
-    /// Chooses the byte offsets up to which the Raft log was synced and written at the moment of the power cut.
+    /// Chooses the byte offsets up to which the Raft log was synced and written at the moment of
+    /// the power cut.
     fn choose(&mut self, all: &RaftLogFilesByOffset, end: u64) -> (u64, u64) {
         let mut synced = self.synced.min(end);
         if SimInjectedBug::FlushedEntryLost.is_planted() && self.chance.percent(30) {
@@ -271,8 +277,8 @@ impl PowerCutSimulatingLogFolder {
         (synced, written)
     }
 
-    /// Removes random sectors of unsynced data from a log file, and sometimes shortens the file. Returns true if data
-    /// remains behind a lost part.
+    /// Removes random sectors of unsynced data from a log file, and sometimes shortens the file.
+    /// Returns true if data remains behind a lost part.
     fn tear(&mut self, bytes: &mut Vec<u8>, unsynced: Range<usize>) -> bool {
         let Range { start, end } = unsynced;
         let length = match self.chance.in_range(0..=3) {
@@ -299,7 +305,8 @@ impl PowerCutSimulatingLogFolder {
         kept && (lost || length < end)
     }
 
-    /// Adds the zeros that were synced after the records of the last log file, and sometimes further ones.
+    /// Adds the zeros that were synced after the records of the last log file, and sometimes
+    /// further ones.
     fn add_zeros(&mut self, bytes: &mut Vec<u8>, place: u64) {
         let synced = usize::try_from(self.allocated.saturating_sub(place)).unwrap_or(0);
         let further = *self.chance.choose(&[0, 0, 3, 100, SECTOR_BYTES, 5000]);
@@ -333,13 +340,13 @@ impl PowerCutSimulatingLogFolder {
             .collect()
     }
 
-    /// Simulates a power cut while the Raft log was being opened. `before` is the content of the log files before that.
-    /// Only a part of the changes that the opening made survives.
+    /// Simulates a power cut while the Raft log was being opened. `before` is the content of the
+    /// log files before that. Only a part of the changes that the opening made survives.
     pub(super) fn cut_opening(&mut self, before: &BTreeMap<u64, Vec<u8>>) -> io::Result<()> {
         let after = self.contents()?;
         let mut image = before.clone();
-        // Opening the Raft log cuts off an incomplete record at its end, starting with the last file. Each step is
-        // synced before the next.
+        // Opening the Raft log cuts off an incomplete record at its end, starting with the last
+        // file. Each step is synced before the next.
         for (place, bytes) in before.iter().rev() {
             match after.get(place) {
                 Some(now) if now.len() >= bytes.len() => break,
@@ -366,7 +373,8 @@ pub(super) fn files(folder: &Path) -> io::Result<RaftLogFilesByOffset> {
     Ok(files)
 }
 
-/// Returns the log offset in a file name: `r-00_000_000_000_000_012_345.wal` begins at byte 12,345 of the log.
+/// Returns the log offset in a file name: `r-00_000_000_000_000_012_345.wal` begins at byte 12,345
+/// of the log.
 fn place(path: &Path) -> Option<u64> {
     let name = path.file_name()?.to_str()?;
     let digits = name.strip_prefix("r-")?.strip_suffix(".wal")?;
@@ -385,8 +393,8 @@ fn name(place: u64) -> String {
     name + ".wal"
 }
 
-/// Returns the log offsets at which the written data ends, without and with the zeros at its end. The last log file may
-/// still be empty.
+/// Returns the log offsets at which the written data ends, without and with the zeros at its end.
+/// The last log file may still be empty.
 fn ends(files: &RaftLogFilesByOffset) -> io::Result<(u64, u64)> {
     for (place, path) in files.iter().rev() {
         let bytes = fs::read(path)?;

@@ -1,5 +1,5 @@
-//! Test of one server's storage through several simulated power cuts. The storage is used in the same way as by the
-//! server's node.
+//! Test of one server's storage through several simulated power cuts. The storage is used in the
+//! same way as by the server's node.
 
 mod life;
 mod log_writes;
@@ -54,8 +54,8 @@ enum SimPowerCutTiming {
 
 /// The open Raft log and state of the tested server, with the log flushes in progress.
 struct ServerStorageUnderTest {
-    // The fields `flushing` and `flushed` must be dropped before `log`, because the log can only be closed after
-    // them.
+    // The fields `flushing` and `flushed` must be dropped before `log`, because the log can only be
+    // closed after them.
     /// Flushes of the Raft log whose end the server has not waited for, in order.
     flushing: Vec<PendingSimRaftLogFlush>,
     /// Last flush of the Raft log whose end the server has waited for.
@@ -66,7 +66,8 @@ struct ServerStorageUnderTest {
     _directory: DataDirectory,
 }
 
-/// The disk of the tested server, and a model of its expected content. Both outlive the open Raft log and state.
+/// The disk of the tested server, and a model of its expected content. Both outlive the open Raft
+/// log and state.
 pub(super) struct StorageSimulationHarness {
     chance: SeededRandomGenerator,
     commands: RandomRaftLogEntryGenerator,
@@ -76,8 +77,8 @@ pub(super) struct StorageSimulationHarness {
     options: LogOptions,
     state_options: StateStoreOptions,
     log: ExpectedRaftLog,
-    /// Log entries that the cluster has committed, by index. The Raft log of the tested server may lack some of them,
-    /// and may have uncommitted ones.
+    /// Log entries that the cluster has committed, by index. The Raft log of the tested server may
+    /// lack some of them, and may have uncommitted ones.
     committed: Vec<(RaftLogPosition, LogPayload)>,
     /// State of the directory that the storage had when it was last opened.
     opened: ExpectedDirectoryState,
@@ -85,8 +86,8 @@ pub(super) struct StorageSimulationHarness {
     state: ExpectedDirectoryState,
     /// Last log position that the stored state must include after a power cut.
     durable: Option<RaftLogPosition>,
-    /// A second simulated server, whose disk has no faults, and its expected state. It has applied all committed
-    /// entries, and the tested server installs its snapshots.
+    /// A second simulated server, whose disk has no faults, and its expected state. It has applied
+    /// all committed entries, and the tested server installs its snapshots.
     sender: (DirectoryStore, ExpectedDirectoryState),
     term: u64,
 }
@@ -139,8 +140,8 @@ impl StorageSimulationHarness {
         })
     }
 
-    /// Runs the storage of a server through `cuts` power cuts, and checks Raft log and state after each. Returns the
-    /// counters and violations.
+    /// Runs the storage of a server through `cuts` power cuts, and checks Raft log and state after
+    /// each. Returns the counters and violations.
     pub(super) fn run(mut self, cuts: u64) -> TestRunReport {
         let mut done = self.reopen();
         for _ in 0..cuts {

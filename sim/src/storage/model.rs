@@ -1,4 +1,5 @@
-//! Models of the Raft log and of the state, from which a test knows the expected content of the storage.
+//! Models of the Raft log and of the state, from which a test knows the expected content of the
+//! storage.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -52,8 +53,8 @@ impl ExpectedRaftLog {
         self.current.state.last
     }
 
-    /// Checks the Raft log after a power cut. It must contain all acknowledged records and a prefix of the later ones.
-    /// The model then continues from the content that was found.
+    /// Checks the Raft log after a power cut. It must contain all acknowledged records and a prefix
+    /// of the later ones. The model then continues from the content that was found.
     pub(super) fn reopened(
         &mut self,
         state: RaftLogSummary,
@@ -158,7 +159,8 @@ impl ExpectedDirectoryState {
         }
     }
 
-    /// Compares the state in a server's store with the model. Returns the first difference as an error.
+    /// Compares the state in a server's store with the model. Returns the first difference as an
+    /// error.
     pub(super) fn compare(&self, store: &DirectoryStore) -> Result<(), String> {
         let view = store.read().map_err(|fault| fault.to_string())?;
         let differs = |what: &str| Err(format!("{what} at {:?}", self.applied));

@@ -1,7 +1,7 @@
 //! A page cache that outlives a failed sync of the log.
 //!
-//! The log's file has what the process wrote. A second file beside it has what reached the disk. No later sync writes
-//! the difference, because the cache considers these pages clean.
+//! The log's file has what the process wrote. A second file beside it has what reached the disk. No
+//! later sync writes the difference, because the cache considers these pages clean.
 
 use std::{
     fs::{self, OpenOptions},

@@ -1,5 +1,5 @@
-//! Generates commands of second factors, which refer to each other: a new user logs in and adds factors. Then these
-//! are used, get wrong codes, and are replaced or removed.
+//! Generates commands of second factors, which refer to each other: a new user logs in and adds
+//! factors. Then these are used, get wrong codes, and are replaced or removed.
 
 use quorid_directory::{
     AttributeEdit, CommonName, FactorCredential, FullName, NewSecondFactor, NewTokenSpec, ObjectId,
@@ -22,7 +22,8 @@ pub(super) const FIGURES: [&str; 4] = [
     "second factors: removals",
 ];
 
-/// Returns the name of the report's counter for an operation. `None` if it does not concern second factors.
+/// Returns the name of the report's counter for an operation. `None` if it does not concern second
+/// factors.
 pub(super) fn figure_of(operation: &Operation) -> Option<&'static str> {
     let is_counted = [
         matches!(operation, Operation::AddFactors(_)),
@@ -34,14 +35,15 @@ pub(super) fn figure_of(operation: &Operation) -> Option<&'static str> {
     figures.find_map(|(figure, is_counted)| is_counted.then_some(figure))
 }
 
-/// Generator of commands of second factors. It often begins again with a new user, because a power cut may have
-/// removed a command on which all later ones depend.
+/// Generator of commands of second factors. It often begins again with a new user, because a power
+/// cut may have removed a command on which all later ones depend.
 #[derive(Default)]
 pub(super) struct SecondFactorCommandGenerator {
     user: Option<SimUserWithFactors>,
 }
 
-/// User in the generated commands of second factors, with the tokens that these commands created if they succeeded.
+/// User in the generated commands of second factors, with the tokens that these commands created if
+/// they succeeded.
 struct SimUserWithFactors {
     id: ObjectId,
     /// Log index of the command that created the user with a password.
@@ -128,8 +130,8 @@ impl SimUserWithFactors {
         Operation::AddFactors(factors)
     }
 
-    /// Generates a login with a second factor or a remembered device. Its time step and signature counter usually rise
-    /// with the log index. Otherwise the login looks like a replay.
+    /// Generates a login with a second factor or a remembered device. Its time step and signature
+    /// counter usually rise with the log index. Otherwise the login looks like a replay.
     fn log_in(
         &mut self,
         token: TokenId,
@@ -165,7 +167,8 @@ fn new_factor(kind: SecondFactorKind, chance: &mut SeededRandomGenerator) -> New
         }
         Totp => {
             credential.verifier = vec![0; 68];
-            // Ten wrong codes lock an authenticator app. It begins close to that limit, so that locks are stored too.
+            // Ten wrong codes lock an authenticator app. It begins close to that limit, so that
+            // locks are stored too.
             credential.wrong_codes = *chance.choose(&[0, 8, 9]);
         }
         RecoveryCode => {}

@@ -1,5 +1,5 @@
-//! Generates staged changes of members: new users are staged and committed, and then settled while other commands
-//! change or delete them.
+//! Generates staged changes of members: new users are staged and committed, and then settled while
+//! other commands change or delete them.
 
 use std::collections::VecDeque;
 
@@ -14,7 +14,8 @@ use super::{commands::random_id, second_factors::create_user};
 /// Name of the report's counter for accepted commits.
 pub(super) const FIGURE: &str = "staged changes: commits";
 
-/// Number of different ids of changes. They are reused, so that a change that a power cut left is finished later.
+/// Number of different ids of changes. They are reused, so that a change that a power cut left is
+/// finished later.
 const CHANGE_IDS: u64 = 4;
 /// Number of users that one change adds.
 const USERS: usize = 3;
@@ -35,8 +36,8 @@ impl StagedChangeCommandGenerator {
         self.planned.pop_front().expect("a plan has commands")
     }
 
-    /// Plans a change that creates a group with new users, or replaces some members of the last group by them.
-    /// Some groups are deleted afterwards, which suspends their memberships.
+    /// Plans a change that creates a group with new users, or replaces some members of the last
+    /// group by them. Some groups are deleted afterwards, which suspends their memberships.
     fn plan(&mut self, chance: &mut SeededRandomGenerator) {
         let users = [(); USERS].map(|()| random_id(chance));
         self.planned.extend(users.map(|id| create_user(id, chance)));

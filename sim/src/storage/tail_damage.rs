@@ -11,8 +11,8 @@ use super::log_folder::{LOG, files, without_zeros};
 /// Name of the report's counter for this fault.
 pub(super) const FIGURE: &str = "damaged log tails refused";
 
-/// Damages a copy of the log in the data directory `data`, all of which is acknowledged. A start must refuse the copy and
-/// leave it as it is, and `quorid check` must find the damage.
+/// Damages a copy of the log in the data directory `data`, all of which is acknowledged. A start
+/// must refuse the copy and leave it as it is, and `quorid check` must find the damage.
 pub(super) fn check(data: &Path, chance: &mut SeededRandomGenerator) -> io::Result<()> {
     let copy = TempDir::new_in(data)?;
     let directory = DataDirectory::open(copy.path()).map_err(io::Error::other)?;

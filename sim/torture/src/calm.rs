@@ -1,5 +1,5 @@
-//! Counts unnecessary elections: those that happen while all servers run and are connected, but disks, processes or
-//! processors are slow.
+//! Counts unnecessary elections: those that happen while all servers run and are connected, but
+//! disks, processes or processors are slow.
 
 use std::{
     collections::BTreeMap,
@@ -27,14 +27,15 @@ use crate::{
 
 /// Share of lookups among the clients' requests, in percent. The other requests create accounts.
 const READS_PERCENT: u8 = 80;
-/// Delay that the test adds to each disk sync of each server. It is the 99th percentile of slow disks.
+/// Delay that the test adds to each disk sync of each server. It is the 99th percentile of slow
+/// disks.
 const SLOW_SYNC: Duration = Duration::from_millis(13);
 /// Time for which a server process is stopped by SIGSTOP.
 const STOP: Duration = Duration::from_millis(200);
 /// Range of the pause in ms between two times at which a server process is stopped by SIGSTOP.
 const BETWEEN_STOPS_MS: (u64, u64) = (1000, 3000);
-/// Time between the end of the disturbance of the servers and the end of the clients' requests, so that clients send
-/// requests during the whole disturbance.
+/// Time between the end of the disturbance of the servers and the end of the clients' requests, so
+/// that clients send requests during the whole disturbance.
 const LEAD: Duration = Duration::from_secs(1);
 /// Log events that report a lost leader or an election. Their counts are printed.
 const EVENTS: [&str; 5] = [
@@ -69,8 +70,8 @@ impl fmt::Display for InjectedServerSlowdown {
     }
 }
 
-/// Counts the elections under each disturbance of the servers, for the given number of minutes. An empty `only` selects
-/// all disturbances.
+/// Counts the elections under each disturbance of the servers, for the given number of minutes. An
+/// empty `only` selects all disturbances.
 pub(crate) async fn run(
     servers: &LocalOrRemoteTestServers,
     minutes: u64,
@@ -98,8 +99,8 @@ struct SpuriousElectionTest<'r> {
     /// Raft term of the first leader. A higher term at the end means that there was an election.
     term: u64,
     report: &'r mut TestRunReport,
-    /// Number of times that a server was stopped or a disk sync was delayed, or number of busy processor cores. It
-    /// proves that the servers were disturbed.
+    /// Number of times that a server was stopped or a disk sync was delayed, or number of busy
+    /// processor cores. It proves that the servers were disturbed.
     disturbances: u64,
     longest_gap: Duration,
     requests: u64,
@@ -230,7 +231,8 @@ async fn term(cluster: &mut Testbed) -> anyhow::Result<u64> {
     Ok(cluster.status(leader).await?.term)
 }
 
-/// Stops random server processes by SIGSTOP for a short time each, until the deadline. Returns the number of stops.
+/// Stops random server processes by SIGSTOP for a short time each, until the deadline. Returns the
+/// number of stops.
 async fn stop_any(cluster: &mut Testbed, until: Instant, seed: u64) -> anyhow::Result<u64> {
     let mut chance = SeededRandomGenerator::new(seed, "stops");
     let mut stops = 0;
@@ -247,7 +249,8 @@ async fn stop_any(cluster: &mut Testbed, until: Instant, seed: u64) -> anyhow::R
     Ok(stops)
 }
 
-/// Occupies each processor core with a busy thread until the deadline. Returns the number of threads.
+/// Occupies each processor core with a busy thread until the deadline. Returns the number of
+/// threads.
 async fn keep_busy(until: Instant) -> anyhow::Result<u64> {
     let over = Arc::new(AtomicBool::new(false));
     let cores = thread::available_parallelism().context("how many cores there are")?;
@@ -271,7 +274,8 @@ async fn keep_busy(until: Instant) -> anyhow::Result<u64> {
     Ok(busy)
 }
 
-/// Ends the threads that keep the processors busy when this value is dropped, also if the measurement is cancelled.
+/// Ends the threads that keep the processors busy when this value is dropped, also if the
+/// measurement is cancelled.
 struct StopThreadsOnDrop(Arc<AtomicBool>);
 
 impl Drop for StopThreadsOnDrop {

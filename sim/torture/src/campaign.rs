@@ -1,5 +1,5 @@
-//! A campaign is a test of one cluster with real faults: from its first election, through a series of faults, to the
-//! check of all answers to its clients.
+//! A campaign is a test of one cluster with real faults: from its first election, through a series
+//! of faults, to the check of all answers to its clients.
 
 use std::{
     fs,
@@ -31,19 +31,21 @@ use crate::{
     small_disk::DiskFullTestFileSystem,
 };
 
-/// Time limit for any event that the fault test waits for. It is long, so that a busy machine does not cause a failure.
+/// Time limit for any event that the fault test waits for. It is long, so that a busy machine does
+/// not cause a failure.
 pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
 /// Interval between two checks of a condition that a test waits for.
 pub(crate) const POLL: Duration = Duration::from_millis(10);
 /// Number of acknowledged changes after which the cluster counts as serving clients.
 const ENOUGH: u64 = 20;
-/// Maximum number of faults for one cluster. After them, its answers are checked, and a new cluster is started. This
-/// keeps the Raft log and the duration of the check small.
+/// Maximum number of faults for one cluster. After them, its answers are checked, and a new cluster
+/// is started. This keeps the Raft log and the duration of the check small.
 const STRIKES_MAX: usize = 50;
-/// Time limit for the linearizability search in one cell (a separate set of usernames). It normally takes
-/// milliseconds.
+/// Time limit for the linearizability search in one cell (a separate set of usernames). It normally
+/// takes milliseconds.
 const VERDICT_MAX: Duration = Duration::from_secs(60);
-/// Value for the settings that limit the Raft log. With it, servers keep the whole log, because the checks need it.
+/// Value for the settings that limit the Raft log. With it, servers keep the whole log, because the
+/// checks need it.
 const KEEP_ENTRIES: i64 = 1_000_000_000;
 /// Free disk space in bytes below which a test server counts its disk as full. The small test disks
 /// still have more than this free at the end of a test.
@@ -58,8 +60,8 @@ pub(crate) struct TortureTestSettings {
 
 /// Whether the servers of a fault test run on this machine or on hosts made of Linux namespaces.
 pub(crate) enum LocalOrRemoteTestServers {
-    /// The servers are processes on this machine, which run `program`. With `small_disks`, each has its own small file
-    /// system, which the test can fill.
+    /// The servers are processes on this machine, which run `program`. With `small_disks`, each has
+    /// its own small file system, which the test can fill.
     Here { program: PathBuf, small_disks: bool },
     /// The servers run on separate hosts made of Linux namespaces. The path is that of the file
     /// which describes the hosts. Only in this mode can the test cut the network.
@@ -68,7 +70,8 @@ pub(crate) enum LocalOrRemoteTestServers {
 
 /// A cluster under test with its faults, and the record of the clients' requests.
 pub(crate) struct ClusterTortureTest {
-    // The field `disks` must be dropped before the cluster, because a directory with a mounted disk cannot be removed.
+    // The field `disks` must be dropped before the cluster, because a directory with a mounted disk
+    // cannot be removed.
     pub(crate) disks: Vec<DiskFullTestFileSystem>,
     pub(crate) cluster: Testbed,
     pub(crate) record: TortureTestRecorder,
@@ -165,7 +168,8 @@ impl ClusterTortureTest {
         })
     }
 
-    /// Injects one fault while clients send requests. The cluster must acknowledge changes before it and after it.
+    /// Injects one fault while clients send requests. The cluster must acknowledge changes before
+    /// it and after it.
     async fn round(&mut self, planned: &ScheduledTortureFault) -> anyhow::Result<()> {
         let begun = Instant::now();
         self.strikes += 1;
@@ -196,14 +200,16 @@ impl ClusterTortureTest {
         Ok(())
     }
 
-    /// Reads new elections from the servers' logs, and collects servers whose processes ended by themselves.
+    /// Reads new elections from the servers' logs, and collects servers whose processes ended by
+    /// themselves.
     pub(crate) fn look(&mut self) -> anyhow::Result<()> {
         self.report.violations.extend(self.elections.look()?);
         self.ended.extend(self.cluster.take_ended()?);
         Ok(())
     }
 
-    /// Waits until a condition is true. During the wait, it records elections and servers that ended.
+    /// Waits until a condition is true. During the wait, it records elections and servers that
+    /// ended.
     pub(crate) async fn until(
         &mut self,
         what: &str,
@@ -222,13 +228,15 @@ impl ClusterTortureTest {
         }
     }
 
-    /// Returns the exit status of a server that ended by itself, if it did. The end then counts as expected.
+    /// Returns the exit status of a server that ended by itself, if it did. The end then counts as
+    /// expected.
     pub(crate) fn take_exit_status(&mut self, server: usize) -> Option<ExitStatus> {
         let found = self.ended.iter().position(|(ended, _)| *ended == server);
         found.map(|found| self.ended.swap_remove(found).1)
     }
 
-    /// Stops the test clients, and checks the servers' logs, their states and the answers to the clients.
+    /// Stops the test clients, and checks the servers' logs, their states and the answers to the
+    /// clients.
     async fn end(mut self, went_well: bool) -> anyhow::Result<TestRunReport> {
         self.record.end();
         while let Some(ended) = timeout(PATIENCE, self.workers.join_next())
@@ -281,8 +289,8 @@ impl ClusterTortureTest {
         Ok(self.report)
     }
 
-    /// Lists all accounts, compares the servers' states, and stops the servers. Returns the accounts and the revision
-    /// of the comparison.
+    /// Lists all accounts, compares the servers' states, and stops the servers. Returns the
+    /// accounts and the revision of the comparison.
     async fn last_look(&mut self) -> anyhow::Result<(Vec<AccountOrGroupSeenByTestClient>, u64)> {
         self.cluster.wait_ready(PATIENCE).await?;
         let digests = self.cluster.digests(PATIENCE).await?;
@@ -331,8 +339,9 @@ pub(crate) fn with_whole_log(builder: TestbedBuilder) -> TestbedBuilder {
         .setting("disk_reserve_bytes", RESERVE_BYTES)
 }
 
-/// Reads the Raft logs of stopped servers, and returns the committed entries. Each server must have applied everything
-/// up to `applied`. Differences between the logs are added to the report as violations.
+/// Reads the Raft logs of stopped servers, and returns the committed entries. Each server must have
+/// applied everything up to `applied`. Differences between the logs are added to the report as
+/// violations.
 pub(crate) fn committed_log(
     cluster: &Testbed,
     applied: u64,

@@ -1,5 +1,5 @@
-//! Test in which clients change accounts while leaders are killed. Subscribers to the change stream must receive every
-//! change once and in order, across all failovers.
+//! Test in which clients change accounts while leaders are killed. Subscribers to the change stream
+//! must receive every change once and in order, across all failovers.
 
 use std::{
     collections::BTreeMap,
@@ -25,7 +25,8 @@ use crate::{
     under_load::{self, CLIENTS, LeaderKillTestPlan, TestWriteProgressCounters},
 };
 
-/// Username of the account that the test creates last. Subscribers to the change stream stop when they receive it.
+/// Username of the account that the test creates last. Subscribers to the change stream stop when
+/// they receive it.
 const LAST: &str = "the-last-one";
 
 /// A change of an account that the cluster acknowledged.
@@ -41,8 +42,8 @@ struct AcknowledgedAccountChange {
 /// server, and a channel that reports the first message from it.
 type TestSubscriberReconnectCommand = (Client, oneshot::Sender<()>);
 
-/// Makes `changes` changes of accounts on a new cluster while its leaders are killed, and checks that the subscribers
-/// received them.
+/// Makes `changes` changes of accounts on a new cluster while its leaders are killed, and checks
+/// that the subscribers received them.
 pub(crate) async fn run(
     servers: &LocalOrRemoteTestServers,
     changes: u64,
@@ -114,7 +115,8 @@ pub(crate) async fn run(
     Ok(report)
 }
 
-/// Subscribes to the change stream and records all changes up to the last one, across all failovers.
+/// Subscribes to the change stream and records all changes up to the last one, across all
+/// failovers.
 async fn follow(name: &str, client: Client) -> anyhow::Result<ChangesReceivedBySubscriber> {
     let mut followed = ChangesReceivedBySubscriber::since(name, 0);
     let until_the_last = followed.follow(&client, || u64::MAX, |batch| is_last(&batch.changes));
@@ -122,8 +124,8 @@ async fn follow(name: &str, client: Client) -> anyhow::Result<ChangesReceivedByS
     Ok(followed)
 }
 
-/// Records the change stream up to the last change. Each order on `moves` makes the subscriber continue at another
-/// server, from the last received revision.
+/// Records the change stream up to the last change. Each order on `moves` makes the subscriber
+/// continue at another server, from the last received revision.
 async fn follow_from_server_to_server(
     mut moves: mpsc::Receiver<TestSubscriberReconnectCommand>,
 ) -> anyhow::Result<ChangesReceivedBySubscriber> {
@@ -156,15 +158,15 @@ async fn follow_from_server_to_server(
     }
 }
 
-/// Moves the subscriber to the leader, which is killed next. Returns after the subscriber has received a message from
-/// that server.
+/// Moves the subscriber to the leader, which is killed next. Returns after the subscriber has
+/// received a message from that server.
 async fn go_to(
     moves: &mpsc::Sender<TestSubscriberReconnectCommand>,
     cluster: &Testbed,
     leader: usize,
 ) -> anyhow::Result<()> {
-    // The client is configured with the leader's address only. It learns the other servers' addresses before the leader
-    // is killed.
+    // The client is configured with the leader's address only. It learns the other servers'
+    // addresses before the leader is killed.
     let mut config = cluster.admin_config()?;
     config.servers = vec![cluster.client_address(leader).to_owned()];
     let (tell, told) = oneshot::channel();
@@ -178,8 +180,8 @@ fn is_last(changes: &[quorid_api::Change]) -> bool {
     changes.iter().any(|change| change.display_name == LAST)
 }
 
-/// Test client that creates, changes and deletes accounts until enough changes were started. Returns the acknowledged
-/// changes, and descriptions of failed requests.
+/// Test client that creates, changes and deletes accounts until enough changes were started.
+/// Returns the acknowledged changes, and descriptions of failed requests.
 async fn change(
     number: u64,
     client: Client,
@@ -187,7 +189,8 @@ async fn change(
     progress: Arc<TestWriteProgressCounters>,
 ) -> (Vec<AcknowledgedAccountChange>, Vec<String>) {
     let (mut made, mut failed) = (Vec::new(), Vec::new());
-    // UUID of the account that the test client changes now, and the number of changes that were made to it.
+    // UUID of the account that the test client changes now, and the number of changes that were
+    // made to it.
     let (mut id, mut steps) = (String::new(), 0);
     while progress.begun.fetch_add(1, Ordering::Relaxed) < changes {
         match step(number, &client, &id, steps).await {
@@ -197,8 +200,8 @@ async fn change(
                 steps = (steps + 1) % 4;
                 made.push(done);
             }
-            // Every failed request is a violation: the client retries until its deadline, which is longer than any
-            // election.
+            // Every failed request is a violation: the client retries until its deadline, which is
+            // longer than any election.
             Err(error) => {
                 failed.push(format!(
                     "client {number}, step {steps} with {id}: {error:#}"
@@ -224,7 +227,8 @@ async fn step(
     }
     if steps == 3 {
         let account = AccountName::Login(second.clone());
-        // The request uses a new client session, so the last revision of the session is that of this answer alone.
+        // The request uses a new client session, so the last revision of the session is that of
+        // this answer alone.
         let client = client.with_new_session();
         client.delete_account(DeleteAccount::of(account)).await?;
         return Ok(AcknowledgedAccountChange {
@@ -262,7 +266,8 @@ fn acknowledged(
     })
 }
 
-/// Returns a violation for each acknowledged change that a subscriber of the change stream did not receive unchanged.
+/// Returns a violation for each acknowledged change that a subscriber of the change stream did not
+/// receive unchanged.
 fn lacks(
     followed: &ChangesReceivedBySubscriber,
     acknowledged: &[AcknowledgedAccountChange],

@@ -17,8 +17,8 @@ pub(crate) struct StoppedServerRaftLog {
     ahead: Vec<u64>,
 }
 
-/// Reads the Raft log of a stopped server. `ahead` are the log indexes of checkpoints that were ahead of the log at a
-/// start.
+/// Reads the Raft log of a stopped server. `ahead` are the log indexes of checkpoints that were
+/// ahead of the log at a start.
 pub(crate) fn read(
     name: &str,
     data_dir: &Path,
@@ -36,15 +36,16 @@ pub(crate) fn read(
     read().with_context(|| format!("reading the log of {name}"))
 }
 
-/// Merges the Raft logs of all servers into the committed log, and returns it with all violations. Each server must
-/// have applied everything up to `applied`.
+/// Merges the Raft logs of all servers into the committed log, and returns it with all violations.
+/// Each server must have applied everything up to `applied`.
 pub(crate) fn compare(
     logs: &[StoppedServerRaftLog],
     applied: u64,
 ) -> (CommittedRaftLog, Vec<String>) {
     let mut committed = CommittedRaftLog::new();
     let mut violations = Vec::new();
-    // Log entries by term and index. These two identify an entry, because a term has at most one leader.
+    // Log entries by term and index. These two identify an entry, because a term has at most one
+    // leader.
     let mut made: BTreeMap<RaftLogPosition, &LogPayload> = BTreeMap::new();
     // Server id of the leader of each Raft term.
     let mut leaders: BTreeMap<u64, u64> = BTreeMap::new();
@@ -52,8 +53,8 @@ pub(crate) fn compare(
         let name = &log.name;
         let begin = match log.state.purged {
             None => 0,
-            // After `kill -9`, the server's state had committed entries that its own Raft log had lost. The log then
-            // starts again after the checkpoint.
+            // After `kill -9`, the server's state had committed entries that its own Raft log had
+            // lost. The log then starts again after the checkpoint.
             Some(purged) if log.ahead.contains(&purged.index) => purged.index + 1,
             Some(purged) => {
                 violations.push(format!(
@@ -309,7 +310,8 @@ mod tests {
             violations,
             ["the log of s2 starts after entry 0@9, which has term 1 on other servers"]
         );
-        // Only the Raft log of s2 is compared now. It starts after entry 0, so that entry is in no compared log.
+        // Only the Raft log of s2 is compared now. It starts after entry 0, so that entry is in no
+        // compared log.
         servers.swap(0, 1);
         let (committed, _) = compare(&servers[..1], 2);
         let told = witness::check(&committed, &[], &[], None, None).violations;

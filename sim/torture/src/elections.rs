@@ -9,7 +9,8 @@ use crate::record::unix_ms;
 /// The elections of leaders in one cluster so far.
 pub(crate) struct TortureTestElectionHistory {
     tail: TestbedServerLogReader,
-    /// Time at which the cluster was created. Older lines in the log files belong to another cluster.
+    /// Time at which the cluster was created. Older lines in the log files belong to another
+    /// cluster.
     since: SystemTime,
     /// Winner of the election in each Raft term.
     won: BTreeMap<u64, ElectionWinnerAndTime>,
@@ -30,7 +31,8 @@ impl TortureTestElectionHistory {
         })
     }
 
-    /// Reads new lines of the servers' log files. Returns a violation for each Raft term with two leaders.
+    /// Reads new lines of the servers' log files. Returns a violation for each Raft term with two
+    /// leaders.
     pub(crate) fn look(&mut self) -> Result<Vec<String>, TestbedError> {
         let mut violations = Vec::new();
         for event in self.tail.new_events()? {

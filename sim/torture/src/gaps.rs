@@ -1,4 +1,5 @@
-//! Measures how long no change is acknowledged after the loss of the leader, for each way to lose it.
+//! Measures how long no change is acknowledged after the loss of the leader, for each way to lose
+//! it.
 
 use std::{fmt, time::Duration};
 
@@ -21,8 +22,9 @@ use crate::{
 const BEFORE: Duration = Duration::from_millis(1000);
 /// Time for which clients send requests after the leader process has ended.
 const AFTER_END: Duration = Duration::from_millis(1000);
-/// Time for which clients send requests after the leader was cut off from the network. A client gives up an unreachable
-/// server after 2 s. The requests must continue until then, or the late answer would count as a gap.
+/// Time for which clients send requests after the leader was cut off from the network. A client
+/// gives up an unreachable server after 2 s. The requests must continue until then, or the late
+/// answer would count as a gap.
 const AFTER_CUT: Duration = Duration::from_millis(2800);
 
 /// Ways in which a test makes the cluster lose its leader.
@@ -84,9 +86,9 @@ impl InjectedLeaderLossKind {
     }
 }
 
-/// Makes the cluster lose its leader `times` times in each way, and prints how long no change was acknowledged. An
-/// empty `only` selects all ways that are possible: network cuts if the servers run on separate hosts, the others on
-/// this machine.
+/// Makes the cluster lose its leader `times` times in each way, and prints how long no change was
+/// acknowledged. An empty `only` selects all ways that are possible: network cuts if the servers
+/// run on separate hosts, the others on this machine.
 pub(crate) async fn run(
     servers: &LocalOrRemoteTestServers,
     times: u64,
@@ -139,8 +141,8 @@ async fn measure(
     Ok(())
 }
 
-/// Makes the cluster lose its leader once while clients send requests. Returns the longest time without an acknowledged
-/// change. Fails if the same server is the leader afterwards.
+/// Makes the cluster lose its leader once while clients send requests. Returns the longest time
+/// without an acknowledged change. Fails if the same server is the leader afterwards.
 async fn once(
     cluster: &mut Testbed,
     loss: InjectedLeaderLossKind,

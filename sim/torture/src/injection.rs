@@ -22,16 +22,17 @@ const SYNCS: &str = "fsync,fdatasync,sync_file_range,msync,syncfs,sync";
 /// Time limit for strace to attach to a process or to end.
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// An strace process that is attached to a server and injects faults into its disk syncs. When this value is dropped,
-/// strace ends, and the syncs work normally again.
+/// An strace process that is attached to a server and injects faults into its disk syncs. When this
+/// value is dropped, strace ends, and the syncs work normally again.
 pub(crate) struct FsyncFaultInjectorProcess {
     strace: Child,
     output: PathBuf,
 }
 
 impl FsyncFaultInjectorProcess {
-    /// Makes disk syncs of a process fail with EIO, without executing them. `after` syncs of each thread succeed
-    /// before. With `once`, only one sync of a thread fails, otherwise all that follow.
+    /// Makes disk syncs of a process fail with EIO, without executing them. `after` syncs of each
+    /// thread succeed before. With `once`, only one sync of a thread fails, otherwise all that
+    /// follow.
     pub(crate) async fn fail(
         process: u32,
         after: u64,
@@ -89,7 +90,8 @@ impl FsyncFaultInjectorProcess {
         hits(&self.output)
     }
 
-    /// Detaches strace from the server, and returns the number of disk syncs that failed or were delayed.
+    /// Detaches strace from the server, and returns the number of disk syncs that failed or were
+    /// delayed.
     pub(crate) async fn end(mut self) -> anyhow::Result<usize> {
         if let Some(id) = self.strace.id() {
             let id = i32::try_from(id).ok().and_then(Pid::from_raw);
@@ -129,8 +131,9 @@ fn hits(output: &Path) -> anyhow::Result<usize> {
     Ok(text.lines().filter(hit).count())
 }
 
-/// A program whose disk syncs are slow from its start. strace stops this program only at syncs. A program to which
-/// strace is attached later is stopped at every system call, which costs more time.
+/// A program whose disk syncs are slow from its start. strace stops this program only at syncs. A
+/// program to which strace is attached later is stopped at every system call, which costs more
+/// time.
 pub(crate) struct SlowFsyncTestProgram {
     directory: TempDir,
 }
@@ -144,8 +147,8 @@ impl SlowFsyncTestProgram {
         };
         let (output, us) = (slow.directory.path().display(), by.as_micros());
         let program = program.display();
-        // With `-D`, strace is not the parent of the program. So the process that runs this script becomes the program
-        // itself, and strace ends with it.
+        // With `-D`, strace is not the parent of the program. So the process that runs this script
+        // becomes the program itself, and strace ends with it.
         let script = format!(
             "#!/bin/sh\nexec strace -D -f --seccomp-bpf -qq -o '{output}/strace-'$$ -e trace={SYNCS} \
              -e inject={SYNCS}:delay_enter={us} '{program}' \"$@\"\n"

@@ -1,4 +1,5 @@
-//! Kinds of faults that can be injected into real servers, and whether they are possible on this machine.
+//! Kinds of faults that can be injected into real servers, and whether they are possible on this
+//! machine.
 
 use std::{fmt, path::Path};
 
@@ -32,7 +33,8 @@ impl TortureFaultKind {
         format!("fault: {self}")
     }
 
-    /// Returns the reason why this kind of fault is not possible on this machine, or `None` if it is possible.
+    /// Returns the reason why this kind of fault is not possible on this machine, or `None` if it
+    /// is possible.
     pub(crate) async fn obstacle(self, on_stage: bool, directory: &Path) -> Option<String> {
         let elsewhere = || {
             Some("servers on a stage run on other hosts, where disks cannot be reached".to_owned())

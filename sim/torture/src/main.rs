@@ -1,5 +1,5 @@
-//! `quorid-torture` injects faults into three real server processes on real disks, while clients send requests. Every
-//! answer to a client is checked against the committed log.
+//! `quorid-torture` injects faults into three real server processes on real disks, while clients
+//! send requests. Every answer to a client is checked against the committed log.
 
 #![allow(
     clippy::print_stdout,
@@ -130,7 +130,8 @@ struct TortureFaultCountCliOptions {
     /// Number of times that the fsync and fdatasync calls of a server fail (needs strace)
     #[arg(long, value_name = "N")]
     sync_errors: Option<u64>,
-    /// Number of times that the fsync and fdatasync calls of a server take 50 ms to 2 s longer (needs strace)
+    /// Number of times that the fsync and fdatasync calls of a server take 50 ms to 2 s longer
+    /// (needs strace)
     #[arg(long, value_name = "N")]
     slow_syncs: Option<u64>,
     /// Number of times that the disk of a server is filled (needs root and loop devices)
@@ -142,14 +143,16 @@ struct TortureFaultCountCliOptions {
     /// Number of accounts with POSIX numbers that clients create while the leader is killed
     #[arg(long, value_name = "N")]
     numbers: Option<u64>,
-    /// Number of account changes that clients make and subscribers follow while the leader is killed
+    /// Number of account changes that clients make and subscribers follow while the leader is
+    /// killed
     #[arg(long, value_name = "N")]
     changes: Option<u64>,
-    /// Measure the time without acknowledged changes after the loss of the leader, this many times for each way to lose
-    /// it
+    /// Measure the time without acknowledged changes after the loss of the leader, this many times
+    /// for each way to lose it
     #[arg(long, value_name = "N")]
     gaps: Option<u64>,
-    /// Count unnecessary elections, for this number of minutes under each disturbance of the servers
+    /// Count unnecessary elections, for this number of minutes under each disturbance of the
+    /// servers
     #[arg(long, value_name = "MINUTES")]
     calm: Option<u64>,
 }
@@ -180,8 +183,8 @@ enum PlantedTestClientBug {
 fn main() -> anyhow::Result<ExitCode> {
     let options = TortureTestArgs::parse();
     let stage = env::var_os("QUORID_STAGE").map(PathBuf::from);
-    // No namespaces are created if the servers run on a stage (hosts that deploy/hosts/lab.sh makes), because this
-    // process must see the processes there.
+    // No namespaces are created if the servers run on a stage (hosts that deploy/hosts/lab.sh
+    // makes), because this process must see the processes there.
     if !options.inside && stage.is_none() {
         println!("runs without its own namespaces: {}", namespace::enter());
     }
@@ -192,7 +195,8 @@ fn main() -> anyhow::Result<ExitCode> {
         .block_on(async {
             let mut interrupt = signal(SignalKind::interrupt())?;
             let mut terminate = signal(SignalKind::terminate())?;
-            // A signal drops the future of the test, which stops all servers and removes all faults.
+            // A signal drops the future of the test, which stops all servers and removes all
+            // faults.
             tokio::select! {
                 done = torture(&options, stage) => done,
                 _ = interrupt.recv() => bail!("interrupted"),
@@ -292,8 +296,8 @@ fn take(sum: &mut TestRunReport, report: TestRunReport) {
     }
 }
 
-/// Returns the requested kinds of faults that are possible on this machine. The other kinds are printed and added to
-/// the report.
+/// Returns the requested kinds of faults that are possible on this machine. The other kinds are
+/// printed and added to the report.
 async fn possible(
     options: &TortureTestArgs,
     on_stage: bool,
@@ -322,7 +326,8 @@ async fn possible(
     Ok(possible)
 }
 
-/// Returns the path of the program that the servers run: the given one, or else the one that `make build` creates.
+/// Returns the path of the program that the servers run: the given one, or else the one that
+/// `make build` creates.
 fn program(named: Option<&Path>) -> anyhow::Result<PathBuf> {
     const BUILT: &str = "target/debug/quorid";
     let found = match named {

@@ -1,5 +1,5 @@
-//! Runs this program in its own mount and process namespaces. When it ends for any reason, the kernel removes its
-//! mounts, loop devices and stopped servers.
+//! Runs this program in its own mount and process namespaces. When it ends for any reason, the
+//! kernel removes its mounts, loop devices and stopped servers.
 
 use std::{
     env,
@@ -7,11 +7,12 @@ use std::{
     process::{Command, Stdio},
 };
 
-/// Hidden command-line option that marks the second start of this program, inside the Linux namespaces.
+/// Hidden command-line option that marks the second start of this program, inside the Linux
+/// namespaces.
 pub(crate) const INSIDE: &str = "--inside";
 
-/// Starts this program again with the same arguments, in new Linux namespaces. Returns only if that is not possible,
-/// with the reason.
+/// Starts this program again with the same arguments, in new Linux namespaces. Returns only if that
+/// is not possible, with the reason.
 pub(crate) fn enter() -> String {
     let tried = unshare()
         .arg("true")

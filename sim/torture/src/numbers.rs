@@ -1,5 +1,5 @@
-//! Test in which many clients create accounts with POSIX numbers while leaders are killed. No number may be assigned
-//! twice, and every acknowledged account must have its number.
+//! Test in which many clients create accounts with POSIX numbers while leaders are killed. No
+//! number may be assigned twice, and every acknowledged account must have its number.
 
 use std::{
     collections::BTreeMap,
@@ -25,7 +25,8 @@ struct AccountWithPosixNumber {
     number: String,
 }
 
-/// Creates `accounts` accounts on a new cluster while its leaders are killed, and checks all POSIX numbers.
+/// Creates `accounts` accounts on a new cluster while its leaders are killed, and checks all POSIX
+/// numbers.
 pub(crate) async fn run(
     servers: &LocalOrRemoteTestServers,
     accounts: u64,
@@ -64,8 +65,8 @@ pub(crate) async fn run(
     Ok(report)
 }
 
-/// Test client that creates accounts until enough were started. Returns the acknowledged accounts, and descriptions of
-/// failed requests.
+/// Test client that creates accounts until enough were started. Returns the acknowledged accounts,
+/// and descriptions of failed requests.
 async fn make(
     client: Client,
     accounts: u64,
@@ -89,8 +90,8 @@ async fn make(
                 made.push(numbered(account));
                 progress.acknowledged.fetch_add(1, Ordering::Relaxed);
             }
-            // Every failed request is a violation: the client retries until its deadline, which is longer than any
-            // election.
+            // Every failed request is a violation: the client retries until its deadline, which is
+            // longer than any election.
             Err(error) => failed.push(format!("creating {username}: {error}")),
         }
     }
@@ -105,8 +106,8 @@ async fn list(client: &Client) -> anyhow::Result<Vec<AccountWithPosixNumber>> {
     Ok(accounts)
 }
 
-/// Converts an account for the check of POSIX numbers. If it has several numbers, they are joined into a text that is
-/// not a valid number, so that the check fails.
+/// Converts an account for the check of POSIX numbers. If it has several numbers, they are joined
+/// into a text that is not a valid number, so that the check fails.
 fn numbered(account: Account) -> AccountWithPosixNumber {
     let numbers = account
         .attributes
@@ -120,8 +121,8 @@ fn numbered(account: Account) -> AccountWithPosixNumber {
     }
 }
 
-/// Checks that each listed account has one POSIX number which no other has, and that every acknowledged account is
-/// listed unchanged.
+/// Checks that each listed account has one POSIX number which no other has, and that every
+/// acknowledged account is listed unchanged.
 fn check(
     acknowledged: &[AccountWithPosixNumber],
     listed: &[AccountWithPosixNumber],

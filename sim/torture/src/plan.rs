@@ -1,5 +1,5 @@
-//! Plan of the faults for real servers: either a fixed number of each kind in an order that the seed determines, or
-//! random faults until a deadline.
+//! Plan of the faults for real servers: either a fixed number of each kind in an order that the
+//! seed determines, or random faults until a deadline.
 
 use std::{fmt, time::Duration};
 
@@ -35,7 +35,8 @@ pub(crate) enum TortureFault {
     Kill {
         /// Time from the kill of a server until its restart.
         away: Duration,
-        /// If true, the test may inject the fault while servers still catch up after the previous one.
+        /// If true, the test may inject the fault while servers still catch up after the previous
+        /// one.
         early: bool,
     },
     AllKilled {
@@ -49,7 +50,8 @@ pub(crate) enum TortureFault {
         target: FaultTargetRaftRole,
         /// Number of disk syncs of each thread that succeed before the first one fails.
         after: u64,
-        /// If true, only one disk sync fails. A server that retried it would see a success, although data is lost.
+        /// If true, only one disk sync fails. A server that retried it would see a success,
+        /// although data is lost.
         once: bool,
         away: Duration,
     },
@@ -122,7 +124,8 @@ impl fmt::Display for TortureFault {
     }
 }
 
-/// Faults that the user requests: a number of each kind, or random faults of some kinds until a deadline.
+/// Faults that the user requests: a number of each kind, or random faults of some kinds until a
+/// deadline.
 #[derive(Debug, Clone)]
 pub(crate) enum TortureFaultSelection {
     Counts(Vec<(TortureFaultKind, u64)>),
@@ -242,8 +245,8 @@ impl TortureFaultPlan {
         Duration::from_millis(self.chance.in_range(from..=to))
     }
 
-    /// Returns a duration that is distributed evenly on a logarithmic scale: one between 0.1 and 1 s is as likely as
-    /// one between 1 and 10 s.
+    /// Returns a duration that is distributed evenly on a logarithmic scale: one between 0.1 and 1
+    /// s is as likely as one between 1 and 10 s.
     fn log_uniform(&mut self, (from, to): (u64, u64), (number, count): (u64, u64)) -> Duration {
         let within = self.chance.in_range(0..=999) as f64 / 1000.0;
         let share = (number as f64 + within) / count as f64;

@@ -1,4 +1,5 @@
-//! Record of the requests and answers of all test clients in one campaign, the test of one cluster with faults.
+//! Record of the requests and answers of all test clients in one campaign, the test of one cluster
+//! with faults.
 
 use std::{
     fmt,
@@ -11,7 +12,8 @@ use std::{
 
 use quorid_history::{RecordedClientOperation, TestClientEnvironment, TestClientResponse};
 
-/// Record of the requests and answers in the test of one cluster with faults. Clones share the same data.
+/// Record of the requests and answers in the test of one cluster with faults. Clones share the same
+/// data.
 #[derive(Clone, Default)]
 pub(crate) struct TortureTestRecorder(Arc<TortureTestRecorderInner>);
 
@@ -32,8 +34,8 @@ struct RecordedTortureTestEvents {
 }
 
 impl TortureTestRecorder {
-    /// Switches the test clients to new usernames. Each fault has its own names, so that the linearizability search
-    /// stays small.
+    /// Switches the test clients to new usernames. Each fault has its own names, so that the
+    /// linearizability search stays small.
     pub(crate) fn next_cell(&self) {
         self.0.cell.fetch_add(1, Ordering::SeqCst);
     }
@@ -52,8 +54,8 @@ impl TortureTestRecorder {
         self.0.over.load(Ordering::SeqCst)
     }
 
-    /// Returns all operations of the test clients, and all violations. Call this after the clients have finished. A
-    /// request without a recorded answer is a violation.
+    /// Returns all operations of the test clients, and all violations. Call this after the clients
+    /// have finished. A request without a recorded answer is a violation.
     pub(crate) fn take(&self) -> (Vec<RecordedClientOperation>, Vec<String>) {
         let kept = std::mem::take(&mut *self.lock());
         let mut violations = kept.violations;
@@ -87,7 +89,8 @@ impl TestClientEnvironment for TortureTestRecorder {
         self.0.moments.fetch_add(1, Ordering::SeqCst) + 1
     }
 
-    /// Returns `u64::MAX`, which disables the checks against the commit index, because real servers do not show theirs.
+    /// Returns `u64::MAX`, which disables the checks against the commit index, because real servers
+    /// do not show theirs.
     fn highest_committed(&self) -> u64 {
         u64::MAX
     }

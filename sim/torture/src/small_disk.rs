@@ -13,21 +13,22 @@ use rustix::{
     io::Errno,
 };
 
-/// Size of the small test file system in bytes. It holds the whole Raft log of a test. Unused blocks of the image take
-/// no disk space.
+/// Size of the small test file system in bytes. It holds the whole Raft log of a test. Unused
+/// blocks of the image take no disk space.
 const BYTES: u64 = 512 << 20;
 /// Block size of the small test file system, in bytes.
 const BLOCK: u64 = 4096;
 const BALLAST: &str = "ballast";
 
-/// A small file system, mounted at a server's data directory and unmounted on drop. If this program is killed, the
-/// kernel removes the mount with its namespace.
+/// A small file system, mounted at a server's data directory and unmounted on drop. If this program
+/// is killed, the kernel removes the mount with its namespace.
 pub(crate) struct DiskFullTestFileSystem {
     mounted: PathBuf,
 }
 
 impl DiskFullTestFileSystem {
-    /// Creates a file system in the file `image`, and mounts it at the directory `on`, which is created.
+    /// Creates a file system in the file `image`, and mounts it at the directory `on`, which is
+    /// created.
     pub(crate) fn mount(image: &Path, on: &Path) -> anyhow::Result<Self> {
         let file =
             File::create_new(image).with_context(|| format!("making {}", image.display()))?;
@@ -47,7 +48,8 @@ impl DiskFullTestFileSystem {
         })
     }
 
-    /// Fills the small test disk completely with one large file. Blocks that a server frees later can be used again.
+    /// Fills the small test disk completely with one large file. Blocks that a server frees later
+    /// can be used again.
     pub(crate) fn fill(&self) -> anyhow::Result<()> {
         let ballast = File::create(self.ballast()).context("making ballast")?;
         let (mut length, mut step) = (0, BYTES);
@@ -95,7 +97,8 @@ impl DiskFullTestFileSystem {
 
 impl Drop for DiskFullTestFileSystem {
     fn drop(&mut self) {
-        // A lazy unmount works although a server may still use the disk. The server ends soon after.
+        // A lazy unmount works although a server may still use the disk. The server ends soon
+        // after.
         let _ = run(Command::new("umount").arg("--lazy").arg(&self.mounted));
     }
 }

@@ -22,23 +22,24 @@ use crate::{
     plan::{FaultTargetRaftRole, TortureFault},
 };
 
-/// Name of a counter in the report: answered linearizable reads that were sent directly to a leader before, during and
-/// after it was stopped or cut off.
+/// Name of a counter in the report: answered linearizable reads that were sent directly to a leader
+/// before, during and after it was stopped or cut off.
 pub(crate) const PROBES_ANSWERED: &str = "probes of a stopped or cut-off leader: answered";
 const PROBES_REFUSED: &str = "probes of a stopped or cut-off leader: refused";
 /// Number of clients that read from a stopped or cut-off leader at the same time.
 const PROBERS: usize = 3;
-/// Deadlines in ms for a read from a stopped or cut-off leader. They differ, so that some reads are still waiting
-/// whenever the leader can answer again.
+/// Deadlines in ms for a read from a stopped or cut-off leader. They differ, so that some reads are
+/// still waiting whenever the leader can answer again.
 const PROBE_MS: &[u64] = &[300, 1000, 2500];
 /// Time limit for a leader to answer the first read of each test client, before the fault.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(3);
-/// Time for which test clients continue to read from the old leader after the fault has ended. By then, the old leader
-/// has learned of the new one.
+/// Time for which test clients continue to read from the old leader after the fault has ended. By
+/// then, the old leader has learned of the new one.
 const PROBE_AFTER: Duration = Duration::from_millis(700);
 
 impl TortureFault {
-    /// Returns whether the test may inject the fault while servers still catch up after the previous one.
+    /// Returns whether the test may inject the fault while servers still catch up after the
+    /// previous one.
     pub(crate) fn comes_early(&self) -> bool {
         matches!(self, Self::Kill { early: true, .. })
     }
@@ -119,8 +120,8 @@ impl ClusterTortureTest {
         self.end_probes(probes).await
     }
 
-    /// Makes disk syncs of a server fail. The server must end. Later checks detect whether it acknowledged anything
-    /// after the failed sync.
+    /// Makes disk syncs of a server fail. The server must end. Later checks detect whether it
+    /// acknowledged anything after the failed sync.
     async fn fail_syncs(
         &mut self,
         target: FaultTargetRaftRole,
@@ -191,7 +192,8 @@ impl ClusterTortureTest {
         }
         self.disks[server].free()?;
         if !ended {
-            // A server whose write failed a moment ago may find free space when it looks for the cause.
+            // A server whose write failed a moment ago may find free space when it looks for the
+            // cause.
             let reasons = [is_full.as_str(), "No space left on device"];
             ended = self.ends_or_writes_again(server, since, &reasons).await?;
         }
@@ -217,9 +219,9 @@ impl ClusterTortureTest {
         Ok(true)
     }
 
-    /// Waits until a server whose disk has free space again either ends because of an earlier error (returns true) or
-    /// writes a checkpoint with later changes (returns false). An answer alone proves nothing, because a server whose
-    /// write has failed answers until its process ends.
+    /// Waits until a server whose disk has free space again either ends because of an earlier error
+    /// (returns true) or writes a checkpoint with later changes (returns false). An answer alone
+    /// proves nothing, because a server whose write has failed answers until its process ends.
     async fn ends_or_writes_again(
         &mut self,
         server: usize,
@@ -245,7 +247,8 @@ impl ClusterTortureTest {
         Ok(true)
     }
 
-    /// Returns the process id of a server, and the path for the output of an strace process that is attached to it.
+    /// Returns the process id of a server, and the path for the output of an strace process that is
+    /// attached to it.
     fn traced(&self, server: usize) -> anyhow::Result<(u32, std::path::PathBuf)> {
         let process = self.cluster.process_id(server);
         let name = format!("strace-{}-{}.txt", self.strikes, self.cluster.name(server));
@@ -253,8 +256,8 @@ impl ClusterTortureTest {
         Ok((process.context("a server's process")?, output))
     }
 
-    /// Checks that a server ended as required after a disk fault: with an error status, and a log line that contains
-    /// one of the reasons.
+    /// Checks that a server ended as required after a disk fault: with an error status, and a log
+    /// line that contains one of the reasons.
     fn ended_by_fault(
         &self,
         server: usize,
@@ -282,8 +285,8 @@ impl ClusterTortureTest {
         Ok(())
     }
 
-    /// Starts test clients that change accounts through any leader, and read them directly from the present leader.
-    /// Returns when each client has had an answer, or after a time limit.
+    /// Starts test clients that change accounts through any leader, and read them directly from the
+    /// present leader. Returns when each client has had an answer, or after a time limit.
     async fn probe(&self, leader: usize) -> anyhow::Result<RunningStaleReadProbers> {
         let (stop, stopped) = watch::channel(false);
         let ready = Arc::new(Semaphore::new(0));
@@ -302,7 +305,8 @@ impl ClusterTortureTest {
             tasks.spawn(prober.probe(move || !*stopped.borrow(), answered));
         }
         let all = u32::try_from(PROBERS).context("few probers")?;
-        // If a read gets no answer in time, this is no violation: the server may have lost leadership without a fault.
+        // If a read gets no answer in time, this is no violation: the server may have lost
+        // leadership without a fault.
         drop(timeout(ANSWERED_WITHIN, ready.acquire_many(all)).await);
         Ok(RunningStaleReadProbers { stop, tasks })
     }

@@ -1,5 +1,5 @@
-//! Common parts of the tests that measure Raft time-outs: the settings of the servers, and the clients that send
-//! requests.
+//! Common parts of the tests that measure Raft time-outs: the settings of the servers, and the
+//! clients that send requests.
 
 use std::{str::FromStr, time::Duration};
 
@@ -23,8 +23,8 @@ const NAMES_MAX: usize = 10_000;
 /// Options for tests that measure Raft time-outs.
 #[derive(Debug, Clone, Args)]
 pub(crate) struct RaftTimeoutTestOptions {
-    /// Raft time-outs of the measured servers in ms: heartbeat, shortest and longest election time-out [default: those
-    /// of the program]
+    /// Raft time-outs of the measured servers in ms: heartbeat, shortest and longest election
+    /// time-out [default: those of the program]
     #[arg(long, value_name = "H,E,M")]
     time_outs: Option<TestedRaftTimeouts>,
     /// Number of clients that send requests during a measurement
@@ -63,8 +63,8 @@ impl RaftTimeoutTestOptions {
             .setting("election_max_ms", max)
     }
 
-    /// Returns an error if `--time-outs` was given. Call this for servers on a stage (hosts that deploy/hosts/lab.sh
-    /// makes), which already have their settings.
+    /// Returns an error if `--time-outs` was given. Call this for servers on a stage (hosts that
+    /// deploy/hosts/lab.sh makes), which already have their settings.
     pub(crate) fn refuse_time_outs(&self) -> anyhow::Result<()> {
         ensure!(
             self.time_outs.is_none(),
@@ -124,7 +124,8 @@ impl RaftTimeoutTestClients {
     }
 }
 
-/// Returns a violation if client requests failed during the load test. Clients retry, so no request should fail.
+/// Returns a violation if client requests failed during the load test. Clients retry, so no request
+/// should fail.
 pub(crate) fn failures(what: &str, measured: &LoadTestResult) -> Option<String> {
     (measured.failures() > 0).then(|| format!("{what}: requests failed: {:?}", measured.errors))
 }

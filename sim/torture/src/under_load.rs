@@ -17,7 +17,8 @@ pub(crate) const CLIENTS: u64 = 64;
 /// Interval at which the test checks the progress of its clients.
 const LOOK: Duration = Duration::from_millis(5);
 
-/// Plan of a test in which clients make a number of changes while the leader is killed several times.
+/// Plan of a test in which clients make a number of changes while the leader is killed several
+/// times.
 pub(crate) struct LeaderKillTestPlan {
     /// Name of the test in the report.
     pub(crate) what: &'static str,
@@ -27,7 +28,8 @@ pub(crate) struct LeaderKillTestPlan {
     pub(crate) kills: u64,
 }
 
-/// Number of changes that all test clients have started, and number of changes that were acknowledged.
+/// Number of changes that all test clients have started, and number of changes that were
+/// acknowledged.
 #[derive(Default)]
 pub(crate) struct TestWriteProgressCounters {
     pub(crate) begun: AtomicU64,
@@ -35,7 +37,8 @@ pub(crate) struct TestWriteProgressCounters {
 }
 
 impl TestWriteProgressCounters {
-    /// Waits until `enough` changes are acknowledged. Fails if no further change is acknowledged for too long.
+    /// Waits until `enough` changes are acknowledged. Fails if no further change is acknowledged
+    /// for too long.
     pub(crate) async fn reaches(&self, enough: u64) -> anyhow::Result<()> {
         let made = || self.acknowledged.load(Ordering::Relaxed);
         let (mut last, mut deadline) = (made(), Instant::now() + PATIENCE);
@@ -52,8 +55,9 @@ impl TestWriteProgressCounters {
     }
 }
 
-/// Starts an empty test cluster. `settings` configures its servers. On a stage (hosts that deploy/hosts/lab.sh makes),
-/// the servers already have their settings, so `settings` is not called.
+/// Starts an empty test cluster. `settings` configures its servers. On a stage (hosts that
+/// deploy/hosts/lab.sh makes), the servers already have their settings, so `settings` is not
+/// called.
 pub(crate) async fn cluster(
     servers: &LocalOrRemoteTestServers,
     settings: impl FnOnce(TestbedBuilder) -> TestbedBuilder,
@@ -73,8 +77,8 @@ pub(crate) async fn cluster(
 }
 
 impl LeaderKillTestPlan {
-    /// Kills the leader repeatedly, each time after the same number of changes. `before` is called with the leader
-    /// before each kill.
+    /// Kills the leader repeatedly, each time after the same number of changes. `before` is called
+    /// with the leader before each kill.
     pub(crate) async fn kill_leaders(
         &self,
         cluster: &mut Testbed,
@@ -113,8 +117,8 @@ impl LeaderKillTestPlan {
     }
 }
 
-/// Checks that all servers have equal copies of the directory, and that none ended by itself. Returns the revision of
-/// the comparison.
+/// Checks that all servers have equal copies of the directory, and that none ended by itself.
+/// Returns the revision of the comparison.
 pub(crate) async fn check_servers(
     cluster: &mut Testbed,
     report: &mut TestRunReport,

@@ -1,7 +1,8 @@
 //! Inputs of the fuzz targets: their encoding, and tests that replay `fuzz/corpus`.
 //!
-//! A target is a module beside its decoder, with two functions: `check` must not panic for any input, and `seeds` returns
-//! valid inputs. It is compiled for the tests of its crate and with the feature `fuzzing`.
+//! A target is a module beside its decoder, with two functions: `check` must not panic for any
+//! input, and `seeds` returns valid inputs. It is compiled for the tests of its crate and with the
+//! feature `fuzzing`.
 
 use std::{
     fs::{self, File},
@@ -34,14 +35,16 @@ pub fn sequence<M: Message + Default>(mut bytes: &[u8]) -> Vec<M> {
     messages
 }
 
-/// File name extension of the archives with fuzzing inputs. Each archive has the name of its fuzz target.
+/// File name extension of the archives with fuzzing inputs. Each archive has the name of its fuzz
+/// target.
 const ARCHIVE: &str = ".tar.zst";
 
 fn corpus() -> PathBuf {
     PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../fuzz/corpus"))
 }
 
-/// Returns the inputs of a target with their names: those in its archive, and those that once failed, which are files.
+/// Returns the inputs of a target with their names: those in its archive, and those that once
+/// failed, which are files.
 fn inputs(target: &str) -> Vec<(String, Vec<u8>)> {
     let mut inputs = Vec::new();
     let archive = format!("{target}{ARCHIVE}");

@@ -231,7 +231,8 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
             progress.set_message("verifying the backup");
             let written = file.read_back().map_err(failed)?;
             let bytes = written.metadata().map_err(failed)?.len();
-            // Verifying the backup blocks the thread, so it runs in a separate one and Ctrl-C still ends the command.
+            // Verifying the backup blocks the thread, so it runs in a separate one and Ctrl-C still
+            // ends the command.
             let checked = spawn_blocking(move || check(written, &keys));
             let checked = checked
                 .await

@@ -68,7 +68,8 @@ pub(crate) struct BenchArgs {
     #[arg(long, value_name = "NUMBER", default_value_t = 64,
         value_parser = clap::value_parser!(u32).range(1..=100_000))]
     clients: u32,
-    /// Duration of the benchmark, after which no new requests are sent [default: 10, or no limit with --count]
+    /// Duration of the benchmark, after which no new requests are sent [default: 10, or no limit
+    /// with --count]
     #[arg(long, value_name = "SECONDS", value_parser = parse_duration)]
     seconds: Option<Duration>,
     /// Number of requests to send; in a comparison, the number of each kind per round
@@ -98,8 +99,8 @@ pub(crate) struct BenchArgs {
 
 /// Number of benchmark clients that share a connection, unless `--connections` is given.
 const CLIENTS_PER_CONNECTION: u32 = 16;
-/// Maximum number of requests of each kind in a round, when a benchmark compares two kinds of requests. All of them are
-/// prepared in memory before the measurement starts.
+/// Maximum number of requests of each kind in a round, when a benchmark compares two kinds of
+/// requests. All of them are prepared in memory before the measurement starts.
 const COMPARED_MAX: u64 = 1_000_000;
 /// Default number of rounds in which a benchmark compares two kinds of requests.
 const USUAL_ROUNDS: u32 = 11;

@@ -181,8 +181,8 @@ fn has_ca(dir: &Path) -> bool {
     CertPaths::authority(dir).certificate.exists()
 }
 
-/// Hint for a CA that cannot sign. It advises a new CA only to a user who has none, because the cluster
-/// would refuse its certificates.
+/// Hint for a CA that cannot sign. It advises a new CA only to a user who has none, because the
+/// cluster would refuse its certificates.
 fn ca_hint(tried: &Path, own: Option<&Path>) -> String {
     if has_ca(tried) {
         return "run this on the host that has ca.key, or pass its directory with --ca; on a server, `quorid admin \

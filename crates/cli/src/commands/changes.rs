@@ -1,5 +1,5 @@
-//! `quorid changes`, `quorid history` and `quorid revert`: show changes of the directory with their authors and the
-//! earlier values, and undo a change.
+//! `quorid changes`, `quorid history` and `quorid revert`: show changes of the directory with their
+//! authors and the earlier values, and undo a change.
 
 mod start;
 
@@ -137,7 +137,8 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
     while left > 0 {
         let size = u32::try_from(left.min(1000)).unwrap_or(1000);
         let page = match context.client.list_history(&of, size, &token, read).await {
-            // No account has this UUID. It may be that of a group, so the request is repeated for the group.
+            // No account has this UUID. It may be that of a group, so the request is repeated for
+            // the group.
             Err(Error::Rejected(no))
                 if matches!(no.reason, Reason::AccountNotFound | Reason::WrongKind)
                     && let HistoryOf::Account(AccountName::Id(id)) = of =>
@@ -146,8 +147,8 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
                 refused = Some(no);
                 continue;
             }
-            // If the request for the group fails too, the error for the account is reported, because a UUID is more
-            // often that of an account.
+            // If the request for the group fails too, the error for the account is reported,
+            // because a UUID is more often that of an account.
             Err(error) => return Err(refused.map_or_else(|| error.into(), CommandFailure::from)),
             Ok(page) => page,
         };
@@ -168,8 +169,9 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
     context.out.flush()
 }
 
-/// Parses the name of an account or group on the command line: a username, `group:` with the name of a group, or a
-/// UUID. A UUID is returned as that of an account, although it may be that of a group.
+/// Parses the name of an account or group on the command line: a username, `group:` with the name
+/// of a group, or a UUID. A UUID is returned as that of an account, although it may be that of a
+/// group.
 pub(crate) fn parse_object_name(of: &str) -> HistoryOf {
     if let Some(group) = of.strip_prefix("group:") {
         return HistoryOf::Group(GroupName::meant_by(group));
@@ -186,8 +188,8 @@ struct DirectoryChangeJson<'a> {
     actor_login_name: &'a str,
     address: &'a str,
     done: &'static str,
-    /// Kind of the changed object: `account` or `group`. For a change of the directory as a whole: `settings`,
-    /// `attribute`, `level`, `reserved name` or `certificates`.
+    /// Kind of the changed object: `account` or `group`. For a change of the directory as a whole:
+    /// `settings`, `attribute`, `level`, `reserved name` or `certificates`.
     kind: &'static str,
     id: &'a str,
     display_name: &'a str,
@@ -335,8 +337,8 @@ pub(crate) fn what(change: &Change) -> String {
     }
 }
 
-/// Describes each attribute, password, group membership and token that one change of the directory affected. Control
-/// characters are escaped, so the texts are safe on a terminal.
+/// Describes each attribute, password, group membership and token that one change of the directory
+/// affected. Control characters are escaped, so the texts are safe on a terminal.
 fn details(change: &Change) -> Vec<String> {
     let of_settings = kind(&change.name) == "settings";
     let attributes = change.attributes.iter().map(|attribute| {
@@ -401,7 +403,8 @@ pub(crate) fn token_detail(token: &TokenChange) -> String {
     }
 }
 
-/// Formats the values of a changed directory setting as `quorid cluster settings` does: `30d` instead of 2592000000 ms.
+/// Formats the values of a changed directory setting as `quorid cluster settings` does: `30d`
+/// instead of 2592000000 ms.
 fn in_its_unit(change: &AttributeChange) -> AttributeChange {
     let setting = DirectorySetting::parse(&change.attribute);
     let unit = setting.map(DirectorySetting::unit);
@@ -417,8 +420,8 @@ fn in_its_unit(change: &AttributeChange) -> AttributeChange {
     }
 }
 
-/// Describes the old and new values of a changed attribute, as in `phone: +351 21 -> +351 22`. If the old values are
-/// unknown, only the new ones are shown.
+/// Describes the old and new values of a changed attribute, as in `phone: +351 21 -> +351 22`. If
+/// the old values are unknown, only the new ones are shown.
 fn values(change: &AttributeChange) -> String {
     let name = change.attribute.replace('_', " ");
     let name = escape(&name);

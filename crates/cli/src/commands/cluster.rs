@@ -1,4 +1,5 @@
-//! `quorid cluster`: shows the servers and the leader, and changes the membership, the settings and the feature level.
+//! `quorid cluster`: shows the servers and the leader, and changes the membership, the settings and
+//! the feature level.
 
 pub(crate) mod catch_up;
 mod digest;

@@ -32,7 +32,8 @@ pub(crate) fn run(args: &ShellCompletionsArgs, cli: Command) -> CommandResult {
 }
 
 fn script(shell: Shell, mut cli: Command) -> Vec<u8> {
-    // The completion script is generated in memory first, because the generator panics if it writes to a closed pipe.
+    // The completion script is generated in memory first, because the generator panics if it writes
+    // to a closed pipe.
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut cli, "quorid", &mut script);
     if shell == Shell::Bash {
@@ -41,8 +42,8 @@ fn script(shell: Shell, mut cli: Command) -> Vec<u8> {
     script
 }
 
-/// Extends the completion script for bash, so that it also completes file names before the first letter is typed. The
-/// generated function would offer options instead.
+/// Extends the completion script for bash, so that it also completes file names before the first
+/// letter is typed. The generated function would offer options instead.
 fn with_files(script: &str, cli: &Command) -> String {
     let mut commands = Vec::new();
     commands_with_file("", cli, &mut commands);
@@ -87,8 +88,8 @@ mod tests {
 
     use super::*;
 
-    /// Completions that bash offers for the last word of a command line, one per line. Empty if bash completes file
-    /// names.
+    /// Completions that bash offers for the last word of a command line, one per line. Empty if
+    /// bash completes file names.
     fn offered(words: &str) -> String {
         let script = String::from_utf8(script(Shell::Bash, crate::command())).expect("text");
         let typed = format!(

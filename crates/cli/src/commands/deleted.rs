@@ -1,4 +1,5 @@
-//! `quorid restore`, `quorid purge` and `quorid free-name`, and the lists of deleted objects and reserved usernames.
+//! `quorid restore`, `quorid purge` and `quorid free-name`, and the lists of deleted objects and
+//! reserved usernames.
 
 use std::{io::IsTerminal as _, path::Path};
 
@@ -131,8 +132,8 @@ pub(crate) async fn free_name(args: ReleaseArgs, context: &Context) -> CommandRe
     context.report("freed", name, format!("freed {}", escape(name)))
 }
 
-/// Sends a request about an account or a group. If a UUID is not that of an account, the request is sent again for the
-/// group with this UUID.
+/// Sends a request about an account or a group. If a UUID is not that of an account, the request is
+/// sent again for the group with this UUID.
 async fn with_account_or_group<T>(
     named_as: &str,
     client: &Client,

@@ -1,4 +1,5 @@
-//! `quorid email`: shows and sets the SMTP server for all servers, and lets each of them send a test email.
+//! `quorid email`: shows and sets the SMTP server for all servers, and lets each of them send a
+//! test email.
 
 use std::{collections::BTreeSet, path::PathBuf, process::ExitCode};
 

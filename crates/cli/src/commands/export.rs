@@ -103,8 +103,9 @@ pub(crate) struct ExportAccountsArgs {
 }
 
 impl ExportFileCliOptions {
-    /// Format of the exported file: the one of `--format`, or else that of the file's extension, or else `usual`. Fails
-    /// if the extension is that of a spreadsheet, such as `.xlsx`, because exports do not write spreadsheets.
+    /// Format of the exported file: the one of `--format`, or else that of the file's extension, or
+    /// else `usual`. Fails if the extension is that of a spreadsheet, such as `.xlsx`, because
+    /// exports do not write spreadsheets.
     pub(crate) fn format(
         &self,
         usual: AccountFileFormat,

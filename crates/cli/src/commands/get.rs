@@ -50,7 +50,8 @@ impl ListObjectsArgs {
         }
     }
 
-    /// Arguments of `quorid get` that list the usernames of the service accounts that match a condition.
+    /// Arguments of `quorid get` that list the usernames of the service accounts that match a
+    /// condition.
     pub(crate) fn services(filter: Option<String>, read: ConsistencyOptions) -> Self {
         Self {
             what: ListedObjectKind::Services,

@@ -405,8 +405,8 @@ async fn delete(args: DeleteGroupArgs, context: &Context) -> CommandResult {
     context.report_deletion(&args.group_name, args.only.dry_run)
 }
 
-/// Shows a group and its members. The members are read after the group, page by page, so they may include changes that
-/// were made meanwhile.
+/// Shows a group and its members. The members are read after the group, page by page, so they may
+/// include changes that were made meanwhile.
 async fn show(args: ShowGroupArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let name = GroupName::Name(args.group_name);
@@ -451,8 +451,8 @@ pub(crate) struct GroupCliOutput {
     etag: String,
 }
 
-/// JSON output for a group: its fields, its members if they were read, and the highest revision that the client has
-/// seen.
+/// JSON output for a group: its fields, its members if they were read, and the highest revision
+/// that the client has seen.
 #[derive(Serialize)]
 struct GroupJson<'a> {
     #[serde(flatten)]

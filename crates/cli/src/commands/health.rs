@@ -42,7 +42,8 @@ pub(crate) async fn is_ready(config: &Path) -> bool {
     ask(config, Probe::Clients).await.is_ok()
 }
 
-/// Waits until the server is ready for browsers and, if `needs_keepalived`, keepalived has checked it.
+/// Waits until the server is ready for browsers and, if `needs_keepalived`, keepalived has checked
+/// it.
 pub(crate) async fn wait_for_entrance(config: &Path, needs_keepalived: bool) -> CommandResult {
     let until = Instant::now() + ENTRANCE_TIMEOUT;
     loop {

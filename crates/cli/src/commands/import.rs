@@ -142,8 +142,8 @@ pub(crate) struct AccountImportOptions {
     /// Ignore this column, JSON key or LDAP attribute; may be given more than once
     #[arg(long = "ignore", value_name = "COLUMN")]
     ignored: Vec<String>,
-    /// Ignore all unknown columns, JSON keys and LDAP attributes, except those that may mark an account as disabled or
-    /// locked
+    /// Ignore all unknown columns, JSON keys and LDAP attributes, except those that may mark an
+    /// account as disabled or locked
     #[arg(long)]
     ignore_others: bool,
     /// Change nothing, and print what would be done for each line
@@ -165,7 +165,8 @@ pub(crate) struct SourceInfo {
 }
 
 impl AccountImportOptions {
-    /// Returns the rules for reading the columns of the import file, from the options `--map` and `--ignore`.
+    /// Returns the rules for reading the columns of the import file, from the options `--map` and
+    /// `--ignore`.
     pub(crate) fn columns(
         &self,
         schema: &'static Schema,
@@ -237,7 +238,8 @@ pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> Result<(
     .await
 }
 
-/// Imports all accounts of a source, then its groups, and prints the summary. With `invite`, it invites the accounts.
+/// Imports all accounts of a source, then its groups, and prints the summary. With `invite`, it
+/// invites the accounts.
 pub(crate) async fn import_lines(
     mut lines: AccountImportFileReader<'static, Box<dyn BufRead + Send>>,
     origin: SourceInfo,
@@ -276,11 +278,12 @@ pub(crate) async fn import_lines(
         }
         let others = lines.others.take();
 
-        // A thread reads the import file. If the import stops early, the thread ends when it sends its
-        // next line, or when the process exits.
+        // A thread reads the import file. If the import stops early, the thread ends when it sends
+        // its next line, or when the process exits.
         let (sender, receiver) = mpsc::channel(in_flight);
         let reader = std::thread::spawn(move || send_lines(lines, &sender, out));
-        // A panic of the reader must not look like the end of the file, or the import would delete the rest.
+        // A panic of the reader must not look like the end of the file, or the import would delete
+        // the rest.
         let end =
             stream::once(async move { reader.join().unwrap_or_else(|panic| resume_unwind(panic)) });
         let lines = ReceiverStream::new(receiver).chain(end.filter_map(|()| ready(None)));

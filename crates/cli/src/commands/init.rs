@@ -230,7 +230,8 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     let before_certificate = Time(now_ms() / 1_000 * 1_000 - 1);
     let (certificate, authorities) = certify(&applicant, &ca, &installed, &admin)?;
     let mut shared = args.settings(&place, url, keys.recipients.clone());
-    // As a setting of the site, email is in the backups. That needs single sign-on, which only a running server sets up.
+    // As a setting of the site, email is in the backups. That needs single sign-on, which only a
+    // running server sets up.
     let mut site = None;
     if args.public_name.url()?.is_some() && !place.no_start {
         site = email.map(|email| EmailOptions::request(email, installed.take_email_password()));
@@ -393,7 +394,8 @@ impl Setup<'_> {
         report: &mut Report<'_>,
         out: CliOutputWriter,
     ) -> CommandResult {
-        // The client retries its first request until the new server has become leader of its cluster.
+        // The client retries its first request until the new server has become leader of its
+        // cluster.
         client.settings().await?;
         self.ca.hand_over(client, &report.keys.recipients).await?;
         // A backup has single sign-on, email and the first admin.

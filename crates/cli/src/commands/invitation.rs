@@ -1,4 +1,5 @@
-//! `quorid invitation`: invites users by email. `cluster/invite.rs` invites servers and admins into the cluster.
+//! `quorid invitation`: invites users by email. `cluster/invite.rs` invites servers and admins into
+//! the cluster.
 
 mod batch;
 mod progress;

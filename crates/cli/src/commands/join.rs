@@ -1,5 +1,5 @@
-//! `quorid join`: uses an invitation to become a server or an admin. The private key is made on this machine and
-//! never leaves it.
+//! `quorid join`: uses an invitation to become a server or an admin. The private key is made on
+//! this machine and never leaves it.
 
 use std::{
     io::{self, IsTerminal as _},
@@ -100,8 +100,8 @@ fn read_token() -> Result<String, CommandFailure> {
         .or_failure(CommandFailure::input, "cannot read the token")
 }
 
-/// Fails if the name of the invited server or admin cannot be in a certificate. This is checked before any file is
-/// written, because file names contain the name.
+/// Fails if the name of the invited server or admin cannot be in a certificate. This is checked
+/// before any file is written, because file names contain the name.
 pub(crate) fn check_invited(invited: &Invited) -> Result<(), CertError> {
     match invited {
         Invited::Server(name) => certs::check_server_name(name),
@@ -154,8 +154,8 @@ async fn join_as_server(
     server
         .check()
         .or_failure(CommandFailure::usage, "cannot join as this server")?;
-    // An earlier run of `quorid join` may have been interrupted when the server was already a member of the cluster.
-    // Then only the final output of that run is missing.
+    // An earlier run of `quorid join` may have been interrupted when the server was already a
+    // member of the cluster. Then only the final output of that run is missing.
     let started = if installed.runs() && is_ready(&installed.config()).await {
         Some(LaunchMethod::Before)
     } else if installed.config().exists() && guest.finds_member(&server).await? {
@@ -187,8 +187,8 @@ async fn join_as_server(
     })
 }
 
-/// Gets a certificate for the invited server, writes the server's files, and starts the server. Returns None if the
-/// user starts it later.
+/// Gets a certificate for the invited server, writes the server's files, and starts the server.
+/// Returns None if the user starts it later.
 async fn become_member(
     guest: &InvitedMachineClient<'_>,
     installed: &LocalServerInstallation,
@@ -214,8 +214,8 @@ async fn become_member(
         ..request
     };
     if starts_later {
-        // All files of the new server are written, so it does not matter if this message to the inviting machine is
-        // lost.
+        // All files of the new server are written, so it does not matter if this message to the
+        // inviting machine is lost.
         let _ = guest.ask(&settled).await;
         return Ok(None);
     }
@@ -268,8 +268,8 @@ fn share_floating_ip(
     started.is_ok()
 }
 
-/// Starts a server that became a member during an earlier run. The invitation may have ended, and the cluster may have no
-/// majority without this server.
+/// Starts a server that became a member during an earlier run. The invitation may have ended, and
+/// the cluster may have no majority without this server.
 async fn resume(
     installed: &LocalServerInstallation,
     starts_later: bool,
@@ -317,7 +317,8 @@ async fn join_as_admin(
         settled: true,
         ..request
     };
-    // All files of the new admin are written, so it does not matter if this message to the inviting machine is lost.
+    // All files of the new admin are written, so it does not matter if this message to the inviting
+    // machine is lost.
     let _ = guest.ask(&settled).await;
     let config = place.dir.join("client.toml");
     if out.is_json() {
@@ -334,12 +335,14 @@ async fn join_as_admin(
 struct InvitedMachineClient<'a> {
     invitation: &'a Invitation,
     client: Client,
-    /// Fields that all requests of the invited machine have in common during one run of `quorid join`.
+    /// Fields that all requests of the invited machine have in common during one run of
+    /// `quorid join`.
     run: InvitedRequest,
 }
 
 impl InvitedMachineClient<'_> {
-    /// Sends a request to the inviting command and waits for the answer. None if that command is not running.
+    /// Sends a request to the inviting command and waits for the answer. None if that command is
+    /// not running.
     async fn ask(
         &self,
         request: &InvitedRequest,
@@ -376,7 +379,8 @@ impl InvitedMachineClient<'_> {
             .any(|member| member.name == server.name && member.peer_address == server.peer_address))
     }
 
-    /// IP address of this machine on the route to the cluster. A UDP socket finds it without sending anything.
+    /// IP address of this machine on the route to the cluster. A UDP socket finds it without
+    /// sending anything.
     fn own_address(&self) -> Result<String, CommandFailure> {
         let towards = |server: &String| {
             let any = if server.starts_with('[') {
@@ -413,8 +417,8 @@ pub(crate) fn refusal(answer: &InvitedAnswer) -> Option<CommandFailure> {
     Some(CommandFailure::check_failed(Cause::Invitation, why).hint(hint))
 }
 
-/// Converts a connection error of `quorid join` to a failure. The usual hints are replaced, because options such as
-/// `--ca` do not help with an invitation.
+/// Converts a connection error of `quorid join` to a failure. The usual hints are replaced, because
+/// options such as `--ca` do not help with an invitation.
 fn connection_failure(error: Error) -> CommandFailure {
     let hint = match &error {
         Error::Tls(TlsError::Handshake {

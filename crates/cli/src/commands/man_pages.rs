@@ -37,8 +37,8 @@ pub(crate) fn run(args: &GenerateManPagesArgs, cli: Command) -> CommandResult {
 
 /// File name and text of each manual page.
 fn pages(cli: Command) -> io::Result<Vec<(String, Vec<u8>)>> {
-    // The `help` subcommands are left out: each command has `--help`, so a page such as `quorid-group-help-add` would
-    // say nothing new.
+    // The `help` subcommands are left out: each command has `--help`, so a page such as
+    // `quorid-group-help-add` would say nothing new.
     let mut cli = cli.disable_help_subcommand(true);
     cli.build();
     let mut pages = Vec::new();
@@ -85,8 +85,8 @@ fn text(command: &Command, page: &Man, above: &str) -> io::Result<Vec<u8>> {
     Ok(text)
 }
 
-/// Adds a part of the text after the options in `--help` to a manual page. A part with a heading such as `Examples:`
-/// becomes a section whose lines stay as they are.
+/// Adds a part of the text after the options in `--help` to a manual page. A part with a heading
+/// such as `Examples:` becomes a section whose lines stay as they are.
 fn add_part(part: &str, page: &mut Roff) {
     let (heading, lines) = match part.split_once(":\n") {
         Some((heading, lines)) if !heading.contains('\n') => (heading.to_uppercase(), lines),

@@ -1,4 +1,5 @@
-//! `quorid mfa`: lists and resets the second factors of users, and sets requirements for their logins.
+//! `quorid mfa`: lists and resets the second factors of users, and sets requirements for their
+//! logins.
 
 mod require;
 

@@ -1,8 +1,11 @@
-//! `quorid platform`: the steps of `quorid init`, `join` and `cluster replace` where nobody types them.
+//! `quorid platform`: the steps of `quorid init`, `join` and `cluster replace` where nobody types
+//! them.
 //!
-//! The servers start together from `initial_servers`. Their certificates come from Kubernetes Secrets or from a bucket.
+//! The servers start together from `initial_servers`. Their certificates come from Kubernetes
+//! Secrets or from a bucket.
 //!
-//! **Invariant:** every step can be repeated, and none overwrites a CA, a backup key or a data directory.
+//! **Invariant:** every step can be repeated, and none overwrites a CA, a backup key or a data
+//! directory.
 
 mod bucket;
 mod credentials;

@@ -1,4 +1,5 @@
-//! `quorid provider`: other providers, by which users and workloads log in, and the links of users to them.
+//! `quorid provider`: other providers, by which users and workloads log in, and the links of users
+//! to them.
 
 mod add;
 mod show;

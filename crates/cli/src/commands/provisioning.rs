@@ -1,4 +1,5 @@
-//! `quorid provisioning`: sends changes to apps by SCIM and webhooks, and shows how far each has come.
+//! `quorid provisioning`: sends changes to apps by SCIM and webhooks, and shows how far each has
+//! come.
 
 mod add;
 mod receipt;

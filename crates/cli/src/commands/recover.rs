@@ -1,5 +1,6 @@
-//! `quorid recover`: makes a new cluster from the data of one server, if a majority of the servers is lost for good. It
-//! can also record new addresses of all members, if they can no longer find each other.
+//! `quorid recover`: makes a new cluster from the data of one server, if a majority of the servers
+//! is lost for good. It can also record new addresses of all members, if they can no longer find
+//! each other.
 
 use std::{
     io::{self, IsTerminal as _},
@@ -142,8 +143,8 @@ fn warning(survivor: &SurvivingServerSummary) -> String {
     lines.join("\n")
 }
 
-/// Asks the user to confirm that the other servers are lost. Fails if the typed words are wrong, or if there is no
-/// terminal.
+/// Asks the user to confirm that the other servers are lost. Fails if the typed words are wrong, or
+/// if there is no terminal.
 fn confirm(is_alone: bool) -> CommandResult {
     let (words, why) = if is_alone {
         (SOLE_CONFIRMATION, "this creates a new cluster")

@@ -1,5 +1,5 @@
-//! `quorid restore` of a backup or of an old data directory: makes the data directory of the first server of a new
-//! cluster.
+//! `quorid restore` of a backup or of an old data directory: makes the data directory of the first
+//! server of a new cluster.
 
 use std::path::{Path, PathBuf};
 
@@ -32,8 +32,8 @@ pub(crate) const DRILL: &str = "this is a drill: the restored server opens no ou
 pub(crate) const LOGINS: &str =
     "sessions, access and refresh tokens, remembered devices and password reset links";
 
-/// Options for the server whose data directory is made from a backup or an old data directory. This needs no running
-/// cluster.
+/// Options for the server whose data directory is made from a backup or an old data directory. This
+/// needs no running cluster.
 #[derive(Args, Debug, Default)]
 #[command(next_help_heading = "Options for a backup")]
 pub(crate) struct TargetOptions {
@@ -70,7 +70,8 @@ pub(crate) struct SourceOptions {
 }
 
 impl TargetOptions {
-    /// Whether the options ask for the restoration of a backup, and not of a deleted account or group.
+    /// Whether the options ask for the restoration of a backup, and not of a deleted account or
+    /// group.
     pub(crate) fn are_given(&self) -> bool {
         self.server_config.is_some()
             || self.data_dir.is_some()

@@ -1,4 +1,5 @@
-//! `quorid salvage`: lists the changes that a stopped server has and the cluster lacks, and makes them again.
+//! `quorid salvage`: lists the changes that a stopped server has and the cluster lacks, and makes
+//! them again.
 
 mod net_effect;
 mod redo;
@@ -134,7 +135,8 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
         CommandResult::Ok(change.as_ref().map(change_message))
     };
     let Revision(floor) = copy.floor().or_failure(CommandFailure::input, READING)?;
-    // Revision 1 has no change. After revision 0, the cluster would not report that older changes are gone.
+    // Revision 1 has no change. After revision 0, the cluster would not report that older changes
+    // are gone.
     let floor = floor.max(1);
     let (since, mut page) = match client.list_changes(floor, 0, Read::Linearizable).await {
         Err(Error::Rejected(rejected)) if rejected.reason == Reason::ChangesGone => {
@@ -187,7 +189,8 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
     Ok(difference)
 }
 
-/// Whether two records describe the same change. A purge may have removed names and values from one of them.
+/// Whether two records describe the same change. A purge may have removed names and values from one
+/// of them.
 fn is_same(one: &Change, other: &Change) -> bool {
     (one.revision, one.time, &one.name) == (other.revision, other.time, &other.name)
 }

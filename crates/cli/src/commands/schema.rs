@@ -1,4 +1,5 @@
-//! `quorid schema`: lists the attributes that accounts and groups may have, and adds new attributes.
+//! `quorid schema`: lists the attributes that accounts and groups may have, and adds new
+//! attributes.
 
 use std::process::ExitCode;
 

@@ -18,8 +18,8 @@ Examples:
 Settings are described in docs/reference/configuration.md. A flag overrides the environment, which overrides the file.
 On SIGTERM the server shuts down gracefully: a leader first transfers its leadership.";
 
-/// Failure for invalid settings of a server. If a setting is missing and no configuration file was given, a hint names
-/// the usual configuration file.
+/// Failure for invalid settings of a server. If a setting is missing and no configuration file was
+/// given, a hint names the usual configuration file.
 pub(crate) fn refused(error: &ServerConfigError, has_file: bool) -> CommandFailure {
     let failure = CommandFailure::from(error.clone());
     if !has_file && matches!(error, ServerConfigError::Missing { .. }) {
@@ -49,8 +49,8 @@ pub(crate) fn run(args: ServeArgs) -> CommandResult {
     })
 }
 
-/// Whether systemd runs this process as a service. Only then a restart has its own exit code: scripts rely on one exit
-/// code for all faults.
+/// Whether systemd runs this process as a service. Only then a restart has its own exit code:
+/// scripts rely on one exit code for all faults.
 fn has_service_manager() -> bool {
     env::var_os("NOTIFY_SOCKET").is_some()
 }

@@ -1,4 +1,5 @@
-//! `quorid service`: manages service accounts, which programs use. `quorid user` works for them too.
+//! `quorid service`: manages service accounts, which programs use. `quorid user` works for them
+//! too.
 
 use std::process::ExitCode;
 
@@ -164,7 +165,8 @@ async fn set_disabled(
     AccountCliOutput::from(account).show(context)
 }
 
-/// Fails if the account belongs to a person, because the user has then named the wrong account for a service command.
+/// Fails if the account belongs to a person, because the user has then named the wrong account for
+/// a service command.
 async fn check_kind(args: &ServiceAccountNameArgs, read: Read, context: &Context) -> CommandResult {
     let account = context.client.get_account(&args.named(), read).await?;
     if account.kind == SERVICE {

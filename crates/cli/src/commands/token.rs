@@ -173,13 +173,15 @@ async fn revoke(args: RevokeTokensArgs, context: &Context) -> CommandResult {
     Ok(())
 }
 
-/// Parses the id of an access token. Also accepts the whole token, for users who have found one and want to revoke it.
+/// Parses the id of an access token. Also accepts the whole token, for users who have found one and
+/// want to revoke it.
 fn by_id(text: &str) -> TokenName {
     let token = PresentedToken::parse(text);
     TokenName::Id(token.map_or_else(|| text.to_owned(), |token| token.id.to_string()))
 }
 
-/// Parses the validity of an access token or a password link as people write it, such as `90d` or `12h`.
+/// Parses the validity of an access token or a password link as people write it, such as `90d` or
+/// `12h`.
 pub(crate) fn lifetime(text: &str) -> Result<Duration, String> {
     let lifetime = humantime::parse_duration(text).map_err(|_| {
         format!("`{text}` is not a duration: use a value such as 90d, 12h or 30min")
@@ -206,7 +208,8 @@ pub(crate) struct AccessTokenCliOutput {
     last_use_day: String,
 }
 
-/// JSON output for a new access token: its text, its properties, and the revision of the directory that created it.
+/// JSON output for a new access token: its text, its properties, and the revision of the directory
+/// that created it.
 #[derive(Serialize)]
 struct NewAccessTokenJson<'a> {
     token: &'a str,

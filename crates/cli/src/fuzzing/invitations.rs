@@ -1,5 +1,5 @@
-//! Fuzz target for invitations: tokens, and the sealed messages between `quorid join` and the inviting command. The
-//! first byte of an input selects what is tested.
+//! Fuzz target for invitations: tokens, and the sealed messages between `quorid join` and the
+//! inviting command. The first byte of an input selects what is tested.
 
 use std::{path::Path, sync::LazyLock};
 
@@ -136,7 +136,8 @@ fn configuration(shared: &SharedSettings) {
     }
 }
 
-/// Initial inputs for the fuzzer, one of each kind. The request has a public key as `quorid join` makes it.
+/// Initial inputs for the fuzzer, one of each kind. The request has a public key as `quorid join`
+/// makes it.
 pub fn seeds() -> Vec<Vec<u8>> {
     let folder = tempfile::tempdir().expect("a folder");
     let request = InvitedRequest {

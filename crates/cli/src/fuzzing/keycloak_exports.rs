@@ -35,7 +35,8 @@ fn survey(data: &[u8]) -> Survey {
     survey
 }
 
-/// Checks that each client and provider gets a valid username that nobody else has, and values that the servers take.
+/// Checks that each client and provider gets a valid username that nobody else has, and values that
+/// the servers take.
 fn check_realm(realm: &Realm, survey: &Survey, users: &[User]) {
     let humans = users.iter().filter(|user| user.is_user());
     let mut names: BTreeSet<_> = humans.map(|user| normal_name(&user.username)).collect();

@@ -1,5 +1,5 @@
-//! Fuzz target for the names, passwords, attributes and other texts of an account. The first byte of an input selects
-//! what is tested.
+//! Fuzz target for the names, passwords, attributes and other texts of an account. The first byte
+//! of an input selects what is tested.
 
 use std::{fmt::Debug, str::FromStr};
 
@@ -38,7 +38,8 @@ pub fn check(data: &[u8]) {
     }
 }
 
-/// Checks the format of an API token that is accepted: its checksum is right, so a server has made it.
+/// Checks the format of an API token that is accepted: its checksum is right, so a server has made
+/// it.
 fn token(text: &str) {
     if let Some(token) = PresentedToken::parse(text) {
         assert_eq!(text.len(), 72);
@@ -124,7 +125,8 @@ fn as_given<T, E: ToString>(
     }
 }
 
-/// Checks that a UUID of an object or a request has only one spelling, apart from upper and lower case.
+/// Checks that a UUID of an object or a request has only one spelling, apart from upper and lower
+/// case.
 fn id<T: FromStr<Err: ToString> + ToString + Debug + PartialEq>(text: &str) {
     match text.parse::<T>() {
         Err(error) => assert_ne!(error.to_string(), ""),

@@ -1,5 +1,5 @@
-//! Fuzz target for the files that admins write and the options that users type. The first byte of an input selects
-//! what is tested.
+//! Fuzz target for the files that admins write and the options that users type. The first byte of
+//! an input selects what is tested.
 
 use std::path::{Path, PathBuf};
 
@@ -138,7 +138,8 @@ fn option(text: &str) {
     assert_endpoint(text);
 }
 
-/// Checks that an accepted metadata document names its own URL, has no secret, and gives only valid redirect URIs.
+/// Checks that an accepted metadata document names its own URL, has no secret, and gives only valid
+/// redirect URIs.
 fn metadata_document(bytes: &[u8]) {
     let Ok(text) = read_text(bytes) else {
         return;

@@ -1,5 +1,5 @@
-//! Fuzz target for servers' answers, which the client library decodes and the command line shows. The first byte of an
-//! input selects the kind of answer.
+//! Fuzz target for servers' answers, which the client library decodes and the command line shows.
+//! The first byte of an input selects the kind of answer.
 
 use std::path::Path;
 
@@ -23,7 +23,8 @@ use crate::{
     },
 };
 
-/// Checks that no answer of a server makes the client panic or sends control characters to the terminal.
+/// Checks that no answer of a server makes the client panic or sends control characters to the
+/// terminal.
 pub fn check(data: &[u8]) {
     let Some((kind, bytes)) = data.split_first() else {
         return;

@@ -1,4 +1,5 @@
-//! Parses command-line options of the form `attribute=value`, which set attributes of accounts and groups.
+//! Parses command-line options of the form `attribute=value`, which set attributes of accounts and
+//! groups.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +13,8 @@ pub(crate) struct AttributeAssignment {
     pub(crate) value: String,
 }
 
-/// Splits `attribute=value` into the name and the value of an attribute. Only the servers check whether the value is
-/// valid.
+/// Splits `attribute=value` into the name and the value of an attribute. Only the servers check
+/// whether the value is valid.
 pub(crate) fn assignment(text: &str) -> Result<AttributeAssignment, String> {
     let (name, value) = text
         .split_once('=')
@@ -24,8 +25,8 @@ pub(crate) fn assignment(text: &str) -> Result<AttributeAssignment, String> {
     })
 }
 
-/// Parses the name of an attribute and replaces hyphens by underscores. Only the servers check whether the attribute
-/// exists, because admins can add custom attributes to the schema.
+/// Parses the name of an attribute and replaces hyphens by underscores. Only the servers check
+/// whether the attribute exists, because admins can add custom attributes to the schema.
 pub(crate) fn attribute_name(text: &str) -> Result<String, String> {
     let text = text.trim();
     match text {
@@ -34,8 +35,8 @@ pub(crate) fn attribute_name(text: &str) -> Result<String, String> {
     }
 }
 
-/// Whether a command-line argument looks like `attribute=value`, such as `mail=ana@example.org`, and not like a
-/// user's name.
+/// Whether a command-line argument looks like `attribute=value`, such as `mail=ana@example.org`,
+/// and not like a user's name.
 pub(crate) fn looks_like_assignment(text: &str) -> bool {
     let name = text.split_once('=').map_or("", |(name, _)| name);
     let is_of_name =
@@ -86,8 +87,8 @@ pub(crate) struct AttributeChangeCliOptions {
 }
 
 impl AttributeChangeCliOptions {
-    /// Returns the attribute edits in the order in which they take effect: clear, replace, add, remove, then assign a
-    /// POSIX number.
+    /// Returns the attribute edits in the order in which they take effect: clear, replace, add,
+    /// remove, then assign a POSIX number.
     pub(crate) fn edits(self) -> Vec<AttributeEdit> {
         let mut set = BTreeMap::<String, Vec<String>>::new();
         for AttributeAssignment { attribute, value } in self.set {

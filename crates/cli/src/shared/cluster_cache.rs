@@ -1,5 +1,5 @@
-//! Cache in which client commands store the addresses of a cluster's servers and the highest revision that they have
-//! seen.
+//! Cache in which client commands store the addresses of a cluster's servers and the highest
+//! revision that they have seen.
 //!
 //! The cache files may be deleted at any time. Errors of reading or writing them are only logged.
 
@@ -15,8 +15,8 @@ use quorid_api::Endpoint;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-/// Maximum number of server addresses in the client's cache: more than a cluster has, and few enough to try all of
-/// them.
+/// Maximum number of server addresses in the client's cache: more than a cluster has, and few
+/// enough to try all of them.
 const SERVERS_MAX: usize = 64;
 /// Maximum size of the client's cache file in bytes. A larger file was not written by this program.
 const BYTES_MAX: u64 = 64 * 1024;
@@ -36,8 +36,8 @@ struct CacheEntry {
 }
 
 impl ClientClusterCacheFile {
-    /// Loads the cache file of the cluster with these servers and this certificate authority. Another CA means
-    /// another cluster, even at the same addresses.
+    /// Loads the cache file of the cluster with these servers and this certificate authority.
+    /// Another CA means another cluster, even at the same addresses.
     pub(crate) fn load(cache_dir: Option<PathBuf>, servers: &[String], ca: &[u8]) -> Self {
         let Some(dir) = cache_dir else {
             return Self::default();
@@ -118,7 +118,8 @@ fn read(path: &Path) -> io::Result<CacheEntry> {
     Ok(serde_json::from_slice(&fs::read(path)?)?)
 }
 
-/// Writes the client's cache file atomically. If two processes write it at the same time, the last one wins.
+/// Writes the client's cache file atomically. If two processes write it at the same time, the last
+/// one wins.
 fn write(path: &Path, content: &CacheEntry) -> io::Result<()> {
     let dir = path.parent().expect("the file is in a directory");
     fs::create_dir_all(dir)?;

@@ -1,5 +1,5 @@
-//! Confirmation of commands that cannot be undone: they stop a server for good, log everybody out, or prevent a
-//! downgrade.
+//! Confirmation of commands that cannot be undone: they stop a server for good, log everybody out,
+//! or prevent a downgrade.
 
 use clap::Args;
 use quorid_api::Error;
@@ -20,7 +20,8 @@ pub(crate) struct ConfirmationOption {
 }
 
 impl ConfirmationOption {
-    /// Asks at the terminal, unless `--yes` is given. `consequence` is a clause that says what the command does.
+    /// Asks at the terminal, unless `--yes` is given. `consequence` is a clause that says what the
+    /// command does.
     ///
     /// Without a terminal it fails.
     pub(crate) async fn require(&self, consequence: &str, context: &Context) -> CommandResult {

@@ -36,8 +36,8 @@ enum ReadConsistencyCliValue {
 }
 
 impl ConsistencyOptions {
-    /// Returns the consistency for the reads of a command. If they need a minimum revision, all later requests of the
-    /// client need that revision too.
+    /// Returns the consistency for the reads of a command. If they need a minimum revision, all
+    /// later requests of the client need that revision too.
     pub(crate) fn read(&self, context: &Context) -> CommandResult<Read> {
         let read = self.level(context.kept_revision())?;
         if let Read::AtLeast(revision) = read {

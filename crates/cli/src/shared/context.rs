@@ -71,8 +71,8 @@ impl Context {
         Ok(own.map(|stored| stored.login_name))
     }
 
-    /// Reads the certificate files, asks for a password if one is needed, and creates the client. Does not connect to
-    /// the cluster yet.
+    /// Reads the certificate files, asks for a password if one is needed, and creates the client.
+    /// Does not connect to the cluster yet.
     pub(crate) fn open(settings: &ResolvedCliClientSettings) -> CommandResult<Self> {
         if settings.servers.is_empty() {
             let why = "no server configured";
@@ -129,7 +129,8 @@ impl Context {
         }
     }
 
-    /// Says who would gain and lose access by the draft. Standard output stays as scripts expect it.
+    /// Says who would gain and lose access by the draft. Standard output stays as scripts expect
+    /// it.
     pub(crate) async fn show_effects(&self) {
         if self.out.is_json() {
             return;
@@ -150,7 +151,8 @@ impl Context {
         ));
     }
 
-    /// Prints the result of a change: `text`, or as JSON the name under the key `action`, and the revision.
+    /// Prints the result of a change: `text`, or as JSON the name under the key `action`, and the
+    /// revision.
     pub(crate) fn report(&self, action: &str, name: &str, text: String) -> CommandResult {
         let json = json!({ action: name, "revision": self.client.session_revision() });
         self.out.result(&json, text)
@@ -183,7 +185,8 @@ impl Context {
         self.known
     }
 
-    /// Directory in which the private key of the cluster's CA is expected: the directory of its certificate.
+    /// Directory in which the private key of the cluster's CA is expected: the directory of its
+    /// certificate.
     pub(crate) fn ca_dir(&self) -> &Path {
         dir_of(&self.ca)
     }
@@ -198,11 +201,13 @@ impl Context {
         self.kept.revision()
     }
 
-    /// Stores the addresses of the known servers and the highest revision for the next run of the program.
+    /// Stores the addresses of the known servers and the highest revision for the next run of the
+    /// program.
     pub(crate) fn close(self) {
         let revision = self.kept.revision().max(self.client.session_revision());
         if revision == 0 {
-            // No server has answered, so the given server addresses may be mistyped and are not stored.
+            // No server has answered, so the given server addresses may be mistyped and are not
+            // stored.
             return;
         }
         self.kept.store(self.client.known_servers(), revision);

@@ -1,4 +1,5 @@
-//! Output destinations of commands: a file that appears when it is complete, a device or a pipe, or standard output.
+//! Output destinations of commands: a file that appears when it is complete, a device or a pipe, or
+//! standard output.
 
 use std::{
     fs::{self, File, OpenOptions},
@@ -27,15 +28,17 @@ const STANDARD: &str = "-";
 pub(crate) enum CliOutputDestination {
     /// The output is written to standard output.
     Stdout(BufWriter<io::Stdout>),
-    /// A regular output file. It has a temporary name until it is complete, and is removed if the command fails before.
+    /// A regular output file. It has a temporary name until it is complete, and is removed if the
+    /// command fails before.
     File(AtomicFileWriter),
     /// A device or a pipe as output, which is written to directly and never replaced.
     Special(PathBuf, BufWriter<File>),
 }
 
 impl CliOutputDestination {
-    /// Opens the file, device or pipe at `path`; standard output if the path is None or `-`. With `replace`, an
-    /// existing regular file is replaced when the output is complete; otherwise it is an error.
+    /// Opens the file, device or pipe at `path`; standard output if the path is None or `-`. With
+    /// `replace`, an existing regular file is replaced when the output is complete; otherwise it is
+    /// an error.
     pub(crate) async fn open(path: Option<&Path>, replace: bool) -> Result<Self, CommandFailure> {
         let Some(path) = path.filter(|path| *path != Path::new(STANDARD)) else {
             return Ok(Self::Stdout(BufWriter::new(io::stdout())));
@@ -47,12 +50,12 @@ impl CliOutputDestination {
         }
     }
 
-    /// Opens a device or a pipe for output. Opening a pipe blocks until another process reads it, so it runs in a
-    /// separate thread and Ctrl-C still ends the command.
+    /// Opens a device or a pipe for output. Opening a pipe blocks until another process reads it,
+    /// so it runs in a separate thread and Ctrl-C still ends the command.
     async fn special(path: PathBuf) -> Result<Self, CommandFailure> {
         let to = path.clone();
-        // The output is appended, because a path such as /dev/stderr may stand for another program's open file, which
-        // already has content.
+        // The output is appended, because a path such as /dev/stderr may stand for another
+        // program's open file, which already has content.
         let opened = spawn_blocking(move || OpenOptions::new().append(true).open(to));
         let opened = opened
             .await
@@ -69,7 +72,8 @@ impl CliOutputDestination {
         written.map_err(|error| not_written(self.path(), error))
     }
 
-    /// Completes the output; a regular file gets its final name. Returns the path, or None for standard output.
+    /// Completes the output; a regular file gets its final name. Returns the path, or None for
+    /// standard output.
     pub(crate) fn finish(mut self) -> Result<Option<PathBuf>, CommandFailure> {
         let path = self.path().map(Path::to_owned);
         let finished = match self {
@@ -107,8 +111,9 @@ impl Write for CliOutputDestination {
     }
 }
 
-/// Fails if writing the output would overwrite the input: if both are the same file, also under different names, or if
-/// the input is the temporary file of the output. `option` is the name of the output's option, for the error message.
+/// Fails if writing the output would overwrite the input: if both are the same file, also under
+/// different names, or if the input is the temporary file of the output. `option` is the name of
+/// the output's option, for the error message.
 pub(crate) fn check_not_overwritten(
     input: &Path,
     output: &Path,
@@ -124,8 +129,9 @@ pub(crate) fn check_not_overwritten(
     Err(CommandFailure::usage(why).hint(format!("{option} with another name")))
 }
 
-/// Returns the device and inode of a file or a pipe, to detect a command whose output would overwrite its input. None
-/// for a character device, such as a terminal or /dev/null, because it can be input and output at once.
+/// Returns the device and inode of a file or a pipe, to detect a command whose output would
+/// overwrite its input. None for a character device, such as a terminal or /dev/null, because it
+/// can be input and output at once.
 fn identity(path: &Path, standard: impl AsFd) -> Option<(u64, u64)> {
     let found = if path == Path::new(STANDARD) {
         let standard: OwnedFd = standard.as_fd().try_clone_to_owned().ok()?;
@@ -133,8 +139,8 @@ fn identity(path: &Path, standard: impl AsFd) -> Option<(u64, u64)> {
     } else {
         fs::metadata(path)
     };
-    // A file that does not exist cannot be the same as another file. A file that cannot be read is refused when it is
-    // opened.
+    // A file that does not exist cannot be the same as another file. A file that cannot be read is
+    // refused when it is opened.
     let found = found.ok()?;
     (!found.file_type().is_char_device()).then(|| (found.dev(), found.ino()))
 }

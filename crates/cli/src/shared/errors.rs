@@ -76,7 +76,8 @@ pub(crate) struct CommandFailure {
     metadata: BTreeMap<String, String>,
     /// Whether a change may have been made although the command failed.
     outcome_unknown: bool,
-    /// Whether no error message is shown, because the user caused the failure: by Ctrl-C, or by closing the pipe.
+    /// Whether no error message is shown, because the user caused the failure: by Ctrl-C, or by
+    /// closing the pipe.
     pub(crate) quiet: bool,
 }
 
@@ -109,8 +110,8 @@ impl CommandFailure {
         Self::new(CliExitCode::Usage, Cause::Input, message)
     }
 
-    /// A failure to write a file. If the path is wrong or the user has no permission to write there, it counts as wrong
-    /// usage.
+    /// A failure to write a file. If the path is wrong or the user has no permission to write
+    /// there, it counts as wrong usage.
     pub(crate) fn write_failed(message: impl Into<String>, error: &io::Error) -> Self {
         use io::ErrorKind::{NotADirectory, NotFound, PermissionDenied, ReadOnlyFilesystem};
         let kind = error.kind();
@@ -124,7 +125,8 @@ impl CommandFailure {
         }
     }
 
-    /// A failure of a command that did only a part of its work, such as an import with rejected lines.
+    /// A failure of a command that did only a part of its work, such as an import with rejected
+    /// lines.
     pub(crate) fn partly_done(cause: Cause, message: impl Into<String>) -> Self {
         Self::new(CliExitCode::PartlyDone, cause, message)
     }
@@ -160,7 +162,8 @@ impl CommandFailure {
         Self::new(CliExitCode::Interrupted, cause, "interrupted")
     }
 
-    /// A failure to write because the process that reads standard output has ended. No message is shown for it.
+    /// A failure to write because the process that reads standard output has ended. No message is
+    /// shown for it.
     pub(crate) fn closed_pipe() -> Self {
         let cause = Cause::ClosedPipe;
         Self::new(CliExitCode::ClosedPipe, cause, "output closed")
@@ -182,7 +185,8 @@ impl CommandFailure {
         matches!(self.exit, CliExitCode::Rejected | CliExitCode::NotFound)
     }
 
-    /// Puts a description of the work that was completed before the failure in front of the error message.
+    /// Puts a description of the work that was completed before the failure in front of the error
+    /// message.
     pub(crate) fn after(mut self, done: &str) -> Self {
         self.message = format!("{done}: {}", self.message);
         // After Ctrl-C, show the error message, so that the user learns which work was completed.
@@ -204,8 +208,8 @@ impl CommandFailure {
         })
     }
 
-    /// The failure as text for people: the error message, then further lines and the hints, indented. Control
-    /// characters are escaped.
+    /// The failure as text for people: the error message, then further lines and the hints,
+    /// indented. Control characters are escaped.
     pub(crate) fn to_text(&self) -> String {
         let mut lines: Vec<_> = self.message.lines().map(escape).collect();
         let hints = self.hints.iter();
@@ -402,7 +406,8 @@ fn exit_of(code: Code, reason: &Reason) -> CliExitCode {
         Code::Unavailable | Code::ResourceExhausted | Code::DeadlineExceeded => {
             CliExitCode::Unavailable
         }
-        // Another change of the cluster's membership is in progress, so the same command may succeed later.
+        // Another change of the cluster's membership is in progress, so the same command may
+        // succeed later.
         Code::Aborted if *reason == Reason::ChangeInProgress => CliExitCode::Unavailable,
         Code::InvalidArgument
         | Code::AlreadyExists

@@ -35,8 +35,8 @@ const SYSTEM_DATA_DIR: &str = "/var/lib/quorid";
 /// The places that the systemd unit lets the server write, beside its data.
 const SYSTEM_BACKUP_DIR: &str = "/var/backups/quorid";
 const SYSTEM_AUDIT_LOG: &str = "/var/log/quorid/audit.log";
-/// File in the server's configuration directory that exists while the server joins a cluster. It contains the id of the
-/// invitation.
+/// File in the server's configuration directory that exists while the server joins a cluster. It
+/// contains the id of the invitation.
 const JOINING: &str = "joining";
 
 /// Headings in the help of `quorid init` and `quorid join`.
@@ -71,7 +71,8 @@ pub(crate) struct ServerInstallOptions {
     pub(crate) force: bool,
     #[command(flatten)]
     pub(crate) files: GivenFiles,
-    /// Whether the server runs only during the command: as the same user, and with its log on stderr.
+    /// Whether the server runs only during the command: as the same user, and with its log on
+    /// stderr.
     #[arg(skip)]
     pub(crate) is_temporary: bool,
 }
@@ -80,7 +81,8 @@ pub(crate) struct ServerInstallOptions {
 pub(crate) struct LocalServerInstallation {
     place: ServerInstallOptions,
     name: String,
-    /// User of the operating system that the server runs as. None for the user who runs this command.
+    /// User of the operating system that the server runs as. None for the user who runs this
+    /// command.
     user: Option<UnixUser>,
     /// Whether an earlier, interrupted run of `quorid join` has started the server.
     runs: bool,
@@ -88,8 +90,8 @@ pub(crate) struct LocalServerInstallation {
 }
 
 impl LocalServerInstallation {
-    /// Creates the directories of a new server. Fails if this machine already has a server. An interrupted `quorid
-    /// join` can be continued with the same invitation.
+    /// Creates the directories of a new server. Fails if this machine already has a server. An
+    /// interrupted `quorid join` can be continued with the same invitation.
     pub(crate) fn begin(
         place: &ServerInstallOptions,
         name: &str,
@@ -137,8 +139,8 @@ impl LocalServerInstallation {
         Ok(made)
     }
 
-    /// Marks the server's installation as complete: the server is a member of the cluster, or the user will start it
-    /// later.
+    /// Marks the server's installation as complete: the server is a member of the cluster, or the
+    /// user will start it later.
     pub(crate) fn finish(&self) -> CommandResult {
         remove(&self.place.dir.join(JOINING))
     }
@@ -179,8 +181,8 @@ impl LocalServerInstallation {
         })
     }
 
-    /// Lets the server read a file that belongs to root, by giving the file to the group of the server's operating
-    /// system user.
+    /// Lets the server read a file that belongs to root, by giving the file to the group of the
+    /// server's operating system user.
     fn give_group(&self, path: &Path) -> CommandResult {
         let Some(user) = &self.user else {
             return Ok(());
@@ -236,7 +238,8 @@ impl LocalServerInstallation {
         CertPaths::named(&self.tls_dir(), &self.name)
     }
 
-    /// Name and addresses of the installed server, if clients and other servers reach this machine at `host`.
+    /// Name and addresses of the installed server, if clients and other servers reach this machine
+    /// at `host`.
     pub(crate) fn server(&self, host: &str) -> NamedServer {
         let at = |port| {
             if host.contains(':') {
@@ -252,8 +255,8 @@ impl LocalServerInstallation {
         }
     }
 
-    /// Writes the server's certificates and then its configuration file. If the configuration file exists, the
-    /// certificates do too.
+    /// Writes the server's certificates and then its configuration file. If the configuration file
+    /// exists, the certificates do too.
     pub(crate) fn write(
         &self,
         certificate: &str,
@@ -324,7 +327,8 @@ impl ServerInstallOptions {
         Ok(())
     }
 
-    /// Removes the private key of an earlier server, which other users may know, and then the server's configuration.
+    /// Removes the private key of an earlier server, which other users may know, and then the
+    /// server's configuration.
     fn remove_old_server(&self, name: &str) -> CommandResult {
         let config = self.dir.join("quorid.toml");
         if !config.exists() {

@@ -21,8 +21,8 @@ pub(crate) struct CliOutputOptions {
     pub(crate) verbose: u8,
 }
 
-/// Options that select the cluster and the user. They override environment variables, which override the client's
-/// configuration file.
+/// Options that select the cluster and the user. They override environment variables, which
+/// override the client's configuration file.
 #[derive(Args, Clone, Debug, Default)]
 #[command(next_help_heading = "Client options")]
 pub(crate) struct ConnectionOptions {
@@ -61,8 +61,8 @@ pub(crate) struct ConnectionOptions {
 }
 
 impl ConnectionOptions {
-    /// Adds the options that were given before the command's name, in `outer`, to those that were given after it. An
-    /// option that was given in both places keeps its value from `self`.
+    /// Adds the options that were given before the command's name, in `outer`, to those that were
+    /// given after it. An option that was given in both places keeps its value from `self`.
     pub(crate) fn over(self, outer: Self) -> Self {
         Self {
             servers: if self.servers.is_empty() {

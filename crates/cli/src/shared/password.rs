@@ -16,7 +16,8 @@ use crate::shared::{
     terminal::CliOutputWriter,
 };
 
-/// Maximum number of bytes that the program reads for a password. The limit of the servers is lower.
+/// Maximum number of bytes that the program reads for a password. The limit of the servers is
+/// lower.
 const BYTES_MAX: u64 = 64 * 1024;
 
 /// Options for the password of an account.
@@ -101,7 +102,8 @@ fn source(
 pub(crate) struct PasswordPrompt<'a> {
     /// Text of the password prompt, before the cursor.
     pub(crate) text: &'a str,
-    /// Whether the password must be typed twice, as for a new password. A typing error in it would lock its owner out.
+    /// Whether the password must be typed twice, as for a new password. A typing error in it would
+    /// lock its owner out.
     pub(crate) twice: bool,
     /// Name of the command-line option for this password, such as `--new-password`.
     pub(crate) option: &'a str,
@@ -135,8 +137,8 @@ pub(crate) fn read(
     }
 }
 
-/// Asks for a password on the terminal, without echo. `others` are the options that work without a terminal, for the
-/// hint of a failure.
+/// Asks for a password on the terminal, without echo. `others` are the options that work without a
+/// terminal, for the hint of a failure.
 pub(crate) fn ask(text: &str, others: &str) -> Result<Password, CommandFailure> {
     match rpassword::prompt_password(text) {
         Ok(password) => not_empty(password, "the terminal"),
@@ -184,8 +186,8 @@ pub(crate) fn from_line(input: &mut impl BufRead) -> Result<Password, CommandFai
     not_empty(bare_secret(&line).to_owned(), "standard input")
 }
 
-/// Removes what editors and shells put around a secret: a byte order mark and line ends. A token also loses white space,
-/// which may be a part of a password.
+/// Removes what editors and shells put around a secret: a byte order mark and line ends. A token
+/// also loses white space, which may be a part of a password.
 fn bare_secret(text: &str) -> &str {
     let text = text
         .trim_start_matches('\u{feff}')

@@ -22,9 +22,11 @@ use crate::shared::{
 pub(crate) struct AccountCliOutput {
     login_name: String,
     real_name: String,
-    /// Values of each attribute except the username and the full name, by the name of the attribute.
+    /// Values of each attribute except the username and the full name, by the name of the
+    /// attribute.
     attributes: BTreeMap<String, Vec<String>>,
-    /// Usernames of the accounts to which this account's attributes refer. Text output has them in place of ids.
+    /// Usernames of the accounts to which this account's attributes refer. Text output has them in
+    /// place of ids.
     #[serde(skip)]
     referenced: Vec<ReferencedAccount>,
     /// Accounts that created the account and last changed it.
@@ -112,8 +114,8 @@ impl AccountCliOutput {
         in_export_order(schema, |attribute| &*attribute.name, servers)
     }
 
-    /// Values of the account for the columns of an export, [`Self::columns`]. Several values of an attribute are lines
-    /// of one field.
+    /// Values of the account for the columns of an export, [`Self::columns`]. Several values of an
+    /// attribute are lines of one field.
     pub(crate) fn values(&self, schema: &Schema) -> Vec<String> {
         let cell = |attribute: &SchemaAttribute| match attribute.number {
             LOGIN_NAME => self.login_name.clone(),
@@ -138,7 +140,8 @@ impl AccountCliOutput {
         in_export_order(schema, cell, servers.map(str::to_owned))
     }
 
-    /// Prints the account as a block of text, or as one JSON object with the revision of the directory.
+    /// Prints the account as a block of text, or as one JSON object with the revision of the
+    /// directory.
     pub(crate) fn show(&self, context: &Context) -> CommandResult {
         context.show(self, self.to_text())
     }
@@ -229,7 +232,8 @@ pub(crate) fn now_ms() -> u64 {
 pub(crate) struct Fields(Vec<(String, String)>);
 
 impl Fields {
-    /// Adds a row, unless the value is empty, such as the id that a new object would have in a dry run.
+    /// Adds a row, unless the value is empty, such as the id that a new object would have in a dry
+    /// run.
     pub(crate) fn push(&mut self, name: &str, value: &str) {
         if !value.is_empty() {
             self.0.push((name.to_owned(), value.to_owned()));
@@ -243,8 +247,8 @@ impl Fields {
         }
     }
 
-    /// Adds the creation and the last change of an account or group to the printed record: when, by whom and from which
-    /// address. Servers leave out details that the client has no right to see.
+    /// Adds the creation and the last change of an account or group to the printed record: when, by
+    /// whom and from which address. Servers leave out details that the client has no right to see.
     pub(crate) fn stamps(&mut self, stamps: [[&String; 3]; 2], actors: &[ReferencedAccount]) {
         for (name, [time, actor, address]) in ["created", "changed"].iter().zip(stamps) {
             let account = actors.iter().find(|account| actor.ends_with(&account.id));
@@ -256,8 +260,9 @@ impl Fields {
         }
     }
 
-    /// Adds the attributes of an account or group to the printed record, in the order of the schema, then those that
-    /// only a newer server knows. References to accounts are shown as usernames, if these are known.
+    /// Adds the attributes of an account or group to the printed record, in the order of the
+    /// schema, then those that only a newer server knows. References to accounts are shown as
+    /// usernames, if these are known.
     pub(crate) fn attributes(
         &mut self,
         attributes: &BTreeMap<String, Vec<String>>,

@@ -23,7 +23,8 @@ use super::{
     terminal::{CliOutputWriter, ColorMode},
 };
 
-/// Arguments of a command that sends requests to a cluster, with the options that all such commands share.
+/// Arguments of a command that sends requests to a cluster, with the options that all such commands
+/// share.
 #[derive(Args, Debug)]
 pub(crate) struct ClientArgs<A: Args> {
     #[command(flatten)]
@@ -45,8 +46,9 @@ pub(crate) struct OfflineCommandArgs<A: Args> {
 #[derive(Args, Debug)]
 pub(crate) struct NoArgs {}
 
-/// Reads the client's settings, runs a client command until it ends or is interrupted, and stores the server addresses
-/// that the client has learned. `outer` are the options before the command's name.
+/// Reads the client's settings, runs a client command until it ends or is interrupted, and stores
+/// the server addresses that the client has learned. `outer` are the options before the command's
+/// name.
 pub(crate) fn client<A: Args + 'static>(
     outer: ConnectionOptions,
     command: ClientArgs<A>,
@@ -57,7 +59,8 @@ pub(crate) fn client<A: Args + 'static>(
     run_client(options.over(outer), command)
 }
 
-/// A command without its type, so that the runtime around it is compiled once and not for each command.
+/// A command without its type, so that the runtime around it is compiled once and not for each
+/// command.
 type BoxedCommand = Box<dyn FnOnce(&Context) -> LocalBoxFuture<'_, CommandResult>>;
 
 fn run_client(options: ConnectionOptions, command: BoxedCommand) -> ExitCode {
@@ -87,7 +90,8 @@ fn run_client(options: ConnectionOptions, command: BoxedCommand) -> ExitCode {
             result
         };
         let result = tokio::select! {
-            // The command is polled before the Ctrl-C handler, because it may handle an interruption itself.
+            // The command is polled before the Ctrl-C handler, because it may handle an
+            // interruption itself.
             biased;
             result = work => result,
             () = interrupted() => Err(CommandFailure::interrupted()),
@@ -146,7 +150,8 @@ pub(crate) fn ended(out: CliOutputWriter, result: Result<(), CommandFailure>) ->
     }
 }
 
-/// Logs to standard error: Quorid's own messages at the level of `-v`, and only warnings of other libraries.
+/// Logs to standard error: Quorid's own messages at the level of `-v`, and only warnings of other
+/// libraries.
 fn log_to_stderr(verbose: u8, color: ColorMode) {
     let level = match verbose {
         0 => LevelFilter::WARN,

@@ -1,5 +1,5 @@
-//! Settings of a client command. Command-line options override the environment, which overrides the client's
-//! configuration file.
+//! Settings of a client command. Command-line options override the environment, which overrides the
+//! client's configuration file.
 
 use std::{
     cmp::Ordering,
@@ -23,7 +23,8 @@ use crate::shared::{
 /// Function that returns the value of an environment variable. Tests pass their own function.
 pub(crate) type EnvironmentVariableLookup<'a> = &'a dyn Fn(&str) -> Option<OsString>;
 
-/// Settings of a client command, combined from the options, the environment and the configuration file.
+/// Settings of a client command, combined from the options, the environment and the configuration
+/// file.
 #[derive(Clone, Debug)]
 pub(crate) struct ResolvedCliClientSettings {
     pub(crate) servers: Vec<String>,
@@ -49,7 +50,8 @@ pub(crate) enum CliLoginPasswordSource {
     Known(Password),
 }
 
-/// Content of the client's configuration file. Relative paths in it are relative to the file's directory.
+/// Content of the client's configuration file. Relative paths in it are relative to the file's
+/// directory.
 #[derive(Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ClientConfigFile {
@@ -65,8 +67,8 @@ pub(crate) struct ClientConfigFile {
     color: Option<ColorMode>,
 }
 
-/// Server addresses in the client's configuration file: a list such as `servers = ["10.0.0.1:7400", "10.0.0.2:7400"]`,
-/// or one text.
+/// Server addresses in the client's configuration file: a list such as
+/// `servers = ["10.0.0.1:7400", "10.0.0.2:7400"]`, or one text.
 #[derive(Debug, Deserialize)]
 #[serde(untagged, expecting = "server addresses, such as [\"10.0.0.1:7400\"]")]
 enum ServerList {
@@ -74,8 +76,8 @@ enum ServerList {
     Several(Vec<String>),
 }
 
-/// Duration in the client's configuration file: a text such as `timeout = "500ms"`, or a number of seconds such as
-/// `timeout = 10`.
+/// Duration in the client's configuration file: a text such as `timeout = "500ms"`, or a number of
+/// seconds such as `timeout = 10`.
 #[derive(Debug, Deserialize)]
 #[serde(untagged, expecting = "a duration, such as \"10s\"")]
 enum ConfigFileDuration {
@@ -163,7 +165,8 @@ impl ResolvedCliClientSettings {
             verbose: options.display.verbose,
             config,
         };
-        // The client authenticates with the credentials that were configured with higher precedence.
+        // The client authenticates with the credentials that were configured with higher
+        // precedence.
         match order {
             Some(Ordering::Less) => (settings.cert, settings.key) = (None, None),
             Some(Ordering::Greater) => settings.user = None,
@@ -173,8 +176,9 @@ impl ResolvedCliClientSettings {
     }
 }
 
-/// Compares the precedence of the sources of the account and of the certificate: options, then environment, then file.
-/// `Less` means that the account's source comes first. None unless both are configured.
+/// Compares the precedence of the sources of the account and of the certificate: options, then
+/// environment, then file. `Less` means that the account's source comes first. None unless both are
+/// configured.
 fn user_before_certificate(
     options: &ConnectionOptions,
     env: &EnvironmentVariables<'_>,

@@ -80,7 +80,8 @@ impl CliOutputWriter {
         }
     }
 
-    /// Prints a line of text to standard output. Control characters in `text` must have been escaped before.
+    /// Prints a line of text to standard output. Control characters in `text` must have been
+    /// escaped before.
     pub(crate) fn line(self, text: impl AsRef<str>) -> CommandResult {
         Ok(self.screen().line(text)?)
     }
@@ -127,8 +128,8 @@ impl CliOutputWriter {
         self.line(TextTable::from_items(&items, columns).to_string())
     }
 
-    /// Prints one of several records: as one line of JSON, or else as its `text`, with an empty line between two
-    /// records.
+    /// Prints one of several records: as one line of JSON, or else as its `text`, with an empty
+    /// line between two records.
     pub(crate) fn record<T: Serialize>(
         self,
         is_first: bool,
@@ -194,7 +195,8 @@ pub(crate) fn ask_yes_no(question: &str) -> bool {
     answer.is_some_and(|answer| ["y", "yes"].contains(&answer.to_lowercase().as_str()))
 }
 
-/// Like [`ask_yes_no`], but waits for the answer on another thread, so that Ctrl-C still ends the command.
+/// Like [`ask_yes_no`], but waits for the answer on another thread, so that Ctrl-C still ends the
+/// command.
 pub(crate) async fn ask_interruptibly(question: String) -> CommandResult<bool> {
     let answer = spawn_blocking(move || ask_yes_no(&question)).await;
     answer.or_failure(CommandFailure::fault, "asking")

@@ -1,5 +1,5 @@
-//! Checks every `quorid ...` command in the documentation against the program's command line: commands in code blocks
-//! and commands in sentences.
+//! Checks every `quorid ...` command in the documentation against the program's command line:
+//! commands in code blocks and commands in sentences.
 
 use std::{
     fs,
@@ -77,7 +77,8 @@ fn pages() -> Vec<PathBuf> {
     pages
 }
 
-/// Returns all `quorid` commands in a documentation page, each up to the end of its line or code span.
+/// Returns all `quorid` commands in a documentation page, each up to the end of its line or code
+/// span.
 fn commands(page: &str) -> impl Iterator<Item = String> {
     let page = page.replace("\\\n", "\n\\\n");
     let mut codes = Vec::new();
@@ -116,12 +117,13 @@ fn commands(page: &str) -> impl Iterator<Item = String> {
     })
 }
 
-/// Returns whether the word `quorid` at this position of a command line is the program, and not a user, a service or a
-/// file.
+/// Returns whether the word `quorid` at this position of a command line is the program, and not a
+/// user, a service or a file.
 fn runs(code: &str, at: usize) -> bool {
     let before = &code[..at];
     let is_word = before.is_empty() || before.ends_with([' ', '(']);
-    // After an option or a file mode, `quorid` is the owner of a file: `install -o quorid`, `create 0640 quorid`.
+    // After an option or a file mode, `quorid` is the owner of a file: `install -o quorid`,
+    // `create 0640 quorid`.
     let last = before.split_whitespace().next_back().unwrap_or_default();
     let is_owner =
         last.starts_with('-') || last.chars().all(|c| c.is_ascii_digit()) && !last.is_empty();
@@ -131,8 +133,8 @@ fn runs(code: &str, at: usize) -> bool {
     is_word && !is_owner && next.is_some_and(is_command)
 }
 
-/// Returns an error if `quorid` does not accept the command. If the command has placeholders, only the names of
-/// subcommands and options are checked.
+/// Returns an error if `quorid` does not accept the command. If the command has placeholders, only
+/// the names of subcommands and options are checked.
 fn check(cli: &mut clap::Command, command: &str) -> Result<(), String> {
     let is_placeholder = |word: &str| {
         word.len() > 1
@@ -153,8 +155,8 @@ fn check(cli: &mut clap::Command, command: &str) -> Result<(), String> {
     let Err(error) = cli.try_get_matches_from_mut(words(command)) else {
         return Ok(());
     };
-    // A sentence in the documentation may name a command or an option without its arguments, so their absence is no
-    // error.
+    // A sentence in the documentation may name a command or an option without its arguments, so
+    // their absence is no error.
     let why = error.to_string();
     let is_short = matches!(
         error.kind(),
@@ -193,7 +195,8 @@ fn check_names(cli: &clap::Command, command: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// Splits a command line into words as a shell does, and leaves out comments. A comment begins with `#` or two spaces.
+/// Splits a command line into words as a shell does, and leaves out comments. A comment begins with
+/// `#` or two spaces.
 fn words(command: &str) -> Vec<String> {
     let mut words = vec![String::new()];
     let mut quote = None;

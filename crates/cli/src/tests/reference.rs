@@ -1,5 +1,5 @@
-//! Generates the parts of the manual that repeat the program's definitions. A test fails if its page is stale, and
-//! `make reference` writes the pages.
+//! Generates the parts of the manual that repeat the program's definitions. A test fails if its
+//! page is stale, and `make reference` writes the pages.
 
 mod commands;
 mod config_keys;

@@ -1,8 +1,8 @@
 //! Compares the HTTP routes and the protobuf messages with their snapshots in
 //! `compatibility/surface/`. Nothing that was released may be removed.
 //!
-//! A snapshot is a sorted text file. Each line is a fact about one part of the interface, such as a route.
-//! `compatibility/README.md` describes the rule.
+//! A snapshot is a sorted text file. Each line is a fact about one part of the interface, such as a
+//! route. `compatibility/README.md` describes the rule.
 
 mod protocol;
 

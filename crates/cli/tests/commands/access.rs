@@ -11,7 +11,8 @@ use serde_json::Value;
 
 use crate::directory::{CliTestCluster, words};
 
-/// Ana is in `team`, which is in `staff`, which opens `payroll`. Ben is in no group, and Audrey is an auditor.
+/// Ana is in `team`, which is in `staff`, which opens `payroll`. Ben is in no group, and Audrey is
+/// an auditor.
 struct Site {
     directory: CliTestCluster,
     payroll: App,

@@ -23,7 +23,8 @@ async fn start(servers: usize) -> (CliTestCluster, SmtpServer) {
     (CliTestCluster { cluster }, email)
 }
 
-/// Splits a command at its spaces, and runs it as an admin. Returns the exit code, the output and the errors.
+/// Splits a command at its spaces, and runs it as an admin. Returns the exit code, the output and
+/// the errors.
 fn run(site: &CliTestCluster, command: &str) -> (i32, String, String) {
     ended(&site.run(&command.split(' ').collect::<Vec<_>>()))
 }
@@ -100,7 +101,8 @@ async fn a_new_user_gets_in_by_the_email_and_is_not_warned_of_the_first_password
     assert_eq!(states(&site), [""; 0]);
     let metrics = at.send("/metrics", &[], &[]).await.into_body();
     assert!(metrics.contains("quorid_invitations{state=\"answered\"} 1\n"));
-    // Notices go out in the order of the changes, so one for the first password would precede this one.
+    // Notices go out in the order of the changes, so one for the first password would precede this
+    // one.
     succeed(&site, "modify ana --set mail=lima@example.org");
     let notice = email.wait_for(3).await.remove(2);
     assert!(

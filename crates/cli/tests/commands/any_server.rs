@@ -9,12 +9,14 @@ use tokio::{sync::watch, task::JoinSet, time::timeout};
 
 use crate::directory::CliTestCluster;
 
-/// Time limit for every step of the test. It is long, so that a busy machine does not cause a failure.
+/// Time limit for every step of the test. It is long, so that a busy machine does not cause a
+/// failure.
 const PATIENCE: Duration = Duration::from_secs(60);
 const WRITERS: u64 = 6;
 const CHANGES: u64 = 80;
 
-/// Test client that creates an account and sets its title to 1, 2, 3 and so on, with one request for each.
+/// Test client that creates an account and sets its title to 1, 2, 3 and so on, with one request
+/// for each.
 async fn write(client: Client, username: String, made: watch::Sender<u64>) {
     let new = NewAccount {
         login_name: username.clone(),

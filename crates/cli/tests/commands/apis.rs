@@ -20,7 +20,8 @@ const BILLING: &str = "app create billing --api https://billing.example.org \
     --scope billing:read=staff --scope billing:write=accounting";
 
 impl CliTestCluster {
-    /// Starts a server that is its own issuer, with `ana` in the group `staff` and `ben` in `accounting`.
+    /// Starts a server that is its own issuer, with `ana` in the group `staff` and `ben` in
+    /// `accounting`.
     async fn with_groups() -> Self {
         let directory = Self::start().await;
         let issuer = format!("https://{}", directory.cluster.client_address(0));

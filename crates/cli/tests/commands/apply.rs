@@ -66,7 +66,8 @@ secret_file = "hook.secret"
 "#;
 
 impl CliTestCluster {
-    /// Starts a cluster with the users and the secrets that the file names. Returns the file's path too.
+    /// Starts a cluster with the users and the secrets that the file names. Returns the file's path
+    /// too.
     async fn for_file() -> (Self, String) {
         let directory = Self::start().await;
         let users = format!("login_name,password\nana,{PASSWORD}\nben,{PASSWORD}\ncleo,\n");
@@ -244,13 +245,15 @@ async fn a_bad_file_changes_nothing_and_its_error_has_the_line() {
     }
 }
 
-/// Each run is killed as soon as the servers have taken one more change, until a run has nothing to do.
+/// Each run is killed as soon as the servers have taken one more change, until a run has nothing to
+/// do.
 #[tokio::test(flavor = "multi_thread")]
 async fn runs_that_are_killed_converge() {
     let (directory, file) = CliTestCluster::for_file().await;
     let mut kills = 0;
     loop {
-        // The count precedes the check, because a request of the killed run may still make the last change.
+        // The count precedes the check, because a request of the killed run may still make the last
+        // change.
         let seen = directory.all_changes().lines().count();
         if directory.apply(&file, &["--check"]).0 == 0 {
             break;

@@ -1,4 +1,5 @@
-//! Test that sets, shows, exports, imports and clears every attribute of the schema through all interfaces.
+//! Test that sets, shows, exports, imports and clears every attribute of the schema through all
+//! interfaces.
 
 use std::{collections::BTreeMap, path::Path};
 
@@ -32,7 +33,8 @@ impl TestAccountIdsByUsername {
         Self(ids.into())
     }
 
-    /// Form of an attribute value in JSON and in exported files. References are account ids there, not usernames.
+    /// Form of an attribute value in JSON and in exported files. References are account ids there,
+    /// not usernames.
     fn id_of(&self, attribute: &SchemaAttribute, sample: &str) -> String {
         let refers = attribute.syntax == AttributeSyntax::Reference;
         let id = self.0.get(sample).filter(|_| refers);
@@ -300,7 +302,8 @@ async fn the_attributes_of_providers_are_exported_and_imported() {
     export_and_import_service(&["redirect_uri", "api_address", "calls_api", "token_format"]).await;
 }
 
-/// Tries all attributes of services but the omitted ones, since none is both a client and a provider.
+/// Tries all attributes of services but the omitted ones, since none is both a client and a
+/// provider.
 async fn export_and_import_service(omitted: &[&str]) {
     let directory = CliTestCluster::start().await;
     let bosses = TestAccountIdsByUsername::made(&directory);

@@ -1,6 +1,6 @@
-//! Tests of backups by the command line: a running cluster is backed up and restored into a new one, damaged files are
-//! refused, and killed commands leave no incomplete result. Another test makes a new cluster from the data of one
-//! surviving server.
+//! Tests of backups by the command line: a running cluster is backed up and restored into a new
+//! one, damaged files are refused, and killed commands leave no incomplete result. Another test
+//! makes a new cluster from the data of one surviving server.
 
 use std::{
     fs,
@@ -109,13 +109,14 @@ async fn a_backup_is_restored_with_every_id_password_and_change_into_a_new_clust
     directory.cluster.start(0).await.expect("started");
     directory.cluster.wait_ready(PATIENCE).await.expect("ready");
     directory.has_ana_as_in(&ana);
-    // The client has seen newer revisions than the restored backup contains. It does not wait for them, and can write.
+    // The client has seen newer revisions than the restored backup contains. It does not wait for
+    // them, and can write.
     directory.succeed(&["lookup", "ana", "--consistency", "session"]);
     let gone = directory.refuse(&["lookup", "late", "--consistency", "session"]);
     assert_eq!(gone, (Some(3), "ACCOUNT_NOT_FOUND".to_owned()));
     directory.succeed(&["create", "late", "Not Too Late"]);
-    // The last change that the client received is not in the restored backup, so the client cannot ask for the changes
-    // after it.
+    // The last change that the client received is not in the restored backup, so the client cannot
+    // ask for the changes after it.
     let followed = directory.refuse(&["changes", "--since", &seen]);
     assert_eq!(followed.1, "CHANGES_GONE");
     let since = made["revision"].to_string();
@@ -231,7 +232,8 @@ async fn a_restored_cluster_delivers_nothing_until_an_admin_resumes() {
 }
 
 impl CliTestCluster {
-    /// Runs a `quorid` command that needs no cluster and must fail with exit code 2. Returns its error message.
+    /// Runs a `quorid` command that needs no cluster and must fail with exit code 2. Returns its
+    /// error message.
     fn refuse_alone(&self, arguments: &[&str]) -> String {
         let output = self.run(arguments);
         assert_eq!(output.status.code(), Some(2), "{arguments:?}");
@@ -304,8 +306,8 @@ async fn a_damaged_or_incomplete_backup_changes_nothing() {
     }
 }
 
-/// Kills a command with SIGKILL after `tenths` tenths of `whole`, its usual duration. If the command ends earlier,
-/// returns true and sets `whole` to the duration of this run.
+/// Kills a command with SIGKILL after `tenths` tenths of `whole`, its usual duration. If the
+/// command ends earlier, returns true and sets `whole` to the duration of this run.
 fn kill_after(mut command: Child, whole: &mut Duration, tenths: u32) -> bool {
     let begun = Instant::now();
     while begun.elapsed() < *whole * tenths / 10 {
@@ -403,8 +405,8 @@ async fn a_command_that_is_killed_leaves_nothing_half_done() {
             let is_new = identity
                 .is_some_and(|identity| !identity.is_null() && *identity != before["identity"]);
             if !is_new {
-                // The killed command has changed nothing: the data directory is empty, or has all data of the old
-                // server.
+                // The killed command has changed nothing: the data directory is empty, or has all
+                // data of the old server.
                 assert_eq!(
                     identity.is_some_and(|identity| !identity.is_null()),
                     from.is_some()
@@ -457,7 +459,8 @@ async fn a_survivor_becomes_a_cluster_that_members_of_the_old_one_cannot_disturb
     });
     elected.await.expect("it leads");
 
-    // A server of the old cluster is started with its old data. The new cluster refuses its connection.
+    // A server of the old cluster is started with its old data. The new cluster refuses its
+    // connection.
     directory.cluster.start(1).await.expect("started");
     let refused = directory.cluster.wait_event(began, PATIENCE, |event| {
         event.server == 2 && event.is("peer_refused")

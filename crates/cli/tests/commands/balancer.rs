@@ -1,4 +1,5 @@
-//! Test of HAProxy as a load balancer for three servers, with the configuration in docs/operations/balancers.md.
+//! Test of HAProxy as a load balancer for three servers, with the configuration in
+//! docs/operations/balancers.md.
 
 use std::{
     fs,
@@ -13,11 +14,12 @@ use quorid_lab::testbed::Testbed;
 
 use crate::directory::testbed;
 
-/// Time limit for every step of the test. It is long, so that a busy machine does not cause a failure.
+/// Time limit for every step of the test. It is long, so that a busy machine does not cause a
+/// failure.
 const PATIENCE: Duration = Duration::from_secs(60);
 const PAGE: &str = include_str!("../../../../docs/operations/balancers.md");
-/// IP address from which HAProxy connects. Servers trust the client addresses that HAProxy sends from there by the
-/// PROXY protocol.
+/// IP address from which HAProxy connects. Servers trust the client addresses that HAProxy sends
+/// from there by the PROXY protocol.
 const BALANCER: &str = "127.0.0.2";
 
 /// A running HAProxy process, which is killed when this value is dropped.
@@ -33,7 +35,8 @@ impl Drop for HaproxyTestProcess {
     }
 }
 
-/// HAProxy's configuration from the documentation, with the addresses of the test cluster's servers.
+/// HAProxy's configuration from the documentation, with the addresses of the test cluster's
+/// servers.
 fn configuration(cluster: &Testbed) -> String {
     let lines = PAGE
         .lines()

@@ -36,8 +36,8 @@ async fn both_compared_kinds_of_requests_are_made() {
     assert_eq!((groups.lines().count(), large.len()), (1_001, 1));
     let json = directory.succeed(&["group", "show", large[0], "--output", "json"]);
     let large: Value = serde_json::from_str(&json).expect("JSON");
-    // The benchmark's large group has the ten accounts that existed before, and the five members that the last round
-    // added.
+    // The benchmark's large group has the ten accounts that existed before, and the five members
+    // that the last round added.
     assert_eq!(large["members"].as_array().map(Vec::len), Some(15));
     let users = directory.succeed(&["get", "users", "--where", "mail=*"]);
     // Every account has an email address: those of `create`, `member`, `groups`, `mail` and

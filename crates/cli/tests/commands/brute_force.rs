@@ -7,7 +7,8 @@ use quorid_lab::testbed::ParsedServerLogLine;
 
 use crate::directory::CliTestCluster;
 
-/// Time limit for every step of the test. It is long, so that a busy machine does not cause a failure.
+/// Time limit for every step of the test. It is long, so that a busy machine does not cause a
+/// failure.
 const PATIENCE: Duration = Duration::from_secs(60);
 pub(crate) const RIGHT: &str = "open millet";
 

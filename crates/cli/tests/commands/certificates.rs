@@ -20,11 +20,13 @@ use tokio::{
 
 use crate::directory::{CliTestCluster, testbed};
 
-/// Time limit for every step of the tests. It is long, so that a busy machine does not cause a failure.
+/// Time limit for every step of the tests. It is long, so that a busy machine does not cause a
+/// failure.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 impl CliTestCluster {
-    /// Issues a certificate with the test cluster's CA, and replaces an earlier certificate for the same name.
+    /// Issues a certificate with the test cluster's CA, and replaces an earlier certificate for the
+    /// same name.
     fn certify(&self, holder: &[&str]) -> CertPaths {
         let ca = self.cluster.authority();
         let certificates = ca.parent().expect("a directory");
@@ -34,7 +36,8 @@ impl CliTestCluster {
         CertPaths::named(certificates, holder[1])
     }
 
-    /// Waits until a server process ends by itself. Returns the server's index, and whether the exit code was 0.
+    /// Waits until a server process ends by itself. Returns the server's index, and whether the
+    /// exit code was 0.
     async fn next_end(&mut self) -> (usize, bool) {
         let until = Instant::now() + PATIENCE;
         loop {
@@ -106,7 +109,8 @@ async fn a_revoked_admin_is_out_at_once_and_back_with_another_certificate() {
     let changes = directory.succeed(&["changes"]);
     let recorded = format!("operator ana revoked: issued until: {until}");
     assert!(changes.contains(&recorded), "{changes}");
-    // Servers refuse the revoked certificate on the connection that is open already, and on a new connection.
+    // Servers refuse the revoked certificate on the connection that is open already, and on a new
+    // connection.
     for client in [&thief, &directory.client_of(&stolen)] {
         let refused = client.settings().await.expect_err("revoked");
         let text = refused.to_string();
@@ -265,12 +269,14 @@ async fn an_unsuitable_certificate_is_refused_with_the_command_that_makes_a_suit
 /// Test clients that create accounts and look them up without a pause, and often connect again.
 struct BackgroundLoadTestClients {
     stop: Arc<AtomicBool>,
-    /// Tasks of the test clients. Each returns the number of its requests and the duration of the slowest one.
+    /// Tasks of the test clients. Each returns the number of its requests and the duration of the
+    /// slowest one.
     clients: JoinSet<(u32, Duration)>,
 }
 
 impl BackgroundLoadTestClients {
-    /// Starts test clients that trust the certificate authorities which are in the CA file at this moment.
+    /// Starts test clients that trust the certificate authorities which are in the CA file at this
+    /// moment.
     fn begin(name: &str, cluster: &Testbed, admin: &CertPaths) -> Self {
         let tls = quorid_api::tls::load(&ClientTlsFiles {
             ca: cluster.authority(),
@@ -325,7 +331,8 @@ async fn work(name: String, config: ClientConfig, stop: Arc<AtomicBool>) -> (u32
     (requests, slowest)
 }
 
-/// Test of the steps in docs/operations/certificates.md, which replace all certificates and their CA.
+/// Test of the steps in docs/operations/certificates.md, which replace all certificates and their
+/// CA.
 #[tokio::test(flavor = "multi_thread")]
 async fn all_certificates_and_their_ca_are_replaced_while_clients_work_without_an_error() {
     let mut directory = CliTestCluster::on_three().await;

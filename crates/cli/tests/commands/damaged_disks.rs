@@ -1,4 +1,5 @@
-//! Tests of a cluster of one server whose data directory is damaged: the advice that it gives, and its result.
+//! Tests of a cluster of one server whose data directory is damaged: the advice that it gives, and
+//! its result.
 
 use std::{
     fs,
@@ -63,7 +64,8 @@ impl Killed {
         fs::write(path, content).expect("written");
     }
 
-    /// Checks that `check` and a start fail with this cause and this advice. Returns their messages.
+    /// Checks that `check` and a start fail with this cause and this advice. Returns their
+    /// messages.
     async fn is_refused(&self, cause: &str, advice: &str) -> String {
         let refusal = |output: Output| {
             let told = errors(&output);

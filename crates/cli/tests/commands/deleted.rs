@@ -1,4 +1,5 @@
-//! Tests that list, restore and purge deleted accounts and groups, and that free reserved usernames.
+//! Tests that list, restore and purge deleted accounts and groups, and that free reserved
+//! usernames.
 
 use serde_json::Value;
 
@@ -11,8 +12,8 @@ fn json(text: &str) -> Vec<Value> {
         .collect()
 }
 
-/// Starts a cluster and deletes the account `ana`, which had a password, attributes, a number for POSIX systems and a
-/// group. Returns the cluster, and the account as it was before.
+/// Starts a cluster and deletes the account `ana`, which had a password, attributes, a number for
+/// POSIX systems and a group. Returns the cluster, and the account as it was before.
 async fn with_ana_deleted() -> (CliTestCluster, Value) {
     let directory = CliTestCluster::start().await;
     let password = directory.write_file("ana.pw", "correct horse\n");

@@ -51,7 +51,8 @@ impl CliTestCluster {
         self.cluster.directory().join(name)
     }
 
-    /// Writes a file in the test cluster's directory. Returns its path as an argument for a command.
+    /// Writes a file in the test cluster's directory. Returns its path as an argument for a
+    /// command.
     pub(crate) fn write_file(&self, name: &str, content: &str) -> String {
         let path = self.file(name);
         std::fs::write(&path, content).expect("written");
@@ -63,7 +64,8 @@ impl CliTestCluster {
         self.admin(arguments).output().expect("the command runs")
     }
 
-    /// Prepares a `quorid` command that authenticates with the admin's certificate, without starting it.
+    /// Prepares a `quorid` command that authenticates with the admin's certificate, without
+    /// starting it.
     pub(crate) fn admin(&self, arguments: &[&str]) -> Command {
         let files = self.cluster.admin_files();
         let mut command = self.command(arguments);
@@ -127,7 +129,8 @@ impl CliTestCluster {
         self.succeed(&["purge", &format!("group:{name}"), "--yes"]);
     }
 
-    /// Runs a `quorid` command that must fail. Returns its exit code and the `reason` of its JSON error.
+    /// Runs a `quorid` command that must fail. Returns its exit code and the `reason` of its JSON
+    /// error.
     pub(crate) fn refuse(&self, arguments: &[&str]) -> (Option<i32>, String) {
         let output = self.run(&[arguments, &["--output", "json"]].concat());
         let error: Value = serde_json::from_slice(&output.stderr).expect("an error as JSON");

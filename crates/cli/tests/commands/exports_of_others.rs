@@ -1,4 +1,5 @@
-//! Tests that import the exports of other directories: nobody gets in who has left, and nobody stays out who has not.
+//! Tests that import the exports of other directories: nobody gets in who has left, and nobody
+//! stays out who has not.
 
 use serde_json::{Value, json};
 
@@ -36,7 +37,8 @@ member: CN=Ana Lima,OU=Staff,DC=example,DC=org
 ";
 
 impl CliTestCluster {
-    /// Imports a text as a file with this name. Returns the exit code, the summary, and standard error.
+    /// Imports a text as a file with this name. Returns the exit code, the summary, and standard
+    /// error.
     pub(crate) fn import_text(
         &self,
         name: &str,

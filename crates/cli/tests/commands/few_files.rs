@@ -29,7 +29,8 @@ fn limited(folder: &tempfile::TempDir, files: u32) -> std::path::PathBuf {
     path
 }
 
-/// Test client that connects to a server from one address again and again, and never sends anything.
+/// Test client that connects to a server from one address again and again, and never sends
+/// anything.
 async fn stay(home: Ipv4Addr, server: SocketAddr) -> io::Result<()> {
     loop {
         let socket = TcpSocket::new_v4()?;
@@ -56,8 +57,8 @@ async fn connections_leave_a_leader_the_files_that_it_needs() {
 
     let (quiet, mut strangers) = (open(), JoinSet::new());
     for number in 1..u8::try_from(FILES - 1).expect("few") {
-        // Each test client has its own IP address, because a server accepts only a limited number of connections from
-        // one address.
+        // Each test client has its own IP address, because a server accepts only a limited number
+        // of connections from one address.
         strangers.spawn(stay(Ipv4Addr::new(127, 3, 0, number), server));
     }
     let deadline = Instant::now() + PATIENCE;

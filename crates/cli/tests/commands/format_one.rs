@@ -1,5 +1,5 @@
-//! Test of a server whose data directory has format version 1: it refuses to start, and `quorid restore` converts its
-//! data into a new cluster with all accounts.
+//! Test of a server whose data directory has format version 1: it refuses to start, and
+//! `quorid restore` converts its data into a new cluster with all accounts.
 
 use std::{collections::BTreeMap, fs, time::Duration};
 
@@ -24,8 +24,8 @@ const IDENTITY: &[u8] = include_bytes!("../../../server/tests/format_one/identit
 /// Accounts of the server with format version 1, as the program of that version exported them.
 const ACCOUNTS: &[u8] = include_bytes!("../../../server/tests/format_one/accounts.jsonl.zst");
 
-/// Parses exported JSON lines into a map by account id. It keeps only the fields that both the old and the new version
-/// export.
+/// Parses exported JSON lines into a map by account id. It keeps only the fields that both the old
+/// and the new version export.
 fn by_id(lines: &str) -> BTreeMap<String, Vec<Value>> {
     let fields = [
         "login_name",
@@ -88,8 +88,8 @@ async fn a_data_directory_of_format_version_1_becomes_a_cluster_with_all_account
     let expected = by_id(str::from_utf8(&expected).expect("text"));
     assert_eq!(expected.len(), 302);
     assert!(by_id(&directory.succeed(&["export", "--format", "jsonl"])) == expected);
-    // A successful login may replace the old password hash by one with the current cost parameters, which is a change
-    // of the account.
+    // A successful login may replace the old password hash by one with the current cost parameters,
+    // which is a change of the account.
     let password = directory.write_file("anna.pw", "correct horse battery staple\n");
     directory.succeed(&["check-password", "anna", "--password-file", &password]);
     let wrong = directory.write_file("wrong.pw", "correct horse battery stapler\n");

@@ -1,5 +1,5 @@
-//! Test of servers with full disks. A high disk reserve simulates them, because a disk that is really full would affect
-//! other programs.
+//! Test of servers with full disks. A high disk reserve simulates them, because a disk that is
+//! really full would affect other programs.
 
 use std::time::Instant;
 
@@ -8,9 +8,11 @@ use tokio::time::{Duration, sleep};
 
 use crate::directory::{CliTestCluster, testbed};
 
-/// Time limit for every step of the test. It is long, so that a busy machine does not cause a failure.
+/// Time limit for every step of the test. It is long, so that a busy machine does not cause a
+/// failure.
 const PATIENCE: Duration = Duration::from_secs(120);
-/// Maximum value of the setting for the disk reserve in bytes. No disk has as much free space, so it counts as full.
+/// Maximum value of the setting for the disk reserve in bytes. No disk has as much free space, so
+/// it counts as full.
 const ALL: u64 = 1 << 40;
 const NONE: u64 = 0;
 

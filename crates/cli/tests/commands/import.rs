@@ -157,8 +157,8 @@ async fn an_update_changes_what_the_file_says_and_nothing_else() {
              ,dora,Dora,,Last,\n"
         ),
     );
-    // Without `--update`, an existing account is not changed, and a line of the import file with other values is
-    // rejected.
+    // Without `--update`, an existing account is not changed, and a line of the import file with
+    // other values is rejected.
     let ben = directory.lookup("ben");
     let plain = directory.write_file("plain.csv", "login_name,real_name\nben,Ben Okri\n");
     let (exit, summary) = directory.import(&[&plain]);
@@ -282,8 +282,8 @@ async fn a_dry_run_says_what_would_be_done_and_changes_nothing() {
 
     // The import must have the same results and reasons as the dry run before it.
     let summary = |arguments: &[&str]| {
-        // Accounts are imported one at a time. Otherwise, of two lines of the file with the same unique value, either
-        // one could succeed.
+        // Accounts are imported one at a time. Otherwise, of two lines of the file with the same
+        // unique value, either one could succeed.
         let words = ["import", "--output", "json", "--in-flight", "1", &file];
         let output = directory.run(&[&words[..], arguments].concat());
         let text = String::from_utf8(output.stdout).expect("text");

@@ -1,5 +1,5 @@
-//! One table of cases runs through options, a file and the web console, each with a directory of its own. All must say
-//! the same, and leave the same.
+//! One table of cases runs through options, a file and the web console, each with a directory of
+//! its own. All must say the same, and leave the same.
 
 use std::{process::Output, time::Duration};
 

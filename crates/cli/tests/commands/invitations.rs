@@ -27,7 +27,8 @@ use tokio::time::{Duration, Instant, sleep};
 
 use crate::directory::{CliTestCluster, testbed};
 
-/// Time limit for every step of the tests. It is long, so that a busy machine does not cause a failure.
+/// Time limit for every step of the tests. It is long, so that a busy machine does not cause a
+/// failure.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// A running `quorid` command that has printed an invitation token.
@@ -59,8 +60,8 @@ impl InviteCommandTestProcess {
         }
     }
 
-    /// Waits until the inviting command has ended successfully. Returns the text that it has printed after the
-    /// invitation token.
+    /// Waits until the inviting command has ended successfully. Returns the text that it has
+    /// printed after the invitation token.
     fn end(mut self) -> String {
         let mut said = String::new();
         self.output.read_to_string(&mut said).expect("text");
@@ -209,7 +210,8 @@ async fn only_the_first_machine_with_a_token_gets_a_certificate_as_often_as_it_a
         hosts: vec!["127.0.0.1".to_owned()],
         ..InvitedRequest::of_new_run()
     };
-    // An invited server cannot have the name of another server as a host. This refusal does not use up the invitation.
+    // An invited server cannot have the name of another server as a host. This refusal does not use
+    // up the invitation.
     let as_another = InvitedRequest {
         hosts: vec!["s1.server.quorid".to_owned()],
         ..request("three.key")
@@ -232,8 +234,8 @@ async fn only_the_first_machine_with_a_token_gets_a_certificate_as_often_as_it_a
     let again = guest.ask(&request(keys[first])).await;
     assert!(again.certificate.contains("BEGIN CERTIFICATE"), "{again:?}");
 
-    // The inviting command prints the invited server's addresses as part of a shell command, so it refuses invalid
-    // ones.
+    // The inviting command prints the invited server's addresses as part of a shell command, so it
+    // refuses invalid ones.
     let command = InvitedRequest {
         client_address: "$(reboot):1".to_owned(),
         peer_address: "127.0.0.1:2".to_owned(),
@@ -243,8 +245,8 @@ async fn only_the_first_machine_with_a_token_gets_a_certificate_as_often_as_it_a
     };
     assert_eq!(guest.ask(&command).await.refusal(), Refusal::Hosts);
 
-    // If the cluster cannot reach the invited server, the invitation stays open, and the machine can repeat its
-    // request.
+    // If the cluster cannot reach the invited server, the invitation stays open, and the machine
+    // can repeat its request.
     for _ in 0..2 {
         let runs = InvitedRequest {
             client_address: "127.0.0.1:1".to_owned(),
@@ -398,8 +400,8 @@ async fn an_invitation_survives_a_new_leader_and_works_once_whatever_the_clients
     let refused = join(&home, &inviting.token[..60]).expect_err("half a token");
     assert!(refused.contains("incomplete"), "{refused}");
 
-    // For a client whose clock is ahead, the invitation seems to have expired long ago. The client can use it
-    // nevertheless.
+    // For a client whose clock is ahead, the invitation seems to have expired long ago. The client
+    // can use it nevertheless.
     let mut ended = Invitation::parse(&inviting.token).expect("a token");
     ended.expires = 1;
     join(&home, &ended.token()).expect("joined");

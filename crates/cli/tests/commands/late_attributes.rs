@@ -1,4 +1,5 @@
-//! New built-in attributes change neither what an import skips nor the positions of an export's columns.
+//! New built-in attributes change neither what an import skips nor the positions of an export's
+//! columns.
 
 use quorid_directory::{GROUP_NAME, ObjectKind, Schema, SchemaAttribute};
 use quorid_formats::{

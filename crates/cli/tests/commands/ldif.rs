@@ -17,8 +17,8 @@ const GROUPS: &str = r#"{"group_name":"staff","attributes":{"description":["All"
 {"group_name":"nobody"}
 "#;
 
-/// Numbers of created, updated, unchanged and rejected entries in the summary of an import: first of accounts, then of
-/// groups.
+/// Numbers of created, updated, unchanged and rejected entries in the summary of an import: first
+/// of accounts, then of groups.
 fn counts(summary: &Value) -> [[u64; 4]; 2] {
     let names = ["created", "updated", "unchanged", "rejected"];
     let count = |counts: &Value, name| counts[name].as_u64().expect("a count");
@@ -54,8 +54,8 @@ async fn exported_entries_are_imported_unchanged() {
         assert_eq!(counts(&summary), expected, "{options:?}");
         assert_eq!(summary["passed_over"], 4);
     }
-    // Exported entries and group members are in the order of their ids. The ids of the imported accounts differ from
-    // the original ones, so both exports are sorted.
+    // Exported entries and group members are in the order of their ids. The ids of the imported
+    // accounts differ from the original ones, so both exports are sorted.
     let entries = |text: &str| {
         let entries = text.split("\n\n").map(|entry| {
             let mut lines: Vec<_> = entry.lines().map(str::to_owned).collect();

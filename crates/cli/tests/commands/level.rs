@@ -1,5 +1,5 @@
-//! Test of the directory's feature level: commands show it and raise it up to the level that all servers support, but
-//! never lower it.
+//! Test of the directory's feature level: commands show it and raise it up to the level that all
+//! servers support, but never lower it.
 
 use serde_json::Value;
 

@@ -10,7 +10,8 @@ use tokio::{
 
 use crate::directory::{CliTestCluster, program, testbed};
 
-/// Time limit for every step of the tests. It is long, so that a busy machine does not cause a failure.
+/// Time limit for every step of the tests. It is long, so that a busy machine does not cause a
+/// failure.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Starts a test cluster of three servers. Returns it with the index of the leader.

@@ -1,5 +1,5 @@
-//! Test that a server's memory contains no passwords, because others may read the memory: in a core dump, in a swap
-//! file, or from another process.
+//! Test that a server's memory contains no passwords, because others may read the memory: in a core
+//! dump, in a swap file, or from another process.
 
 use std::{
     fs::{self, File},
@@ -65,7 +65,8 @@ const LDAP_BASE: &str = "dc=example,dc=org";
 
 type TestClientTlsStream = TlsStream<TcpStream>;
 
-/// Sends an LDAP bind request, and then a search for the root entry. Returns the result code of the bind.
+/// Sends an LDAP bind request, and then a search for the root entry. Returns the result code of the
+/// bind.
 async fn bind(connection: &mut TestClientTlsStream, password: &str) -> u8 {
     let bind = LdapBindRequest {
         version: 3,
@@ -102,7 +103,8 @@ async fn bind(connection: &mut TestClientTlsStream, password: &str) -> u8 {
     result
 }
 
-/// Creates an account by SCIM, with a login in the HTTP header and a password in the body. Returns the status line.
+/// Creates an account by SCIM, with a login in the HTTP header and a password in the body. Returns
+/// the status line.
 async fn create_by_scim(
     connection: &mut TestClientTlsStream,
     login: &str,

@@ -58,8 +58,8 @@ impl MigrationTestClusters {
         (output.status.code(), summary.expect("JSON"))
     }
 
-    /// Runs `quorid migrate ldap`. Returns the numbers of created, updated, unchanged and deleted accounts, then of
-    /// created, updated and unchanged groups.
+    /// Runs `quorid migrate ldap`. Returns the numbers of created, updated, unchanged and deleted
+    /// accounts, then of created, updated and unchanged groups.
     fn counts(&self, options: &[&str]) -> ([u64; 4], [u64; 3]) {
         let (exit, summary) = self.run(options);
         assert_eq!(exit, Some(0), "{summary}");

@@ -1,5 +1,5 @@
-//! Tests that import password hashes of other programs, log in with the passwords, and replace the hashes at the first
-//! login.
+//! Tests that import password hashes of other programs, log in with the passwords, and replace the
+//! hashes at the first login.
 
 use crate::{
     directory::{CliTestCluster, testbed},
@@ -94,7 +94,8 @@ async fn imported_hashes_allow_logins_and_are_replaced_once() {
     }
     assert_eq!(directory.logged(PASSWORD), 0);
 
-    // A login has replaced the imported password hash. Importing the file again does not restore the old hash.
+    // A login has replaced the imported password hash. Importing the file again does not restore
+    // the old hash.
     let before = HASHES.map(|(name, _)| directory.etag(name));
     let (exit, summary) = directory.import(&["--update", &file]);
     assert_eq!((exit, counts(&summary)), (Some(0), [0, 0, 8, 0]));

@@ -1,4 +1,5 @@
-//! Tests of a leader that returns with the only copy of acknowledged changes, and of `quorid salvage`.
+//! Tests of a leader that returns with the only copy of acknowledged changes, and of
+//! `quorid salvage`.
 
 use std::{fs, path::Path, process::Command, time::SystemTime};
 
@@ -21,8 +22,9 @@ fn run_all(directory: &CliTestCluster, commands: &[&str]) {
     }
 }
 
-/// Makes the `lost` changes while one follower is down. Then the leader stops, and the other follower returns with an
-/// older copy of its data directory, so that the two followers go on without these changes. Returns the old leader.
+/// Makes the `lost` changes while one follower is down. Then the leader stops, and the other
+/// follower returns with an older copy of its data directory, so that the two followers go on
+/// without these changes. Returns the old leader.
 async fn lose(directory: &mut CliTestCluster, lost: &[&str]) -> usize {
     let cluster = &mut directory.cluster;
     let leader = cluster.leader(PATIENCE).await.expect("a leader");
@@ -37,13 +39,15 @@ async fn lose(directory: &mut CliTestCluster, lost: &[&str]) -> usize {
     run_all(directory, lost);
 
     let cluster = &mut directory.cluster;
-    // If the other server has become the leader, this one learns only now that the changes are committed.
+    // If the other server has become the leader, this one learns only now that the changes are
+    // committed.
     assert!(cluster.digests_equal(PATIENCE).await.expect("digests"));
     cluster.kill9(restored).await.expect("killed");
     cluster.stop(leader).await.expect("stopped");
     fs::remove_dir_all(&data).expect("removed");
     fs::rename(&older, &data).expect("renamed");
-    // Each election raises the term. The old leader must find the others in a later one than its own.
+    // Each election raises the term. The old leader must find the others in a later one than its
+    // own.
     let mut term = 0;
     let stale_term = term_on_disk(&cluster.data_dir(leader).expect("a local server"));
     while term <= stale_term {

@@ -1,4 +1,5 @@
-//! Tests of files as people and spreadsheets save them: each gives the clean file's result, or a message with the cause.
+//! Tests of files as people and spreadsheets save them: each gives the clean file's result, or a
+//! message with the cause.
 
 use serde_json::json;
 

@@ -1,4 +1,5 @@
-//! Tests of email addresses as arguments, and of the attribute spellings `email`, `username` and `full_name`.
+//! Tests of email addresses as arguments, and of the attribute spellings `email`, `username` and
+//! `full_name`.
 
 use serde_json::json;
 

@@ -284,7 +284,8 @@ async fn start() -> CliTestCluster {
     CliTestCluster { cluster }
 }
 
-/// Creates a user with a value for every claim, who logs in with a second factor and has the device remembered.
+/// Creates a user with a value for every claim, who logs in with a second factor and has the device
+/// remembered.
 async fn log_in(directory: &CliTestCluster) -> Browser {
     let code = directory.add_user_with_totp("ana").await.next_code();
     for command in [
@@ -338,8 +339,8 @@ impl Facts {
         self.walk(&format!("{name}: "), document, name == "discovery");
     }
 
-    /// Adds the types of all values below `path`. With `is_fixed`, the values are promised too, except `false`: what is
-    /// not supported may become so.
+    /// Adds the types of all values below `path`. With `is_fixed`, the values are promised too,
+    /// except `false`: what is not supported may become so.
     fn walk(&mut self, path: &str, value: &Value, is_fixed: bool) {
         let kind = match value {
             Value::Object(fields) if !fields.is_empty() => {

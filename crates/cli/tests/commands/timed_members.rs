@@ -1,4 +1,5 @@
-//! Tests of memberships that end, with a real server: the command line, tokens, and the page *Temporary access*.
+//! Tests of memberships that end, with a real server: the command line, tokens, and the page
+//! *Temporary access*.
 
 use quorid_test_support::{
     app::{App, CALLBACK, decode, text},

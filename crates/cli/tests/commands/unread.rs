@@ -18,8 +18,8 @@ use crate::directory::{CliTestCluster, testbed};
 const BASE: &str = "dc=example,dc=org";
 const MEMBERS: usize = 2_500;
 const PROGRAMS: usize = 80;
-/// Maximum growth of the server's memory in MiB during the test. If the server kept all unread answers in memory, it
-/// would need twice as much.
+/// Maximum growth of the server's memory in MiB during the test. If the server kept all unread
+/// answers in memory, it would need twice as much.
 const MORE_MIB: u64 = 30;
 
 /// Returns an LDIF file with many users and a group of which all are members.
@@ -59,8 +59,8 @@ fn request() -> BytesMut {
 /// Sends an LDAP search with a long answer, and reads only the first byte of the answer.
 async fn ask(server: SocketAddr) -> TcpStream {
     let socket = TcpSocket::new_v4().expect("a socket");
-    // The client has a small receive buffer, because otherwise the operating system would receive most of the server's
-    // answer.
+    // The client has a small receive buffer, because otherwise the operating system would receive
+    // most of the server's answer.
     socket.set_recv_buffer_size(4096).expect("an option");
     let mut stream = socket.connect(server).await.expect("connected");
     stream.write_all(&request()).await.expect("sent");

@@ -245,7 +245,8 @@ async fn a_bit_that_flips_on_a_disk_is_found_or_of_no_effect() {
             cluster.start(server).await.expect("started again");
         }
         check_answers(&client, &names, &mut random).await;
-        // A server that has read the damage may end at any later moment, which must not be in the next round.
+        // A server that has read the damage may end at any later moment, which must not be in the
+        // next round.
         if has_ended(&mut cluster, server) {
             found = true;
         } else {

@@ -26,7 +26,8 @@ use tokio::time::sleep;
 
 use workload::{RunningTestWorkload, TestClientObservations, compare, gap_around};
 
-/// Time limit for any event that a test waits for. It is long, so that a busy machine does not cause a failure.
+/// Time limit for any event that a test waits for. It is long, so that a busy machine does not
+/// cause a failure.
 const PATIENCE: Duration = Duration::from_secs(120);
 const CLIENTS: usize = 16;
 
@@ -74,8 +75,8 @@ async fn check(cluster: &mut Testbed, told: &[TestClientObservations]) {
     }
 }
 
-/// Test that kills the leader repeatedly. `QUORID_TEST_KILLS` is the number of kills. `QUORID_TEST_SEED` repeats the
-/// requests of an earlier run.
+/// Test that kills the leader repeatedly. `QUORID_TEST_KILLS` is the number of kills.
+/// `QUORID_TEST_SEED` repeats the requests of an earlier run.
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_acknowledged_is_lost_when_the_leader_is_killed_again_and_again() {
     let kills = number("QUORID_TEST_KILLS", 4);
@@ -122,7 +123,8 @@ async fn nothing_acknowledged_is_lost_when_the_leader_is_killed_again_and_again(
 async fn nothing_acknowledged_is_lost_when_all_servers_are_killed_at_once() {
     let mut cluster = testbed().start().await.expect("a cluster");
     for round in 0..2 {
-        // The test clients of each round use the same usernames again, so deleted accounts must not reserve them.
+        // The test clients of each round use the same usernames again, so deleted accounts must not
+        // reserve them.
         cluster.disable_retention(PATIENCE).await.expect("set");
         let workload = RunningTestWorkload::start(clients(&cluster, CLIENTS), round * 1000);
         workload.more(200, PATIENCE).await;
@@ -138,8 +140,8 @@ async fn nothing_acknowledged_is_lost_when_all_servers_are_killed_at_once() {
     }
 }
 
-/// Test that stops and restarts one server after another normally, as for an upgrade. It fails if the client library
-/// returns an error to any client.
+/// Test that stops and restarts one server after another normally, as for an upgrade. It fails if
+/// the client library returns an error to any client.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_error_reaches_a_client_while_one_server_after_another_is_restarted() {
     let mut cluster = testbed().start().await.expect("a cluster");

@@ -1,5 +1,5 @@
-//! Test that every server refuses a replaced password, and logins to a disabled account, as soon as the change is
-//! acknowledged. Leaders are killed at the same time.
+//! Test that every server refuses a replaced password, and logins to a disabled account, as soon as
+//! the change is acknowledged. Leaders are killed at the same time.
 
 use std::io;
 
@@ -19,11 +19,12 @@ use tokio_util::codec::Framed;
 use super::{PATIENCE, number, testbed};
 
 const ANA: &str = "uid=ana,ou=people,dc=example,dc=org";
-/// Number of account changes between two kills of the leader. The leader is killed during the next account change.
+/// Number of account changes between two kills of the leader. The leader is killed during the next
+/// account change.
 const BETWEEN_KILLS: u64 = 10;
 
-/// Returns whether a server accepts the password of the account `ana` in an LDAP bind. Repeats the login while the
-/// server is down or knows no leader.
+/// Returns whether a server accepts the password of the account `ana` in an LDAP bind. Repeats the
+/// login while the server is down or knows no leader.
 async fn logs_in(server: &str, password: &str) -> bool {
     let start = Instant::now();
     loop {
@@ -64,8 +65,8 @@ async fn change(admin: &Client, change: impl FnOnce(&mut UpdateAccount)) {
     admin.update_account(asked).await.expect("acknowledged");
 }
 
-/// Replaces the password of the test account or disables the account, again and again, and checks that every server
-/// then refuses the login. Returns the number of refused logins.
+/// Replaces the password of the test account or disables the account, again and again, and checks
+/// that every server then refuses the login. Returns the number of refused logins.
 async fn tries(admin: Client, servers: &[String], tries: u64, made: watch::Sender<u64>) -> usize {
     let (mut old, mut refused) = ("sesame 0".to_owned(), 0);
     for number in 1..=tries {
@@ -146,7 +147,8 @@ async fn start() -> Testbed {
         .expect("a cluster")
 }
 
-/// Replaces passwords while leaders are killed. `QUORID_TEST_OLD_PASSWORDS` is the number of account changes.
+/// Replaces passwords while leaders are killed. `QUORID_TEST_OLD_PASSWORDS` is the number of
+/// account changes.
 async fn replace_passwords(mut cluster: Testbed) {
     let often = number("QUORID_TEST_OLD_PASSWORDS", 14);
     let servers =

@@ -180,8 +180,8 @@ async fn servers_are_upgraded_and_taken_back_without_an_error_at_any_client() {
     );
 }
 
-/// Pauses the clients that take all processor time, and lets every server catch up: browsers do not repeat a request that
-/// a lagging server refuses. The clients that run commands go on.
+/// Pauses the clients that take all processor time, and lets every server catch up: browsers do not
+/// repeat a request that a lagging server refuses. The clients that run commands go on.
 async fn calm<'a>(
     workload: &'a RunningTestWorkload,
     cluster: &Testbed,
@@ -243,8 +243,8 @@ impl ClusterUpgradeTest {
         [server, other.unwrap_or((server + 1) % self.versions.len())]
     }
 
-    /// Waits until all test clients have made more changes, checks the logins, and compares the servers' states with
-    /// the commands of both versions.
+    /// Waits until all test clients have made more changes, checks the logins, and compares the
+    /// servers' states with the commands of both versions.
     async fn work_and_verify(&mut self) {
         let ready = self.cluster.wait_ready(PATIENCE).await;
         let route = self.route(ready.expect("all servers follow a leader"));
@@ -341,8 +341,8 @@ impl ClusterUpgradeTest {
         }
     }
 
-    /// Creates a group together with a member, with the command of the new version, and checks that a missing member
-    /// leaves no group.
+    /// Creates a group together with a member, with the command of the new version, and checks that
+    /// a missing member leaves no group.
     async fn create_group_with_member(&self, name: &str) {
         let commands = AdminCliTestRunner::new(Path::new(program()), &self.cluster, PATIENCE);
         let account = format!("{name}-member");

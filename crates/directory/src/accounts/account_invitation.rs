@@ -1,11 +1,12 @@
-//! Invitations of users who cannot log in yet. An invitation is a password link that the leader emails, and that holds
-//! for a week. `invitation.rs` is about the links for new admins instead.
+//! Invitations of users who cannot log in yet. An invitation is a password link that the leader
+//! emails, and that holds for a week. `invitation.rs` is about the links for new admins instead.
 //!
-//! A client requests an invitation. The leader then issues a link, emails it, and reports the result. A new leader that
-//! finds no report issues another link. The earlier one stays valid, so it does not matter which email a user opens.
+//! A client requests an invitation. The leader then issues a link, emails it, and reports the
+//! result. A new leader that finds no report issues another link. The earlier one stays valid, so
+//! it does not matter which email a user opens.
 //!
-//! **Invariant:** a link's secret exists only in the leader's memory and in the email. A link counts as made by the
-//! inviter, whose right the rules check again when they store it.
+//! **Invariant:** a link's secret exists only in the leader's memory and in the email. A link
+//! counts as made by the inviter, whose right the rules check again when they store it.
 
 mod rules;
 
@@ -131,7 +132,8 @@ impl InvitationStage {
 /// Cause of an invitation's end.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum InvitationFailure {
-    /// The SMTP server has refused the address, or has confirmed none of several emails. The text says which.
+    /// The SMTP server has refused the address, or has confirmed none of several emails. The text
+    /// says which.
     Refused(String),
     /// The account was disabled or has expired.
     Inactive,
@@ -215,7 +217,8 @@ impl fmt::Display for InvitationObstacle {
     }
 }
 
-/// A change of up to [`AccountInvitation::BATCH_MAX`] invitations. Accounts to which it does not apply are left out.
+/// A change of up to [`AccountInvitation::BATCH_MAX`] invitations. Accounts to which it does not
+/// apply are left out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum InvitationStep {
     /// Puts invitations into the queue.
@@ -227,7 +230,8 @@ pub enum InvitationStep {
     },
     /// Removes invitations without an answer, and ends their links.
     Cancel(Vec<ObjectSelector>),
-    /// Stores a link for each of these queued invitations. Only servers propose this step; clients cannot.
+    /// Stores a link for each of these queued invitations. Only servers propose this step; clients
+    /// cannot.
     Issue(Vec<InvitationLink>),
     /// Stores the results of emails. Only servers propose this step; clients cannot.
     Report(Vec<InvitationDelivery>),
@@ -264,7 +268,7 @@ pub enum DeliveryOutcome {
     Refused(String),
     /// The email was not delivered, and a later attempt may succeed.
     Deferred(String),
-    /// The SMTP server has got the text, and has not answered. The email may have arrived, and is tried again up to
-    /// [`AccountInvitation::UNKNOWN_MAX`].
+    /// The SMTP server has got the text, and has not answered. The email may have arrived, and is
+    /// tried again up to [`AccountInvitation::UNKNOWN_MAX`].
     Unknown(String),
 }

@@ -1,10 +1,11 @@
 //! Inactive accounts: users who have not logged in for the time in the setting `dormant_after`.
 //!
-//! A warning stores `dormancy_deadline`, and the account is disabled then. Each step removes or sets that attribute, so an
-//! account that somebody enables again gets a new warning.
+//! A warning stores `dormancy_deadline`, and the account is disabled then. Each step removes or
+//! sets that attribute, so an account that somebody enables again gets a new warning.
 //!
-//! **Invariant:** the leader only names accounts that may be inactive, and holds back if they are many. The rules decide
-//! on each: none is disabled without a stored warning, and no admin without another active one.
+//! **Invariant:** the leader only names accounts that may be inactive, and holds back if they are
+//! many. The rules decide on each: none is disabled without a stored warning, and no admin without
+//! another active one.
 
 use crate::{
     accounts::holds::Hold,
@@ -69,7 +70,8 @@ impl InactivityState {
                 Self::Unaffected
             });
         };
-        // With a short `dormant_after`, somebody who has heeded the warning can be inactive again before its deadline.
+        // With a short `dormant_after`, somebody who has heeded the warning can be inactive again
+        // before its deadline.
         let warned = Time(deadline.0.saturating_sub(GRACE_MS));
         Ok(
             if !is_inactive || view.last_login(&account.id)? >= Some(warned.day()) {

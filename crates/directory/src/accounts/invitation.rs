@@ -1,5 +1,6 @@
-//! Accounts that wait for a new admin. The client library creates one with each link for a new admin, with a random
-//! password and names that the invited user replaces. If nobody uses the link, the account is deleted.
+//! Accounts that wait for a new admin. The client library creates one with each link for a new
+//! admin, with a random password and names that the invited user replaces. If nobody uses the link,
+//! the account is deleted.
 
 use crate::{
     authentication::token::TokenPurpose,
@@ -13,14 +14,16 @@ use crate::{
     model::{Time, id::ObjectId, object::DirectoryObject, schema::REAL_NAME},
 };
 
-/// Beginning of the username of an account that waits for a new admin. Eight hexadecimal digits follow.
+/// Beginning of the username of an account that waits for a new admin. Eight hexadecimal digits
+/// follow.
 pub const INVITED_USERNAME_PREFIX: &str = "operator-";
 const INVITED_FULL_NAME: &str = "New operator";
 /// Time that a client has to create the link after it has created the account, in ms.
 const LINK_CREATED_WITHIN_MS: u64 = 10 * 60 * 1_000;
 
-/// Whether an account was created for a new admin, and nobody can use it any more: it has its first names and
-/// password, has never logged in, was not just restored, and its link has expired or was revoked.
+/// Whether an account was created for a new admin, and nobody can use it any more: it has its first
+/// names and password, has never logged in, was not just restored, and its link has expired or was
+/// revoked.
 pub fn is_unused_invitation<V: StateView>(
     view: &V,
     account: &DirectoryObject,
@@ -61,7 +64,8 @@ pub(crate) fn has_invited_names(account: &DirectoryObject) -> bool {
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Deletes the account of an unused invitation. Changes nothing if the account was used meanwhile.
+    /// Deletes the account of an unused invitation. Changes nothing if the account was used
+    /// meanwhile.
     pub(crate) fn delete_unused_invitation(self, account: ObjectId) -> RuleResult<V> {
         let account = find(self.view, &ObjectSelector::AccountId(account))?;
         if is_unused_invitation(self.view, &account, self.stamp.time)? {

@@ -1,8 +1,9 @@
-//! Usernames that a stranger has chosen, at a provider or in an open directory. Hosts may have a local account with such a
-//! name, so it gets no SSH keys until a manager has confirmed it. Nor does it open an app that
-//! identifies users by name.
+//! Usernames that a stranger has chosen, at a provider or in an open directory. Hosts may have a
+//! local account with such a name, so it gets no SSH keys until a manager has confirmed it. Nor
+//! does it open an app that identifies users by name.
 //!
-//! The attribute `confirmed_login_name` has the name itself, so a confirmation does not pass to the next one.
+//! The attribute `confirmed_login_name` has the name itself, so a confirmation does not pass to the
+//! next one.
 
 use std::borrow::Cow;
 
@@ -23,8 +24,9 @@ use crate::{
     providers::{Refusal, creating_provider},
 };
 
-/// Whether a stranger may have chosen an account's username, and no manager has confirmed it. Reads at most the account's
-/// creator. Always false below the feature level at which names can be confirmed.
+/// Whether a stranger may have chosen an account's username, and no manager has confirmed it. Reads
+/// at most the account's creator. Always false below the feature level at which names can be
+/// confirmed.
 pub fn has_unconfirmed_name<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
@@ -76,7 +78,8 @@ pub(crate) fn confirmation(edits: &[AttributeEdit]) -> Option<AttributeEdit> {
     Some(AttributeEdit::set(CONFIRMED_LOGIN_NAME, name.clone()))
 }
 
-/// Adds the confirmation to authorized edits by which a manager renames an account that has keys or a confirmed name.
+/// Adds the confirmation to authorized edits by which a manager renames an account that has keys or
+/// a confirmed name.
 pub(crate) fn confirm_rename<'a, O: ObjectView>(
     objects: &O,
     principal: &Principal,
@@ -99,7 +102,8 @@ pub(crate) fn confirm_rename<'a, O: ObjectView>(
     Ok(Cow::Borrowed(edits))
 }
 
-/// Refuses a change that brings an SSH key and an unconfirmed name together. Keys from a lower feature level stay.
+/// Refuses a change that brings an SSH key and an unconfirmed name together. Keys from a lower
+/// feature level stay.
 pub(crate) fn check_ssh_keys<O: ObjectView>(
     objects: &O,
     author: &ChangeAuthor,
@@ -120,7 +124,8 @@ pub(crate) fn check_ssh_keys<O: ObjectView>(
         Some(before) => {
             has_unconfirmed_name(objects, after)? && !has_unconfirmed_name(objects, before)?
         }
-        // In an open directory, a stranger can also edit an account without a password, which leaves no mark.
+        // In an open directory, a stranger can also edit an account without a password, which
+        // leaves no mark.
         None if before.is_some() && *author == ChangeAuthor::Unauthenticated => {
             after.text(CONFIRMED_LOGIN_NAME) != after.username()
         }

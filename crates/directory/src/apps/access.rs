@@ -1,8 +1,10 @@
 //! The decision whether an account gets into an app or an API.
 //!
-//! **Invariant:** logins, tokens, introspection, deliveries, previews and reports all ask [`decide`], and have no rule of their own.
+//! **Invariant:** logins, tokens, introspection, deliveries, previews and reports all ask
+//! [`decide`], and have no rule of their own.
 //!
-//! **Invariant:** a stored or signed list of scopes is only an upper bound. [`decide`] reduces it at each use.
+//! **Invariant:** a stored or signed list of scopes is only an upper bound. [`decide`] reduces it
+//! at each use.
 //!
 //! `check_grant` adds the facts of a stored grant to this decision. For a client from Keycloak,
 //! `entitlements.rs` then decides scopes, roles and audiences; it admits nobody. A new input of the
@@ -69,9 +71,11 @@ pub enum Target<'a> {
         /// The scopes that the token may have at most.
         scopes: &'a [String],
     },
-    /// A machine's token in Keycloak's format, which names no API. The groups of the service are for people.
+    /// A machine's token in Keycloak's format, which names no API. The groups of the service are
+    /// for people.
     Machine,
-    /// An active user at the SCIM target of this service. Disabling the service deactivates nobody there.
+    /// An active user at the SCIM target of this service. Disabling the service deactivates nobody
+    /// there.
     Provisioning(&'a DirectoryObject),
     /// Like `Provisioning`, for a first delivery that may take over an account of the same
     /// username.
@@ -81,8 +85,9 @@ pub enum Target<'a> {
 /// The access that an account has.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Admission {
-    /// For each group that admits the account, the chain of groups that leads to it and lasts longest. A chain begins
-    /// with a direct group. There is none if the target is open to everybody.
+    /// For each group that admits the account, the chain of groups that leads to it and lasts
+    /// longest. A chain begins with a direct group. There is none if the target is open to
+    /// everybody.
     pub paths: Vec<Vec<ObjectId>>,
     /// The account's roles in an app or at an API, in order.
     pub roles: Vec<String>,
@@ -135,7 +140,8 @@ pub enum Refusal {
     NoScope,
 }
 
-/// Decides whether an account gets in at this time. The outer error means that the state could not be read.
+/// Decides whether an account gets in at this time. The outer error means that the state could not
+/// be read.
 pub fn decide<O: ObjectView>(
     view: &O,
     applicant: &Applicant,

@@ -1,7 +1,7 @@
 //! APIs and their scopes.
 //!
-//! An API is a service account with an `api_address`. A client names its APIs in `calls_api`, and groups give their
-//! members scopes by `grants`.
+//! An API is a service account with an `api_address`. A client names its APIs in `calls_api`, and
+//! groups give their members scopes by `grants`.
 
 use crate::model::{
     id::ObjectId,
@@ -43,7 +43,8 @@ pub(crate) fn grants_scope(api: &DirectoryObject, granted: &str, scope: &str) ->
 
 /// The scopes of the API `to` for which the API `from` may exchange a token that has `held`.
 ///
-/// A scope leads only to one of the same name, so that a token for reading never becomes one for writing.
+/// A scope leads only to one of the same name, so that a token for reading never becomes one for
+/// writing.
 pub fn exchangeable_scopes(
     from: &DirectoryObject,
     held: &[String],

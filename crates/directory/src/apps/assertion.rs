@@ -1,4 +1,5 @@
-//! Client assertions (RFC 7523). Each is accepted once in the whole cluster, so its id is stored until it expires.
+//! Client assertions (RFC 7523). Each is accepted once in the whole cluster, so its id is stored
+//! until it expires.
 
 use sha2::{Digest as _, Sha256};
 
@@ -14,10 +15,11 @@ use crate::{
     model::{Time, id::ObjectId},
 };
 
-/// Number of stored assertions that a new one examines, to remove those that have expired. Ids are digests, so its
-/// neighbours are a random sample, and no index by time is needed.
+/// Number of stored assertions that a new one examines, to remove those that have expired. Ids are
+/// digests, so its neighbours are a random sample, and no index by time is needed.
 const EXAMINED: usize = 8;
-/// Id of the row with the latest expiry among the removed assertions. It is the lowest id, so it is nobody's neighbour.
+/// Id of the row with the latest expiry among the removed assertions. It is the lowest id, so it is
+/// nobody's neighbour.
 const FLOOR: TokenId = TokenId::from_bytes([0; 8]);
 
 /// A client assertion that was used.
@@ -41,7 +43,8 @@ impl Assertion {
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Stores a new assertion. One whose id may have been removed is refused, also after the clock was set back.
+    /// Stores a new assertion. One whose id may have been removed is refused, also after the clock
+    /// was set back.
     pub(crate) fn use_assertion(self, new: Assertion) -> RuleResult<V> {
         let has_expired = |assertion: &Assertion| assertion.expires <= self.stamp.time;
         let floor = self

@@ -1,5 +1,5 @@
-//! The data of an account that an app or an API gets in its tokens, by its attributes `subject`, `claim` and
-//! `group_filter`.
+//! The data of an account that an app or an API gets in its tokens, by its attributes `subject`,
+//! `claim` and `group_filter`.
 
 use crate::{
     engine::{
@@ -52,8 +52,8 @@ impl Subject {
         Self::parse(service.text(SUBJECT)).unwrap_or_default()
     }
 
-    /// The value for an account; `None` if it lacks the attribute. A service has no name or address here, so that it cannot pass for
-    /// a user (RFC 9700, section 4.15).
+    /// The value for an account; `None` if it lacks the attribute. A service has no name or address
+    /// here, so that it cannot pass for a user (RFC 9700, section 4.15).
     pub fn value_for(self, account: &DirectoryObject) -> Option<String> {
         match self {
             Self::Email if account.kind == ObjectKind::User => {
@@ -181,7 +181,8 @@ pub fn attribute_claims<'a>(
     })
 }
 
-/// The names that lead to a nested claim. A dot separates them, unless it follows a backslash or the name is a URI.
+/// The names that lead to a nested claim. A dot separates them, unless it follows a backslash or
+/// the name is a URI.
 pub fn claim_path(name: &str) -> Vec<String> {
     if name.contains("://") || name.starts_with("urn:") {
         return vec![name.to_owned()];
@@ -193,7 +194,8 @@ pub fn claim_path(name: &str) -> Vec<String> {
         .collect()
 }
 
-/// Fills in a template with at most one claim in braces, once for each value that `values` returns for that claim.
+/// Fills in a template with at most one claim in braces, once for each value that `values` returns
+/// for that claim.
 pub fn fill_template(template: &str, values: impl FnOnce(&str) -> Vec<String>) -> Vec<String> {
     match template.split(['{', '}']).collect::<Vec<_>>()[..] {
         [before, claim, after] => {

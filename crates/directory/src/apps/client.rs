@@ -81,7 +81,8 @@ impl Flow {
         self.into()
     }
 
-    /// The flow by which users log in to an app: that of a browser, unless it has only that of devices.
+    /// The flow by which users log in to an app: that of a browser, unless it has only that of
+    /// devices.
     pub fn for_login(app: &DirectoryObject) -> Self {
         [Self::AuthorizationCode, Self::DeviceCode]
             .into_iter()
@@ -154,7 +155,8 @@ impl fmt::Display for Flow {
     }
 }
 
-/// The flows by which a client can get tokens. Only an API has tokens to exchange, and a SAML app gets none.
+/// The flows by which a client can get tokens. Only an API has tokens to exchange, and a SAML app
+/// gets none.
 pub fn flows(client: &DirectoryObject, level: FeatureLevel) -> impl Iterator<Item = Flow> {
     Flow::ALL.into_iter().filter(move |flow| {
         !uses_saml(client)
@@ -163,7 +165,8 @@ pub fn flows(client: &DirectoryObject, level: FeatureLevel) -> impl Iterator<Ite
     })
 }
 
-/// The names of the parts that a service has. One from below feature level 14 may be a provider and a client at once.
+/// The names of the parts that a service has. One from below feature level 14 may be a provider and
+/// a client at once.
 pub fn kinds(service: &DirectoryObject) -> impl Iterator<Item = &'static str> {
     let only_calls = !service.values(CALLS_API).is_empty() && !is_app(service) && !is_api(service);
     let kinds = [
@@ -213,7 +216,8 @@ pub fn usual_id(client: &DirectoryObject) -> &str {
         .unwrap_or(client.username())
 }
 
-/// Whether an app stands for other users's programs: it has a metadata document, or allows registration.
+/// Whether an app stands for other users's programs: it has a metadata document, or allows
+/// registration.
 pub fn is_agent(app: &DirectoryObject) -> bool {
     let has_document = app
         .texts(CLIENT_ALIAS)

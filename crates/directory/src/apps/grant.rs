@@ -5,14 +5,16 @@
 //!                              ^─────┘
 //! ```
 //!
-//! The grant of a device begins as `Approved`. That of an authorization code begins as `Redeemed`, because no server
-//! stores a code. Nothing leads out of the last three states. `rules` has the steps that an app takes, `validity` judges a
-//! grant, and `logins` ends grants and tells their apps.
+//! The grant of a device begins as `Approved`. That of an authorization code begins as `Redeemed`,
+//! because no server stores a code. Nothing leads out of the last three states. `rules` has the
+//! steps that an app takes, `validity` judges a grant, and `logins` ends grants and tells their
+//! apps.
 //!
 //! Below feature level 13, every stored grant is `Redeemed`, and one that ends is removed.
 //!
-//! **Invariant:** the access of an app, a *grant*, never leaves a final state. No session is removed without a back-channel
-//! logout for each app that got a grant in it. See docs/decisions/sso.md.
+//! **Invariant:** the access of an app, a *grant*, never leaves a final state. No session is
+//! removed without a back-channel logout for each app that got a grant in it. See
+//! docs/decisions/sso.md.
 
 mod logins;
 mod rules;
@@ -31,7 +33,8 @@ pub(crate) use rules::check_new_grant;
 pub use sweep::{Concerned, SweepCursor, concerned_by};
 pub use validity::{InvalidGrant, ValidGrant, check_grant, is_grant_valid};
 
-/// Time in which an app may repeat a request whose secret is used up, in ms. It may have lost the response.
+/// Time in which an app may repeat a request whose secret is used up, in ms. It may have lost the
+/// response.
 const RETRY_MS: u64 = 10_000;
 
 /// State of a grant.
@@ -52,7 +55,8 @@ pub enum GrantState {
 }
 
 impl GrantState {
-    /// Whether the grant opens nothing any more. It is stored only because the app may still have a session of its own.
+    /// Whether the grant opens nothing any more. It is stored only because the app may still have a
+    /// session of its own.
     pub const fn is_final(self) -> bool {
         match self {
             Self::Approved | Self::Redeemed | Self::Rotated => false,
@@ -82,8 +86,8 @@ pub struct OauthAppGrant {
     pub changed: Option<Time>,
     /// Id of the pending login of a device, which the grant uses up.
     pub device: Option<TokenId>,
-    /// The claim `sub` at the login, unless it is the account's id. The rules set it. It must not change within a login
-    /// (OpenID Connect Core, section 12.2).
+    /// The claim `sub` at the login, unless it is the account's id. The rules set it. It must not
+    /// change within a login (OpenID Connect Core, section 12.2).
     pub subject: Option<String>,
     /// The APIs of the login beside that of the token. The login goes on without any of them.
     pub further_apis: Vec<ApiAccess>,
@@ -98,9 +102,11 @@ pub struct OauthAppGrant {
 impl OauthAppGrant {
     /// Maximum length in bytes of the list of OAuth scopes in a grant.
     pub const SCOPES_BYTES_MAX: usize = 256;
-    /// Scope with which an app keeps its access after the user's session has ended (OpenID Connect Core, section 11).
+    /// Scope with which an app keeps its access after the user's session has ended (OpenID Connect
+    /// Core, section 11).
     const OFFLINE: &str = "offline_access";
-    /// Time in which a user can approve the login of a device, and then the device can fetch its tokens, in ms.
+    /// Time in which a user can approve the login of a device, and then the device can fetch its
+    /// tokens, in ms.
     pub const DEVICE_CODE_MS: u64 = 10 * 60 * 1_000;
 
     /// Creates the grant for an authorization code.
@@ -165,7 +171,8 @@ impl AccountToken {
             .is_some_and(|grant| grant.state.is_final())
     }
 
-    /// Whether the token is a grant that entered `state` so recently that the app may repeat the request which led there.
+    /// Whether the token is a grant that entered `state` so recently that the app may repeat the
+    /// request which led there.
     pub fn allows_retry(&self, state: GrantState, now: Time) -> bool {
         self.grant.as_ref().is_some_and(|grant| {
             let since = grant.changed.unwrap_or(self.created.time);

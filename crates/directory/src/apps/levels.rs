@@ -110,8 +110,8 @@ impl<'a> Level<'a> {
         known.min_by_key(Self::rank)
     }
 
-    /// The first level among `names` that a login of this strength meets. `age_s` gives the time since
-    /// the user has proved a strength.
+    /// The first level among `names` that a login of this strength meets. `age_s` gives the time
+    /// since the user has proved a strength.
     pub fn first_met(
         app: &'a DirectoryObject,
         names: &[String],

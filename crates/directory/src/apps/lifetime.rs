@@ -1,4 +1,5 @@
-//! The lifetimes of access tokens and refresh tokens. Of those that the client, its APIs and the site set, the shortest holds.
+//! The lifetimes of access tokens and refresh tokens. Of those that the client, its APIs and the
+//! site set, the shortest holds.
 
 use crate::{
     engine::view::ObjectView,
@@ -10,8 +11,8 @@ use crate::{
     site::settings::DirectorySetting,
 };
 
-/// Lifetime of an access token in ms, if no service sets one. An API that only verifies the signature accepts the token for
-/// up to this long after a logout.
+/// Lifetime of an access token in ms, if no service sets one. An API that only verifies the
+/// signature accepts the token for up to this long after a logout.
 pub const DEFAULT_ACCESS_TOKEN_MS: u64 = 10 * 60 * 1_000;
 
 /// Lifetime of an access token in ms. `services` are its client and its API.
@@ -28,8 +29,9 @@ pub fn of_access_token<O: ObjectView>(
     })
 }
 
-/// Time after a login for which its tokens can be refreshed, in ms; `None` if there is no limit. `services` are the app and
-/// the APIs of the login. `is_offline` says that the login outlives its session.
+/// Time after a login for which its tokens can be refreshed, in ms; `None` if there is no limit.
+/// `services` are the app and the APIs of the login. `is_offline` says that the login outlives its
+/// session.
 pub fn of_refresh_token<O: ObjectView>(
     view: &O,
     services: &[&DirectoryObject],

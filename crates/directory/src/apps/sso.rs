@@ -1,7 +1,7 @@
 //! Single sign-on: its configuration, the rules for its signing keys, and back-channel logouts.
 //!
-//! An app is a service account with a redirect URI. The directory stores private keys only encrypted, and never decrypts
-//! them.
+//! An app is a service account with a redirect URI. The directory stores private keys only
+//! encrypted, and never decrypts them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,13 +29,14 @@ pub struct SsoConfiguration {
     pub issuer: String,
     /// Fingerprint of the cluster secret that encrypts the private keys.
     pub secret: [u8; 16],
-    /// Earlier cluster secrets, encrypted with the current one, the oldest first. They decrypt the seeds of authenticator
-    /// apps that were added before the secret was replaced. At most [`EARLIER_SECRETS_MAX`](Self::EARLIER_SECRETS_MAX).
+    /// Earlier cluster secrets, encrypted with the current one, the oldest first. They decrypt the
+    /// seeds of authenticator apps that were added before the secret was replaced. At most
+    /// [`EARLIER_SECRETS_MAX`](Self::EARLIER_SECRETS_MAX).
     pub earlier_secrets: Vec<Vec<u8>>,
     /// Signing keys of all algorithms, the oldest first. At most [`KEYS_MAX`](Self::KEYS_MAX).
     pub keys: Vec<SsoSigningKey>,
-    /// Keys that sign SAML, the oldest first. Their public halves are certificates. Only admins add and remove them. At
-    /// most [`SAML_KEYS_MAX`](Self::SAML_KEYS_MAX).
+    /// Keys that sign SAML, the oldest first. Their public halves are certificates. Only admins add
+    /// and remove them. At most [`SAML_KEYS_MAX`](Self::SAML_KEYS_MAX).
     pub saml_keys: Vec<SsoSigningKey>,
     /// Appearance of the login page.
     pub appearance: LoginPageAppearance,
@@ -75,7 +76,8 @@ pub struct LoginPageAppearance {
     pub dark_logo: Vec<u8>,
     /// The site's own texts. None of them is empty.
     pub texts: BTreeMap<SiteText, String>,
-    /// Image files for the tiles of apps. They are no attributes, so that lists, exports and the history stay small.
+    /// Image files for the tiles of apps. They are no attributes, so that lists, exports and the
+    /// history stay small.
     pub app_icons: BTreeMap<ObjectId, Vec<u8>>,
 }
 
@@ -173,7 +175,8 @@ impl SsoConfiguration {
         self.keys_of(algorithm).rfind(active)
     }
 
-    /// The change of an algorithm's signing keys that is due at this time. Each algorithm has its own schedule.
+    /// The change of an algorithm's signing keys that is due at this time. Each algorithm has its
+    /// own schedule.
     pub fn next_rotation_step(&self, algorithm: &str, now: Time) -> Option<SigningKeyRotationStep> {
         let is_over = |since: Time, ms: u64| since.after(ms) <= now;
         let oldest = self.keys_of(algorithm).next().and_then(|key| key.replaced);
@@ -195,7 +198,8 @@ impl SsoConfiguration {
         }
     }
 
-    /// Publishes a new key. The first key of an algorithm signs at once, because no other one can sign meanwhile.
+    /// Publishes a new key. The first key of an algorithm signs at once, because no other one can
+    /// sign meanwhile.
     pub fn publish_key(&mut self, mut key: SsoSigningKey) {
         let is_first = self.keys_of(&key.algorithm).next().is_none();
         key.signs_from = is_first.then_some(key.published);
@@ -258,8 +262,8 @@ impl SsoConfiguration {
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Stores a new configuration of single sign-on. Changes nothing if the stored one has changed since it was read.
-    /// A new cluster secret ends all sessions and grants.
+    /// Stores a new configuration of single sign-on. Changes nothing if the stored one has changed
+    /// since it was read. A new cluster secret ends all sessions and grants.
     pub(crate) fn configure_sso(self, new: &SsoConfiguration) -> RuleResult<V> {
         let stored = self.view.sso_configuration()?;
         // Servers rotate the signing keys by themselves. All other changes need an admin.

@@ -1,8 +1,9 @@
 //! Second factors of users: passkeys, authenticator apps (TOTP) and recovery codes.
 //!
-//! A factor is stored as a token of its account. The server that receives a code or a passkey's signature verifies it.
-//! The rules here decide everything on which servers must agree: that each code and signature is accepted once, how
-//! many wrong codes an account gets, and who adds and removes factors.
+//! A factor is stored as a token of its account. The server that receives a code or a passkey's
+//! signature verifies it. The rules here decide everything on which servers must agree: that each
+//! code and signature is accepted once, how many wrong codes an account gets, and who adds and
+//! removes factors.
 
 mod enrolment;
 mod first_passkey;
@@ -46,8 +47,8 @@ impl SecondFactorKind {
 /// Stored data with which servers verify a second factor, and refuse its replay.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FactorCredential {
-    /// Public key of a passkey, or the seed of an authenticator app, encrypted with the cluster secret. Empty for a
-    /// recovery code, which is verified by its digest.
+    /// Public key of a passkey, or the seed of an authenticator app, encrypted with the cluster
+    /// secret. Empty for a recovery code, which is verified by its digest.
     pub verifier: Vec<u8>,
     /// Lowest [`SecondFactorProof::step`] that is still accepted.
     pub next_step: u64,
@@ -59,7 +60,8 @@ pub struct FactorCredential {
     pub wrong_codes: u32,
     /// Time until which no one-time code is accepted, after too many wrong ones.
     pub locked_until: Option<Time>,
-    /// Whether a passkey or an authenticator app rests on the password alone, so that a thief may have added it.
+    /// Whether a passkey or an authenticator app rests on the password alone, so that a thief may
+    /// have added it.
     pub is_unconfirmed: bool,
 }
 
@@ -104,8 +106,8 @@ pub struct FirstPasskey {
 pub struct SecondFactorProof {
     /// Id of the token that stores the factor or the remembered device.
     pub token: TokenId,
-    /// Value by which a replay is detected: the time step of a one-time code, or the revision at which the challenge for
-    /// a passkey was issued. 0 for recovery codes and remembered devices.
+    /// Value by which a replay is detected: the time step of a one-time code, or the revision at
+    /// which the challenge for a passkey was issued. 0 for recovery codes and remembered devices.
     pub step: u64,
     /// Signature counter that a passkey reported; 0 for other factors.
     pub sign_count: u32,
@@ -120,7 +122,8 @@ pub struct SecondFactorLogin {
     pub proof: SecondFactorProof,
     /// The session that the login begins.
     pub session: NewTokenSpec,
-    /// Token by which the browser skips the second factor at later logins; `None` if the user did not ask for that.
+    /// Token by which the browser skips the second factor at later logins; `None` if the user did
+    /// not ask for that.
     pub device: Option<NewTokenSpec>,
     /// Whether the browser has also used a password link, which confirms the account's factors.
     pub confirms: bool,
@@ -142,7 +145,8 @@ pub enum LoginMethod {
     Passkey,
     /// The user only logged in at a provider.
     Provider(ProviderLogin),
-    /// The user logged in at a provider, in a browser in which they had used a second factor earlier.
+    /// The user logged in at a provider, in a browser in which they had used a second factor
+    /// earlier.
     ProviderOnRememberedDevice,
     /// The user logged in at a provider, and gave this second factor.
     ProviderAnd(SecondFactorKind),
@@ -151,9 +155,11 @@ pub enum LoginMethod {
 /// The facts that a provider has reported about a login.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct ProviderLogin {
-    /// Whether the user has just proved their identity there. Otherwise an old session may have sufficed.
+    /// Whether the user has just proved their identity there. Otherwise an old session may have
+    /// sufficed.
     pub is_fresh: bool,
-    /// Whether the user used a second factor there that is in the provider's `provider_trusted_amr`.
+    /// Whether the user used a second factor there that is in the provider's
+    /// `provider_trusted_amr`.
     pub is_trusted: bool,
 }
 
@@ -168,7 +174,8 @@ impl LoginMethod {
         matches!(self, Self::Provider(login) if login.is_trusted)
     }
 
-    /// Whether the user may have proved nothing at this login, because a provider remembered them. It is never fresh.
+    /// Whether the user may have proved nothing at this login, because a provider remembered them.
+    /// It is never fresh.
     pub fn is_silent(self) -> bool {
         self == Self::ProviderOnRememberedDevice
             || matches!(self, Self::Provider(login) if !login.is_fresh)

@@ -29,8 +29,8 @@ pub struct WorkingMethods {
     pub password: bool,
     /// Whether an active identity provider can log the user in.
     pub provider: bool,
-    /// Whether the user gets a password reset email. It sets a first password too, but skips no MFA.
-    /// If a source checks the password, its link only confirms MFA methods.
+    /// Whether the user gets a password reset email. It sets a first password too, but skips no
+    /// MFA. If a source checks the password, its link only confirms MFA methods.
     pub reset_email: bool,
     /// Number of passkeys that work at the present host.
     pub passkeys: usize,

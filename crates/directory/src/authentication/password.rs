@@ -8,9 +8,9 @@ use zeroize::Zeroizing;
 
 use crate::model::profile::{compose_hangul, until_stable};
 
-/// A clear-text password: 1 to 1,024 bytes, normalised by the profile OpaqueString (RFC 8265). Case and spaces are
-/// significant. The `Debug` output does not contain the password, and its memory is wiped when it is dropped.
-/// (Temporary copies on the heap from normalising are not wiped.)
+/// A clear-text password: 1 to 1,024 bytes, normalised by the profile OpaqueString (RFC 8265). Case
+/// and spaces are significant. The `Debug` output does not contain the password, and its memory is
+/// wiped when it is dropped. (Temporary copies on the heap from normalising are not wiped.)
 #[derive(Clone, PartialEq, Eq)]
 pub struct ClearTextPassword {
     normal: Zeroizing<String>,
@@ -25,8 +25,8 @@ impl ClearTextPassword {
     /// Maximum length of a password in bytes before it is normalised, which may shorten it.
     const INPUT_BYTES_MAX: usize = 4 * Self::BYTES_MAX;
 
-    /// Normalises a clear-text password, or returns the reason why the text is not one. The strength is not checked,
-    /// because an old password must stay valid under newer rules.
+    /// Normalises a clear-text password, or returns the reason why the text is not one. The
+    /// strength is not checked, because an old password must stay valid under newer rules.
     pub fn parse(text: &str) -> Result<Self, MalformedPasswordReason> {
         if text.len() > Self::INPUT_BYTES_MAX {
             return Err(MalformedPasswordReason::TooLong { bytes: text.len() });
@@ -47,8 +47,8 @@ impl ClearTextPassword {
         })
     }
 
-    /// Parses the password of a login, and keeps it as it was typed: other servers hash that text. It may have characters
-    /// that no new password has, such as the variation selector of an emoji.
+    /// Parses the password of a login, and keeps it as it was typed: other servers hash that text.
+    /// It may have characters that no new password has, such as the variation selector of an emoji.
     pub fn presented(text: &str) -> Result<Self, MalformedPasswordReason> {
         let typed = Zeroizing::new(text.to_owned());
         let is_text = text.len() <= Self::BYTES_MAX && !text.contains(char::is_control);
@@ -105,8 +105,8 @@ impl ClearTextPassword {
         }
     }
 
-    /// Refuses a new password that equals the account's username in any case, or contains a username of at least
-    /// four characters. Shorter names occur in many good passwords by chance.
+    /// Refuses a new password that equals the account's username in any case, or contains a
+    /// username of at least four characters. Shorter names occur in many good passwords by chance.
     fn check_without_username(&self, username: &str) -> Result<(), WeakPasswordReason> {
         let (password, name) = (fold_case(&self.normal), fold_case(username));
         let is_long = username.chars().count() >= CONTAINED_NAME_CHARS_MIN;
@@ -123,11 +123,12 @@ impl ClearTextPassword {
         !name.is_empty() && repeated_unit(&password) == repeated_unit(&name)
     }
 
-    /// Refuses a new password that reaches its length in an expected way (NIST SP 800-63B-4, 3.1.1.2). Few common
-    /// passwords are long, so a list of them alone would refuse almost nothing at a high minimum length.
+    /// Refuses a new password that reaches its length in an expected way (NIST SP 800-63B-4,
+    /// 3.1.1.2). Few common passwords are long, so a list of them alone would refuse almost nothing
+    /// at a high minimum length.
     ///
-    /// The whole password is compared: it repeats a short text, follows the alphabet or the keyboard, or has no other
-    /// letters than those of a common password.
+    /// The whole password is compared: it repeats a short text, follows the alphabet or the
+    /// keyboard, or has no other letters than those of a common password.
     fn check_not_predictable(&self) -> Result<(), WeakPasswordReason> {
         let password = fold_case(&self.normal);
         let letters = letters(&self.normal);
@@ -182,8 +183,8 @@ pub struct PasswordContext<'a> {
     pub site_name: &'a str,
 }
 
-/// The most common passwords of at least eight characters, sorted and in lower case. They are from Django's list, which
-/// is based on leaked passwords.
+/// The most common passwords of at least eight characters, sorted and in lower case. They are from
+/// Django's list, which is based on leaked passwords.
 static COMMON: LazyLock<Vec<&str>> =
     LazyLock::new(|| include_str!("common_passwords.txt").lines().collect());
 
@@ -199,7 +200,8 @@ const SEQUENCES: [&str; 4] = [
     "qwertzuiopasdfghjklyxcvbnm",
 ];
 
-/// Converts a text for comparisons without case. Upper case comes first, so that `ß` equals `ss` and `ς` equals `σ`.
+/// Converts a text for comparisons without case. Upper case comes first, so that `ß` equals `ss`
+/// and `ς` equals `σ`.
 fn fold_case(text: &str) -> Zeroizing<String> {
     let upper = text.chars().flat_map(char::to_uppercase);
     Zeroizing::new(upper.flat_map(char::to_lowercase).collect())
@@ -212,8 +214,8 @@ fn letters(text: &str) -> Zeroizing<String> {
     letters
 }
 
-/// Returns the shortest beginning of a text that the rest repeats at least once, such as `abc` of `abcabcab`. Returns
-/// the whole text if there is none.
+/// Returns the shortest beginning of a text that the rest repeats at least once, such as `abc` of
+/// `abcabcab`. Returns the whole text if there is none.
 fn repeated_unit(text: &str) -> &str {
     let ends = text.char_indices().skip(1).map(|(end, _)| end);
     let mut ends = ends.take_while(|end| 2 * end <= text.len());
@@ -221,14 +223,16 @@ fn repeated_unit(text: &str) -> &str {
     &text[..end.unwrap_or(text.len())]
 }
 
-/// Whether a whole password follows a sequence of characters, forwards or backwards. The sequence may wrap around.
+/// Whether a whole password follows a sequence of characters, forwards or backwards. The sequence
+/// may wrap around.
 fn follows_sequence(password: &str, sequence: &str) -> bool {
     let forwards = sequence.repeat(password.len() / sequence.len() + 2);
     let backwards: String = forwards.chars().rev().collect();
     forwards.contains(password) || backwards.contains(password)
 }
 
-/// Reason why a new password is too easy to guess. The error messages contain no part of the password.
+/// Reason why a new password is too easy to guess. The error messages contain no part of the
+/// password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum WeakPasswordReason {
     /// The new password is too short.

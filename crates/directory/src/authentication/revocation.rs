@@ -1,5 +1,5 @@
-//! Revoked certificates. The replicated state has a time for each certificate holder: all servers refuse certificates
-//! that were issued to the holder up to that time.
+//! Revoked certificates. The replicated state has a time for each certificate holder: all servers
+//! refuse certificates that were issued to the holder up to that time.
 
 use std::fmt;
 
@@ -15,7 +15,8 @@ pub enum HolderName {
 }
 
 impl HolderName {
-    /// The pseudo-holder whose revocation covers the renewals of a server, by their time of signing.
+    /// The pseudo-holder whose revocation covers the renewals of a server, by their time of
+    /// signing.
     pub fn renewals_of(server: &CommonName) -> Self {
         let mut name = format!("(renewals) {server}");
         if name.len() > CommonName::CHARS_MAX {

@@ -1,10 +1,11 @@
-//! Tokens. A token is a secret with which a client acts for an account without the account's password. Programs use
-//! tokens to log in, sessions of the web console are tokens, and password reset links contain one. Apps that use single
-//! sign-on prove their identity with a token, and get one for each login of a user.
+//! Tokens. A token is a secret with which a client acts for an account without the account's
+//! password. Programs use tokens to log in, sessions of the web console are tokens, and password
+//! reset links contain one. Apps that use single sign-on prove their identity with a token, and get
+//! one for each login of a user.
 //!
-//! The secret has 256 random bits. The directory stores only its digest. A fast hash is enough for the digest, because
-//! the secret cannot be guessed. A client with a token has the permissions of the token's account, as far as the token's
-//! scope allows.
+//! The secret has 256 random bits. The directory stores only its digest. A fast hash is enough for
+//! the digest, because the secret cannot be guessed. A client with a token has the permissions of
+//! the token's account, as far as the token's scope allows.
 
 mod origin;
 mod rules;
@@ -32,7 +33,8 @@ use crate::{
     },
 };
 
-/// Id of a token: eight random bytes, independent of the token's secret. Its text form has 16 hexadecimal digits.
+/// Id of a token: eight random bytes, independent of the token's secret. Its text form has 16
+/// hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TokenId([u8; 8]);
 
@@ -66,8 +68,8 @@ impl FromStr for TokenId {
     }
 }
 
-/// Error for a text that is not a token id. The error message does not contain the text, because it may be a complete
-/// token with its secret.
+/// Error for a text that is not a token id. The error message does not contain the text, because it
+/// may be a complete token with its secret.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("this is not a token ID: an ID has 16 hexadecimal digits, such as 3f9c2a7b1d0e4c55")]
 pub struct InvalidTokenId;
@@ -94,8 +96,8 @@ impl fmt::Debug for TokenSecretDigest {
     }
 }
 
-/// Purpose of a token: program login, web console session or password reset. Each interface accepts only tokens for its
-/// own purpose.
+/// Purpose of a token: program login, web console session or password reset. Each interface accepts
+/// only tokens for its own purpose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum TokenPurpose {
@@ -117,9 +119,11 @@ pub enum TokenPurpose {
     /// The token stores a second factor of a user. It is used only for logins in a browser.
     #[strum(transparent)]
     SecondFactor(SecondFactorKind),
-    /// A browser sends the token as a cookie, so that a login with the password needs no second factor.
+    /// A browser sends the token as a cookie, so that a login with the password needs no second
+    /// factor.
     RememberedDevice,
-    /// The token stores the directory's encrypted client secret at a provider. No client can present it.
+    /// The token stores the directory's encrypted client secret at a provider. No client can
+    /// present it.
     ProviderSecret,
 }
 
@@ -138,11 +142,11 @@ impl TokenPurpose {
 /// Operations that a token allows. Each scope includes the scopes before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TokenScope {
-    /// The token allows reading all data that its account can read. This is enough for a program that checks users'
-    /// passwords.
+    /// The token allows reading all data that its account can read. This is enough for a program
+    /// that checks users' passwords.
     Read,
-    /// The token allows every operation of its account, except those whose effect would outlive the token, such as
-    /// setting the password.
+    /// The token allows every operation of its account, except those whose effect would outlive the
+    /// token, such as setting the password.
     Write,
 }
 
@@ -187,8 +191,8 @@ impl TokenLabel {
         }
     }
 
-    /// Reads back a stored token description; `None` if it is too long or has control characters. It is not normalised
-    /// again, because the Unicode tables may have changed.
+    /// Reads back a stored token description; `None` if it is too long or has control characters.
+    /// It is not normalised again, because the Unicode tables may have changed.
     pub fn from_stored(text: String) -> Option<Self> {
         let is_valid = text.len() <= Self::BYTES_MAX && !text.contains(char::is_control);
         is_valid.then_some(Self(text))
@@ -213,14 +217,15 @@ pub struct AccountToken {
     pub scope: TokenScope,
     /// Description of the token that users see.
     pub label: TokenLabel,
-    /// Digest of the token's secret. It is compared with the digest of the token that a client presents.
+    /// Digest of the token's secret. It is compared with the digest of the token that a client
+    /// presents.
     pub digest: TokenSecretDigest,
     /// Time, author and client address of the token's creation.
     pub created: ChangeMetadata,
     /// Time from which the token is invalid; `None` if it never expires.
     pub expires: Option<Time>,
-    /// Time of the token's last use; `None` if it was never used. The time is rounded down to the day (UTC), for a web
-    /// console session to five minutes.
+    /// Time of the token's last use; `None` if it was never used. The time is rounded down to the
+    /// day (UTC), for a web console session to five minutes.
     pub used: Option<Time>,
     /// Idle time-out of a browser session, in ms. `None` for other tokens, and for sessions that
     /// began before feature level 8.
@@ -230,11 +235,14 @@ pub struct AccountToken {
     pub grant: Option<OauthAppGrant>,
     /// The API of a grant or of a device's pending login; `None` if it has none.
     pub api: Option<ApiAccess>,
-    /// How the user logged in, for a session and for the access that an app got in it. `Password` for other tokens.
+    /// How the user logged in, for a session and for the access that an app got in it. `Password`
+    /// for other tokens.
     pub login: LoginMethod,
-    /// Data with which servers verify a second factor, or the encrypted secret of a provider. Other tokens have none.
+    /// Data with which servers verify a second factor, or the encrypted secret of a provider. Other
+    /// tokens have none.
     pub credential: Option<FactorCredential>,
-    /// The [login epoch](ObjectView::login_epoch) in which a session or a grant began; 0 for other tokens.
+    /// The [login epoch](ObjectView::login_epoch) in which a session or a grant began; 0 for other
+    /// tokens.
     pub epoch: Revision,
     /// Whether an admin or an MFA login created a user's API token. `None` for other tokens, and
     /// below feature level 16.
@@ -267,7 +275,8 @@ impl AccountToken {
             || self.has_lost_provider(objects, now)?)
     }
 
-    /// Whether the lifetime or the login epoch of a session is over. One that is only idle can be continued by a login.
+    /// Whether the lifetime or the login epoch of a session is over. One that is only idle can be
+    /// continued by a login.
     pub fn is_finished(&self, epoch: Revision, now: Time) -> bool {
         self.epoch != epoch || self.expires.is_some_and(|end| end <= now)
     }
@@ -290,7 +299,8 @@ impl AccountToken {
             .fold(self.created.time, Time::max)
     }
 
-    /// Whether the token has expired. The token of a web console session also expires when it is unused for too long.
+    /// Whether the token has expired. The token of a web console session also expires when it is
+    /// unused for too long.
     pub fn is_expired(&self, now: Time) -> bool {
         self.end() <= now
     }
@@ -321,8 +331,8 @@ impl AccountToken {
             .fold(Time::NEVER, Time::min)
     }
 
-    /// Whether a use of the token at this time must be stored. That is so if the rounded time is later than the stored
-    /// time of last use.
+    /// Whether a use of the token at this time must be stored. That is so if the rounded time is
+    /// later than the stored time of last use.
     pub fn should_store_use(&self, now: Time) -> bool {
         self.used < Some(self.rounded_use_time(now))
     }
@@ -334,8 +344,8 @@ impl AccountToken {
                 || self.created.time < self.rounded_use_time(now))
     }
 
-    /// Rounds the time of a token's use down to the resolution with which it is stored: a day, or five minutes for a
-    /// web console session.
+    /// Rounds the time of a token's use down to the resolution with which it is stored: a day, or
+    /// five minutes for a web console session.
     pub(crate) fn rounded_use_time(&self, now: Time) -> Time {
         match self.purpose {
             TokenPurpose::Program

@@ -73,8 +73,8 @@ pub enum Operation {
         /// Members of a new group. Accounts have none.
         members: Vec<ObjectSelector>,
     },
-    /// Changes attributes, the password or the members of an object: everything, or nothing if a part is refused.
-    /// Attributes that are not named keep their values.
+    /// Changes attributes, the password or the members of an object: everything, or nothing if a
+    /// part is refused. Attributes that are not named keep their values.
     Change {
         /// The account or group to change.
         target: ObjectSelector,
@@ -95,13 +95,16 @@ pub enum Operation {
     Join(Joining),
     /// Makes or closes a request for membership.
     Delegation(delegation::Step),
-    /// Does the task of the first deadline, if it is due. Only servers propose this operation; clients cannot.
+    /// Does the task of the first deadline, if it is due. Only servers propose this operation;
+    /// clients cannot.
     PassDeadline,
     /// Pauses, resumes or otherwise changes the deliveries to an app.
     ControlTarget(ControlRequest),
-    /// Stores the progress of the deliveries to an app. Only servers propose this operation; clients cannot.
+    /// Stores the progress of the deliveries to an app. Only servers propose this operation;
+    /// clients cannot.
     ReportDeliveries(Box<Report>),
-    /// Lets the leader ask apps whether a user is out. Only servers propose this operation; clients cannot.
+    /// Lets the leader ask apps whether a user is out. Only servers propose this operation; clients
+    /// cannot.
     AskTargets(Question),
     /// States that a user who has left is out of an app, or takes that back.
     MarkDone(Tick),
@@ -112,16 +115,18 @@ pub enum Operation {
         /// Accounts to add and to remove. They override those of earlier steps.
         members: GroupMemberEdits,
     },
-    /// Creates or changes a group together with its staged members: everything, or nothing if a part is refused.
+    /// Creates or changes a group together with its staged members: everything, or nothing if a
+    /// part is refused.
     CommitStaged(StagedChangeCommit),
-    /// Settles some members of a committed change. Abandons a change that is not committed, and removes some of its
-    /// members. Only servers propose this operation; clients cannot.
+    /// Settles some members of a committed change. Abandons a change that is not committed, and
+    /// removes some of its members. Only servers propose this operation; clients cannot.
     FinishStaged {
         /// Id of the staged change. It is no error if the change has ended.
         change: StagedChangeId,
     },
-    /// Locks an account after too many wrong passwords. Until the lock ends, the account accepts logins only from
-    /// addresses with an earlier successful login. Only servers propose this operation; clients cannot.
+    /// Locks an account after too many wrong passwords. Until the lock ends, the account accepts
+    /// logins only from addresses with an earlier successful login. Only servers propose this
+    /// operation; clients cannot.
     Lock {
         /// The account to lock.
         account: ObjectId,
@@ -159,8 +164,8 @@ pub enum Operation {
     Configure(Vec<SettingChange>),
     /// Adds an attribute to the schema.
     DefineAttribute {
-        /// Definition of the attribute, without its number: the state machine assigns the number when it applies the
-        /// command.
+        /// Definition of the attribute, without its number: the state machine assigns the number
+        /// when it applies the command.
         definition: Definition,
     },
     /// Revokes certificates of a server or an admin.
@@ -184,19 +189,20 @@ pub enum Operation {
         /// Id of the token whose use is recorded.
         token: TokenId,
     },
-    /// Records the day of a login with a password. Only servers propose this operation; clients cannot.
+    /// Records the day of a login with a password. Only servers propose this operation; clients
+    /// cannot.
     NoteLogin {
         /// Id of the account that has logged in.
         account: ObjectId,
     },
-    /// Deletes the account that was created for a new admin, if nobody has used its link. Only servers propose this
-    /// operation; clients cannot.
+    /// Deletes the account that was created for a new admin, if nobody has used its link. Only
+    /// servers propose this operation; clients cannot.
     DeleteUnusedInvitation {
         /// Id of the account.
         account: ObjectId,
     },
-    /// Warns or disables an inactive account, or removes a warning that no longer applies. Only servers propose this operation;
-    /// clients cannot.
+    /// Warns or disables an inactive account, or removes a warning that no longer applies. Only
+    /// servers propose this operation; clients cannot.
     FollowInactivity {
         /// Id of the account.
         account: ObjectId,
@@ -212,27 +218,29 @@ pub enum Operation {
         /// retry gets the same token.
         next: TokenSecretDigest,
     },
-    /// Records that a device has fetched the tokens of an approved grant. Only servers propose this operation; clients
-    /// cannot.
+    /// Records that a device has fetched the tokens of an approved grant. Only servers propose this
+    /// operation; clients cannot.
     RedeemGrant {
         /// Id of the grant.
         grant: TokenId,
     },
-    /// Revokes a grant at the request of its app. Only servers propose this operation; clients cannot.
+    /// Revokes a grant at the request of its app. Only servers propose this operation; clients
+    /// cannot.
     ReleaseGrant {
         /// Id of the grant.
         grant: TokenId,
     },
-    /// Ends the sessions and grants of an account that time, a change of groups or new keys have made invalid, and tells
-    /// their apps. Only servers propose this operation; clients cannot.
+    /// Ends the sessions and grants of an account that time, a change of groups or new keys have
+    /// made invalid, and tells their apps. Only servers propose this operation; clients cannot.
     EndStaleLogins {
         /// Id of the account.
         account: ObjectId,
     },
-    /// Stores how far the leader has searched for stale logins. Only servers propose this operation.
+    /// Stores how far the leader has searched for stale logins. Only servers propose this
+    /// operation.
     NoteSweep(SweepCursor),
-    /// Uses up a client assertion whose signature a server has verified. Only servers propose this operation; clients
-    /// cannot.
+    /// Uses up a client assertion whose signature a server has verified. Only servers propose this
+    /// operation; clients cannot.
     UseAssertion(Assertion),
     /// Replaces the configuration of single sign-on, unless it has changed since it was read. The
     /// `version` field must be the version of the stored configuration, or 0 if there is none.
@@ -246,30 +254,34 @@ pub enum Operation {
     ForgetBackchannelLogouts(Vec<(TokenId, ObjectId)>),
     /// Begins a session with a second factor that a server has verified.
     LogIn(Box<SecondFactorLogin>),
-    /// Counts a wrong one-time code, which may lock the account's codes. Only servers propose this operation; clients
-    /// cannot.
+    /// Counts a wrong one-time code, which may lock the account's codes. Only servers propose this
+    /// operation; clients cannot.
     CountWrongCode {
         /// Id of the token that stores the authenticator app.
         factor: TokenId,
     },
     /// Adds second factors to the account of the client's session.
     AddFactors(Vec<NewSecondFactor>),
-    /// Uses up the client's password link: gives its account a passkey instead of a first password, and begins a session.
+    /// Uses up the client's password link: gives its account a passkey instead of a first password,
+    /// and begins a session.
     AddFirstPasskey(Box<FirstPasskey>),
     /// Removes one second factor of an account, or all of them.
     RemoveFactors {
         /// The account that loses second factors.
         account: ObjectSelector,
-        /// Id of the token that stores the factor to remove. `None` removes all factors and ends the account's sessions.
+        /// Id of the token that stores the factor to remove. `None` removes all factors and ends
+        /// the account's sessions.
         factor: Option<TokenId>,
     },
     /// Gives a user the credentials of another identity server.
     Import(Box<Import>),
     /// Changes a provider's secret or a link, or acts on a login by a provider.
     Provider(Box<providers::Step>),
-    /// Lists an address that an app has sent in vain. Only servers propose this operation; clients cannot.
+    /// Lists an address that an app has sent in vain. Only servers propose this operation; clients
+    /// cannot.
     ListAddress(TriedAddress),
-    /// Raises the feature level of the directory: from then on, commands may use the features of that level.
+    /// Raises the feature level of the directory: from then on, commands may use the features of
+    /// that level.
     RaiseLevel {
         /// The new feature level of the directory. A level below the current one is refused.
         to: FeatureLevel,
@@ -281,12 +293,14 @@ pub enum Operation {
 pub struct GroupMemberEdits {
     /// Accounts and groups to add to the group. No error if one is a member already.
     pub add: Vec<ObjectSelector>,
-    /// Accounts and groups to remove from the group, even if `add` names them too. No error if one is not a member.
+    /// Accounts and groups to remove from the group, even if `add` names them too. No error if one
+    /// is not a member.
     pub remove: Vec<ObjectSelector>,
 }
 
-/// A change of a group that concerns only its members. Up to feature level 6, members could only be changed alone, so
-/// such a change still has its own form in the log, in fingerprints and in the audit log.
+/// A change of a group that concerns only its members. Up to feature level 6, members could only be
+/// changed alone, so such a change still has its own form in the log, in fingerprints and in the
+/// audit log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct GroupMemberEditOperation<'a> {
     /// The group to change.
@@ -363,7 +377,8 @@ impl ObjectSelector {
         }
     }
 
-    /// Whether this selector can name objects of the given kind. An account id, for example, never names a group.
+    /// Whether this selector can name objects of the given kind. An account id, for example, never
+    /// names a group.
     pub fn can_name(&self, kind: ObjectKind) -> bool {
         match self {
             Self::AccountId(_) | Self::Username(_) => kind.is_account(),
@@ -371,8 +386,8 @@ impl ObjectSelector {
         }
     }
 
-    /// Kind of object that this selector names. For account selectors it is `User`, although the account may be a
-    /// service.
+    /// Kind of object that this selector names. For account selectors it is `User`, although the
+    /// account may be a service.
     pub fn kind(&self) -> ObjectKind {
         match self {
             Self::AccountId(_) | Self::Username(_) => ObjectKind::User,
@@ -380,8 +395,8 @@ impl ObjectSelector {
         }
     }
 
-    /// Whether the object has the id or the name in this selector. The check is needed because the index of unique
-    /// values also leads to former owners of a name.
+    /// Whether the object has the id or the name in this selector. The check is needed because the
+    /// index of unique values also leads to former owners of a name.
     fn matches(&self, object: &DirectoryObject) -> bool {
         match self {
             Self::AccountId(_) | Self::GroupId(_) => true,
@@ -394,8 +409,8 @@ impl ObjectSelector {
         }
     }
 
-    /// Finds the deleted object that this selector names. Rejects objects that cannot be restored or are of the wrong
-    /// kind.
+    /// Finds the deleted object that this selector names. Rejects objects that cannot be restored
+    /// or are of the wrong kind.
     pub fn find_deleted<V: StateView>(
         &self,
         view: &V,
@@ -414,7 +429,8 @@ impl ObjectSelector {
         })
     }
 
-    /// Like [`find`](Self::find), but a username also leads to the account that has one of its [`aliases`].
+    /// Like [`find`](Self::find), but a username also leads to the account that has one of its
+    /// [`aliases`].
     pub fn find_in<V: StateView>(
         &self,
         view: &V,
@@ -431,9 +447,11 @@ impl ObjectSelector {
         Ok(found)
     }
 
-    /// Looks up the object that this selector names. Rejects objects that do not exist or are of the wrong kind.
+    /// Looks up the object that this selector names. Rejects objects that do not exist or are of
+    /// the wrong kind.
     ///
-    /// `holder` returns the id of the object that owns a unique value, `object` the object with an id.
+    /// `holder` returns the id of the object that owns a unique value, `object` the object with an
+    /// id.
     pub fn find<E>(
         &self,
         holder: impl FnOnce(&UniqueValueKey) -> Result<Option<ObjectId>, E>,
@@ -486,8 +504,8 @@ pub enum TokenSelector {
     AllOfAccount(ObjectSelector),
 }
 
-/// The identity that a client has proved, and the proof. The state machine looks up its permissions when it applies the
-/// command, so a right that was revoked earlier has no effect.
+/// The identity that a client has proved, and the proof. The state machine looks up its permissions
+/// when it applies the command, so a right that was revoked earlier has no effect.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Principal {
     /// An unauthenticated client. The access settings may allow such clients to read or write.
@@ -498,8 +516,8 @@ pub enum Principal {
     Account {
         /// Id of the account whose password the client has proved.
         id: ObjectId,
-        /// Revision that set the password with which the client logged in. If the password has changed since, the
-        /// command is rejected.
+        /// Revision that set the password with which the client logged in. If the password has
+        /// changed since, the command is rejected.
         password: Revision,
     },
     /// A client that has presented a token of an account.
@@ -523,7 +541,8 @@ impl Principal {
         }
     }
 
-    /// Id of the authenticated account; `None` for admins with a certificate and for unauthenticated clients.
+    /// Id of the authenticated account; `None` for admins with a certificate and for
+    /// unauthenticated clients.
     pub fn account(&self) -> Option<ObjectId> {
         match self {
             Self::Unauthenticated | Self::Admin(_) => None,
@@ -539,8 +558,8 @@ pub enum HashChange {
     Keep,
     /// Sets a new password, given as its hash.
     Set(StoredHash),
-    /// Replaces the stored hash by another hash of the same password, for example by a stronger one. Only servers
-    /// propose this change; clients cannot.
+    /// Replaces the stored hash by another hash of the same password, for example by a stronger
+    /// one. Only servers propose this change; clients cannot.
     Rehash(StoredHash),
     /// Removes the password of the account.
     Remove,

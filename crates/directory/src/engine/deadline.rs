@@ -1,7 +1,7 @@
 //! Work that becomes due with time, in an index by that time.
 //!
-//! The leader proposes a command when the first deadline has passed. So the end of a membership is an ordinary change, and
-//! no reader needs a clock.
+//! The leader proposes a command when the first deadline has passed. So the end of a membership is
+//! an ordinary change, and no reader needs a clock.
 
 use crate::{
     apps::grant::Logins,
@@ -50,7 +50,8 @@ pub enum DueTask {
     EndMembership(GroupMembership),
     /// Records that `valid_from` or `expires` of this account has passed.
     PassValidity(ObjectId),
-    /// Adds the deadlines of the accounts after this id, which were stored below the feature level of deadlines.
+    /// Adds the deadlines of the accounts after this id, which were stored below the feature level
+    /// of deadlines.
     ScheduleAccounts(ObjectId),
     /// Removes the copies of the SCIM target that was added at this revision, and no longer exists.
     ForgetCopies(Revision),
@@ -87,7 +88,8 @@ impl DueTask {
     }
 }
 
-/// The events that keep the deadlines of an account in step with a change of `valid_from` or `expires`.
+/// The events that keep the deadlines of an account in step with a change of `valid_from` or
+/// `expires`.
 pub(crate) fn follow_validity(
     record: &ChangeRecord,
     account: &DirectoryObject,
@@ -159,7 +161,8 @@ pub(crate) fn upgrade_tokens<V: StateView>(
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Does the task of the first deadline, if it is due. Memberships of one group that end together share a command.
+    /// Does the task of the first deadline, if it is due. Memberships of one group that end
+    /// together share a command.
     pub(crate) fn pass_deadline(self) -> RuleResult<V> {
         let (view, now) = (self.view, self.stamp.time);
         let Some(first) = view
@@ -224,7 +227,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.directory_result(None, events))
     }
 
-    /// Gives an account a new version with the same attributes, so that followers of the history learn of the time.
+    /// Gives an account a new version with the same attributes, so that followers of the history
+    /// learn of the time.
     fn pass_validity(
         self,
         before: DirectoryObject,

@@ -1,4 +1,5 @@
-//! Executes commands: each request once. The outcome is stored and returned to every retry of the request.
+//! Executes commands: each request once. The outcome is stored and returned to every retry of the
+//! request.
 
 use crate::{
     accounts::account_invitation::follow_account,
@@ -37,8 +38,8 @@ use crate::{
 pub struct Decision {
     /// Outcome of the command, which is the answer to the client.
     pub outcome: CommandOutcome,
-    /// The object that the command changed, in its state after the change, or before its deletion. `None` if the
-    /// command changed no object, or if the answer is that of an earlier execution.
+    /// The object that the command changed, in its state after the change, or before its deletion.
+    /// `None` if the command changed no object, or if the answer is that of an earlier execution.
     pub object: Option<DirectoryObject>,
     /// Changes of the state that the command causes. They must be stored together, in this order.
     pub events: Vec<StateChangeEvent>,
@@ -64,7 +65,8 @@ impl Decision {
     }
 }
 
-/// Computes the result of a command without changing the state. `revision` is the log index of the command.
+/// Computes the result of a command without changing the state. `revision` is the log index of the
+/// command.
 ///
 /// The result depends on the state and the command alone, not on how commands are batched.
 pub fn decide<V: StateView>(
@@ -83,7 +85,8 @@ pub fn decide<V: StateView>(
     decide_with(&retention, view, revision, command)
 }
 
-/// Like [`decide`], with other limits for the retention of outcomes and history, for tests and simulations.
+/// Like [`decide`], with other limits for the retention of outcomes and history, for tests and
+/// simulations.
 pub fn decide_with<V: StateView>(
     retention: &Retention,
     view: &V,
@@ -172,8 +175,8 @@ pub fn decide_with<V: StateView>(
             })
         }
         Err(ExecutionError::ReadFailed(error)) => return Err(error),
-        // This rejection is not stored as the request's outcome: a retry may succeed, for example with the right
-        // password or from a client that has the right.
+        // This rejection is not stored as the request's outcome: a retry may succeed, for example
+        // with the right password or from a client that has the right.
         Err(ExecutionError::Rejected(rejection)) if rejection.may_succeed_later() => {
             let outcome = answer(Err(rejection));
             return Ok(Decision::without_execution(outcome, events));
@@ -203,8 +206,8 @@ pub fn decide_with<V: StateView>(
     })
 }
 
-/// Rejects a command whose feature level is above that of the directory. This needs only the command's time, so a
-/// server that cannot decode the rest of the command computes the same result.
+/// Rejects a command whose feature level is above that of the directory. This needs only the
+/// command's time, so a server that cannot decode the rest of the command computes the same result.
 pub fn reject_above_level<V: StateView>(
     view: &V,
     revision: Revision,
@@ -233,10 +236,12 @@ fn reject_for_level<V: StateView>(
     Ok(Decision::without_execution(outcome, events))
 }
 
-/// The directory's clock after a command with the given time, and the event that stores the clock if it changes.
+/// The directory's clock after a command with the given time, and the event that stores the clock
+/// if it changes.
 ///
-/// The system clocks of two leaders may differ a little. Then the directory's clock stops until the new leader's clock
-/// has caught up, so that times of changes never decrease. A directory clock that is far ahead is set back.
+/// The system clocks of two leaders may differ a little. Then the directory's clock stops until the
+/// new leader's clock has caught up, so that times of changes never decrease. A directory clock
+/// that is far ahead is set back.
 fn set_clock<V: StateView>(
     retention: &Retention,
     view: &V,
@@ -259,8 +264,9 @@ fn reused(command: &Command) -> Rejection {
     }
 }
 
-/// Whether the id of a new object or token is already in use. Ids are random, so this should never happen. If it does,
-/// the command changes nothing and stores no outcome, and a new request gets another id.
+/// Whether the id of a new object or token is already in use. Ids are random, so this should never
+/// happen. If it does, the command changes nothing and stores no outcome, and a new request gets
+/// another id.
 fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Error> {
     let client = command.principal.account();
     let is_taken = |new: &NewTokenSpec, owner| -> Result<bool, V::Error> {

@@ -19,8 +19,8 @@ use crate::{
 const LOWEST: ObjectId = ObjectId::from_bytes([0; 16]);
 const HIGHEST: ObjectId = ObjectId::from_bytes([u8::MAX; 16]);
 
-/// A state with other objects, unique values and memberships. Tokens, tombstones, the history and all else stay as they are,
-/// so a draft is not for restores or settings.
+/// A state with other objects, unique values and memberships. Tokens, tombstones, the history and
+/// all else stay as they are, so a draft is not for restores or settings.
 pub struct Draft<'a, V> {
     base: &'a V,
     objects: BTreeMap<ObjectId, Option<DirectoryObject>>,
@@ -58,7 +58,8 @@ impl<'a, V: StateView> Draft<'a, V> {
         }
     }
 
-    /// Adds the changes of a command, unless the rules reject it. A group's new rule is applied to its end.
+    /// Adds the changes of a command, unless the rules reject it. A group's new rule is applied to
+    /// its end.
     pub fn execute(
         &mut self,
         revision: Revision,

@@ -61,7 +61,8 @@ pub struct ObjectChangeSummary {
 }
 
 impl ObjectChangeSummary {
-    /// Summary of a change. `object` is the changed object, or a deleted object as it was before the deletion.
+    /// Summary of a change. `object` is the changed object, or a deleted object as it was before
+    /// the deletion.
     pub(crate) fn new(change_kind: ObjectChangeKind, object: &DirectoryObject) -> Self {
         Self {
             change_kind,
@@ -92,15 +93,17 @@ pub enum ObjectChangeKind {
 pub struct CommandReply {
     /// The outcome of the command, which is stored for retries.
     pub outcome: CommandOutcome,
-    /// The object after the change, or as it was before its deletion. Only the answer to the first execution contains
-    /// it; for a retry, [`object_in_first_answer`](crate::object_in_first_answer) reconstructs it.
+    /// The object after the change, or as it was before its deletion. Only the answer to the first
+    /// execution contains it; for a retry,
+    /// [`object_in_first_answer`](crate::object_in_first_answer) reconstructs it.
     pub object: Option<DirectoryObject>,
 }
 
 /// The stored result of a command. Every retry of the request gets this outcome.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct CommandOutcome {
-    /// Fingerprint of the request. It distinguishes a retry from a different request with the same request id.
+    /// Fingerprint of the request. It distinguishes a retry from a different request with the same
+    /// request id.
     pub fingerprint: RequestFingerprint,
     /// Revision at which the command was first executed.
     pub revision: Revision,
@@ -108,8 +111,8 @@ pub struct CommandOutcome {
     pub result: Result<Effect, Rejection>,
 }
 
-/// A change of the stored state: one row with its index rows. Events are applied in the order in which a command
-/// returns them.
+/// A change of the stored state: one row with its index rows. Events are applied in the order in
+/// which a command returns them.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StateChangeEvent {
     /// Stores a new or changed account or group.
@@ -121,8 +124,8 @@ pub enum StateChangeEvent {
     },
     /// Stores the tombstone of a deleted object.
     TombstoneStored(Box<Tombstone>),
-    /// Removes the tombstone of a deleted object because the object was restored or erased, or because the tombstone
-    /// expired.
+    /// Removes the tombstone of a deleted object because the object was restored or erased, or
+    /// because the tombstone expired.
     TombstoneRemoved {
         /// Id of the deleted object.
         id: ObjectId,
@@ -134,19 +137,22 @@ pub enum StateChangeEvent {
         /// The group membership that ended with the deletion.
         membership: GroupMembership,
     },
-    /// Removes a stored former group membership because it was restored or can no longer be restored.
+    /// Removes a stored former group membership because it was restored or can no longer be
+    /// restored.
     FormerMembershipRemoved {
         /// Id of the object whose deletion ended the membership: the group or the member.
         gone: ObjectId,
         /// The former group membership to remove.
         membership: GroupMembership,
     },
-    /// Suspends the memberships of the accounts in a large group that is deleted. They stay stored, but have no effect.
+    /// Suspends the memberships of the accounts in a large group that is deleted. They stay stored,
+    /// but have no effect.
     MembershipsSuspended {
         /// Id of the deleted group.
         group: ObjectId,
     },
-    /// Ends the suspension of a group's memberships, because the group was restored or none of them is left.
+    /// Ends the suspension of a group's memberships, because the group was restored or none of them
+    /// is left.
     SuspensionEnded {
         /// Id of the group whose memberships were suspended.
         group: ObjectId,
@@ -191,7 +197,8 @@ pub enum StateChangeEvent {
         /// Time at which the reservation of the username ends.
         until: Time,
     },
-    /// Removes the reservation of a username because it expired or the former owner has the name again.
+    /// Removes the reservation of a username because it expired or the former owner has the name
+    /// again.
     ReservationEnded {
         /// The username that is no longer reserved, and its last owner.
         reserved: UsernameReservation,
@@ -382,7 +389,8 @@ pub enum StateChangeEvent {
     },
     /// Sets the directory's clock, which follows the times of commands.
     ClockSet {
-        /// The new time of the directory's clock. It is later than before, unless the clock was far ahead.
+        /// The new time of the directory's clock. It is later than before, unless the clock was far
+        /// ahead.
         now: Time,
     },
 }

@@ -75,8 +75,8 @@ pub(crate) enum ExecutionError<E> {
     ReadFailed(E),
 }
 
-/// Lets `?` convert errors from reading the state. Rejections have no such conversion: each is constructed where its
-/// rule is checked.
+/// Lets `?` convert errors from reading the state. Rejections have no such conversion: each is
+/// constructed where its rule is checked.
 impl<E> From<E> for ExecutionError<E> {
     fn from(error: E) -> Self {
         Self::ReadFailed(error)
@@ -90,8 +90,8 @@ pub(crate) fn reject<T, E>(rejection: Rejection) -> Result<T, ExecutionError<E>>
 
 /// The result of an accepted operation.
 pub(crate) struct Execution {
-    /// How the operation changed an object, and the object afterwards, or as it was before its deletion. `None` if the
-    /// operation concerns the directory as a whole.
+    /// How the operation changed an object, and the object afterwards, or as it was before its
+    /// deletion. `None` if the operation concerns the directory as a whole.
     pub(crate) object: Option<(ObjectChangeKind, DirectoryObject)>,
     /// Record of the operation for the history. `None` if nothing changed.
     pub(crate) record: Option<Box<HistoryRecord>>,
@@ -112,7 +112,8 @@ impl Execution {
         }
     }
 
-    /// The result of an operation that changes nothing because the object already has the requested values.
+    /// The result of an operation that changes nothing because the object already has the requested
+    /// values.
     pub(crate) fn unchanged(object: DirectoryObject) -> Self {
         Self {
             object: Some((ObjectChangeKind::Changed, object)),
@@ -122,7 +123,8 @@ impl Execution {
     }
 }
 
-/// The execution of one command's operation. The rules of each operation are a method, in the file of their subject.
+/// The execution of one command's operation. The rules of each operation are a method, in the file
+/// of their subject.
 pub(crate) struct OperationExecution<'a, V> {
     /// The state before the command.
     pub(crate) view: &'a V,
@@ -138,7 +140,8 @@ pub(crate) struct OperationExecution<'a, V> {
 pub(crate) type RuleResult<V> = Result<Execution, ExecutionError<<V as ObjectView>::Error>>;
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Checks the client's permissions and computes what the operation changes. The state itself stays unchanged.
+    /// Checks the client's permissions and computes what the operation changes. The state itself
+    /// stays unchanged.
     pub(crate) fn execute(self, operation: &Operation) -> RuleResult<V> {
         let view = self.view;
         let may = |action: Action<'_>| {
@@ -213,8 +216,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             // Finishing a staged change needs no permissions: they were checked when it was
             // committed.
             Operation::FinishStaged { change } => self.finish_staged(*change),
-            // Locking an account needs no permissions: the lock follows from wrong passwords, not from a request of the
-            // client.
+            // Locking an account needs no permissions: the lock follows from wrong passwords, not
+            // from a request of the client.
             Operation::Lock { account, until } => {
                 let before = find(view, &ObjectSelector::AccountId(*account))?;
                 if before.is_locked(*until) {
@@ -284,7 +287,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
                 self.revoke_tokens(account, &tokens)
             }
-            // Storing the use of a token needs no permissions: they were checked for the request that used the token.
+            // Storing the use of a token needs no permissions: they were checked for the request
+            // that used the token.
             Operation::NoteTokenUse { token } => self.store_token_use(token),
             // Storing a login needs no permissions: the server has verified the password.
             Operation::NoteLogin { account } => self.store_login(*account),
@@ -458,8 +462,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.directory_result(Some(change), events))
     }
 
-    /// Revokes the certificates of a holder that were issued up to the given time. A time earlier than the stored one
-    /// changes nothing.
+    /// Revokes the certificates of a holder that were issued up to the given time. A time earlier
+    /// than the stored one changes nothing.
     fn revoke(self, revocation: &HolderRevocation) -> RuleResult<V> {
         let before = self.view.revoked_until(&revocation.holder)?;
         let more = before < Some(revocation.issued_until);
@@ -468,8 +472,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.directory_result(change, event.into_iter().collect()))
     }
 
-    /// Raises the feature level of the directory. The leader has already checked that all servers support the new
-    /// level; the state does not contain the levels of the servers.
+    /// Raises the feature level of the directory. The leader has already checked that all servers
+    /// support the new level; the state does not contain the levels of the servers.
     fn raise_level(self, to: FeatureLevel) -> RuleResult<V> {
         let is = self.view.level()?;
         if to < is {
@@ -516,7 +520,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         check_permissions(self.view, self.stamp.time, self.principal, action)
     }
 
-    /// The result of an operation on the directory as a whole. `change` is `None` if the history gets no record.
+    /// The result of an operation on the directory as a whole. `change` is `None` if the history
+    /// gets no record.
     pub(crate) fn directory_result(
         self,
         change: Option<DirectoryWideChange>,
@@ -570,7 +575,8 @@ pub(crate) struct RequestedObjectChanges<'a> {
     pub(crate) verifier: &'a HashChange,
     /// Requested changes of a group's members. `None` leaves the members as they are.
     pub(crate) members: Option<&'a GroupMemberEdits>,
-    /// Ends of added members, or `None` for a permanent membership. Other members keep the end that they have.
+    /// Ends of added members, or `None` for a permanent membership. Other members keep the end that
+    /// they have.
     pub(crate) ends: &'a BTreeMap<ObjectId, Option<Time>>,
     /// The writer that adds and removes the members.
     pub(crate) origin: &'a Origin,
@@ -591,7 +597,8 @@ impl<'a> RequestedObjectChanges<'a> {
     }
 }
 
-/// Changes attributes, verifier and members of an object. Its version and stamp change only if something differs.
+/// Changes attributes, verifier and members of an object. Its version and stamp change only if
+/// something differs.
 pub(crate) fn change<V: StateView>(
     view: &V,
     revision: Revision,
@@ -636,8 +643,8 @@ pub(crate) fn change<V: StateView>(
         }
         None => GroupMemberChanges::default(),
     };
-    // A new hash of the same password changes nothing for the account: sessions that were opened with it stay valid, and
-    // the history has no record.
+    // A new hash of the same password changes nothing for the account: sessions that were opened
+    // with it stay valid, and the history has no record.
     let keeps_password = matches!(asked, HashChange::Rehash(_))
         && kept.is_some()
         && view.level()? >= FeatureLevel::REHASH_KEEPS_VERSION;
@@ -714,7 +721,8 @@ pub(crate) fn change<V: StateView>(
     Ok(Execution::object(after, record, events))
 }
 
-/// Whether a password is set in a session of its account. Only a first one can be, so no session began with an older one.
+/// Whether a password is set in a session of its account. Only a first one can be, so no session
+/// began with an older one.
 fn is_own_session<V: StateView>(
     view: &V,
     principal: Option<&Principal>,
@@ -757,7 +765,8 @@ fn edit<V: StateView>(
     check_limit(DirectoryLimit::ObjectBytes, object.attribute_bytes())
 }
 
-/// The events that free or reserve the unique values that an object no longer has, and that assign its new ones.
+/// The events that free or reserve the unique values that an object no longer has, and that assign
+/// its new ones.
 pub(crate) fn unique_value_events<V: StateView>(
     view: &V,
     before: Option<&DirectoryObject>,
@@ -848,8 +857,8 @@ pub(crate) fn find<V: StateView>(
     found.map_err(ExecutionError::Rejected)
 }
 
-/// Rejects a request that expects another version of the object. Call this only after the check of permissions, because the
-/// rejection reveals the version.
+/// Rejects a request that expects another version of the object. Call this only after the check of
+/// permissions, because the rejection reveals the version.
 pub(crate) fn check_version<E>(
     object: &DirectoryObject,
     expected: Option<Revision>,

@@ -1,7 +1,7 @@
 //! Classification of commands by their effect on a server with a read lease that lacks them.
 //!
-//! **Invariant:** a server that lacks an [`Impact::Login`] accepts nothing that it would refuse with it. Each operation and
-//! event that is not listed here is an [`Impact::Change`].
+//! **Invariant:** a server that lacks an [`Impact::Login`] accepts nothing that it would refuse
+//! with it. Each operation and event that is not listed here is an [`Impact::Change`].
 
 use crate::{
     AccountToken, Command, Decision, Operation, StateChangeEvent, StateView, Time, TokenPurpose,
@@ -113,7 +113,8 @@ fn is_over<V: StateView>(view: &V, now: Time, token: &AccountToken) -> Result<bo
         .is_none_or(|session| session.is_expired(now)))
 }
 
-/// Whether only the time of the last use differs, and the counters by which the rules refuse a replay.
+/// Whether only the time of the last use differs, and the counters by which the rules refuse a
+/// replay.
 fn is_only_used(mut before: AccountToken, after: &AccountToken) -> bool {
     before.used = after.used;
     if let (Some(before), Some(after)) = (&mut before.credential, &after.credential) {

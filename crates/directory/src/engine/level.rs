@@ -95,7 +95,8 @@ impl FeatureLevel {
     pub(crate) const CONFIRMED_NAMES: Self = Self(14);
     /// Admins import second factors, links and client secrets.
     pub(crate) const IMPORTS: Self = Self(13);
-    /// A server's state may have new rows of indexes in a journal. Earlier versions would miss them.
+    /// A server's state may have new rows of indexes in a journal. Earlier versions would miss
+    /// them.
     pub const DEFERRED_ROWS: Self = Self(13);
     /// Apps stay closed without groups, clients have flows and unique ids, and every loss of access
     /// ends a grant.
@@ -110,9 +111,11 @@ impl FeatureLevel {
     pub(crate) const EVIDENCE: Self = Self(14);
     /// Owners of groups, requests for membership, and reviews.
     pub(crate) const DELEGATION: Self = Self(14);
-    /// Options of tokens, of SAML apps and of providers; proofs of possession, pushed requests, and several APIs in a login.
+    /// Options of tokens, of SAML apps and of providers; proofs of possession, pushed requests, and
+    /// several APIs in a login.
     pub(crate) const APP_OPTIONS: Self = Self(14);
-    /// Tokens in Keycloak's format, tried addresses, the state of migrated groups and clients, and further hashes.
+    /// Tokens in Keycloak's format, tried addresses, the state of migrated groups and clients, and
+    /// further hashes.
     pub(crate) const MIGRATIONS: Self = Self(14);
     /// Groups by rule, and inactive accounts.
     pub(crate) const LIFECYCLE: Self = Self(14);
@@ -128,7 +131,8 @@ impl FeatureLevel {
     pub(crate) const LASTING_REPORTS: Self = Self(15);
     /// Continuous archiving of the log, and buckets with roles or virtual-hosted URLs.
     pub(crate) const LOG_ARCHIVE: Self = Self(15);
-    /// The level of the previous release. A directory below it is raised before any client is served.
+    /// The level of the previous release. A directory below it is raised before any client is
+    /// served.
     pub const OLDEST_SERVED: Self = Self(15);
     /// Rules that are safe without an option, such as the table of remedies and MFA for roles.
     pub const SAFE_DEFAULTS: Self = Self(16);

@@ -394,8 +394,8 @@ impl MemoryState {
         &self.changes
     }
 
-    /// Changes that belong to an object's history although they gave it no new version, as pairs of object id and
-    /// revision.
+    /// Changes that belong to an object's history although they gave it no new version, as pairs of
+    /// object id and revision.
     pub fn all_mentions(&self) -> &BTreeSet<(ObjectId, Revision)> {
         &self.mentions
     }
@@ -445,7 +445,8 @@ impl MemoryState {
         &self.tokens
     }
 
-    /// The group memberships as readers see them: without suspended ones, and with the effect of committed changes.
+    /// The group memberships as readers see them: without suspended ones, and with the effect of
+    /// committed changes.
     pub fn current_memberships(&self) -> BTreeSet<GroupMembership> {
         self.current_memberships_where(|_| true)
     }
@@ -486,7 +487,8 @@ impl MemoryState {
         &self.memberships
     }
 
-    /// The purged objects whose redaction is deferred, each with the revision at which it continues.
+    /// The purged objects whose redaction is deferred, each with the revision at which it
+    /// continues.
     pub fn deferred_redactions(&self) -> &BTreeMap<ObjectId, Revision> {
         &self.deferred_redactions
     }
@@ -496,7 +498,8 @@ impl MemoryState {
         &self.tombstones
     }
 
-    /// Group memberships that ended with the deletion of an object, each with the id of that object.
+    /// Group memberships that ended with the deletion of an object, each with the id of that
+    /// object.
     pub fn all_former(&self) -> &BTreeSet<(ObjectId, GroupMembership)> {
         &self.former
     }

@@ -1,7 +1,7 @@
 //! Deliberate bugs. The simulation switches them on to test that its checks find them.
 //!
-//! They exist only with the feature `planted-bugs`, which no release build has. Without it, the compiler removes their
-//! code.
+//! They exist only with the feature `planted-bugs`, which no release build has. Without it, the
+//! compiler removes their code.
 
 /// A deliberate bug that the simulation must find.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -15,15 +15,16 @@ pub enum PlantedBug {
     UuidChanges,
     /// Deliberate bug: a retry of a request is executed again.
     RequestActsAgain,
-    /// Deliberate bug: a leader answers linearizable reads without asking a majority whether it still leads.
+    /// Deliberate bug: a leader answers linearizable reads without asking a majority whether it
+    /// still leads.
     ReadSkipsBarrier,
     /// Deliberate bug: a follower answers linearizable reads without asking the leader.
     LeaderNotAsked,
     /// Deliberate bug: a server that is asked whether its Raft vote for the leader is still current
     /// always answers yes.
     VoteHeldForGood,
-    /// Deliberate bug: a follower regards any closed connection from the leader as proof that the leader's process has
-    /// ended.
+    /// Deliberate bug: a follower regards any closed connection from the leader as proof that the
+    /// leader's process has ended.
     LeaseEndsWithoutDeath,
     /// Deliberate bug: the first command after a restart or a checkpoint is applied twice.
     CommandAppliedTwice,
@@ -31,17 +32,19 @@ pub enum PlantedBug {
     NumberGivenTwice,
     /// Deliberate bug: followers ignore edits of attributes when they apply a command.
     EditSkippedByFollower,
-    /// Deliberate bug: a server keeps running although its state differs from that of the majority. (To cause a
-    /// difference, followers store outcomes of requests that no client made.)
+    /// Deliberate bug: a server keeps running although its state differs from that of the majority.
+    /// (To cause a difference, followers store outcomes of requests that no client made.)
     SumNotCompared,
-    /// Deliberate bug: a server that restarts with an older copy of its data directory is admitted to the cluster as if
-    /// it had lost no data.
+    /// Deliberate bug: a server that restarts with an older copy of its data directory is admitted
+    /// to the cluster as if it had lost no data.
     OldCopyAdmitted,
-    /// Deliberate bug: the unique values of a deleted object can be assigned to other objects at once.
+    /// Deliberate bug: the unique values of a deleted object can be assigned to other objects at
+    /// once.
     TombstoneFreesName,
     /// Deliberate bug: a disabled account can log in.
     DisabledLogsIn,
-    /// Deliberate bug: permissions are checked only before a command is proposed, not when it is applied.
+    /// Deliberate bug: permissions are checked only before a command is proposed, not when it is
+    /// applied.
     RightOutlives,
     /// Deliberate bug: the request id in an OAuth authorization code is ignored, so an app can
     /// redeem the same code several times.
@@ -55,8 +58,8 @@ pub enum PlantedBug {
     AssertionAcceptedTwice,
     /// Deliberate bug: a server checks a client secret by its own state, without a read barrier.
     SecretSkipsBarrier,
-    /// Deliberate bug: commands are executed even if the directory's feature level is too low, and a server ignores the
-    /// parts that it does not support.
+    /// Deliberate bug: commands are executed even if the directory's feature level is too low, and
+    /// a server ignores the parts that it does not support.
     FieldIgnored,
     /// Deliberate bug: accounts are created although a disk is full.
     RoomIgnored,
@@ -64,21 +67,26 @@ pub enum PlantedBug {
     ChangeMissing,
     /// Deliberate bug: a client that resumes the stream of changes gets the last change again.
     ChangeTwice,
-    /// Deliberate bug: no leader completes a change of voters that was interrupted after its first log entry.
+    /// Deliberate bug: no leader completes a change of voters that was interrupted after its first
+    /// log entry.
     JointConsensusLeft,
     /// Deliberate bug: a server keeps running after it was removed from the cluster.
     RemovedServerContinues,
-    /// Deliberate bug: the deletion of a large group neither ends nor suspends the memberships of its accounts.
+    /// Deliberate bug: the deletion of a large group neither ends nor suspends the memberships of
+    /// its accounts.
     SuspensionForgotten,
-    /// Deliberate bug: the stored state lists a deleted large group among the groups of its accounts.
+    /// Deliberate bug: the stored state lists a deleted large group among the groups of its
+    /// accounts.
     SuspendedMembershipCounts,
-    /// Deliberate bug: a SCIM object is not sent again after a request of an earlier leader may have arrived.
+    /// Deliberate bug: a SCIM object is not sent again after a request of an earlier leader may
+    /// have arrived.
     LateRequestStays,
     /// Deliberate bug: a SCIM request is sent before its copy is stored as unknown.
     RequestUnannounced,
     /// Deliberate bug: a webhook that has failed counts as delivered.
     WebhookLost,
-    /// Deliberate bug: the holder of a read lease answers before it has applied the revision that the leader has named.
+    /// Deliberate bug: the holder of a read lease answers before it has applied the revision that
+    /// the leader has named.
     LeaseIgnoresFloor,
     /// Deliberate bug: a change is acknowledged before the holders of read leases know of it.
     HoldersNotAwaited,
@@ -123,8 +131,8 @@ pub const fn is_planted(_: PlantedBug) -> bool {
 #[cfg(feature = "planted-bugs")]
 static HAS_SMALL_STEPS: std::sync::OnceLock<()> = std::sync::OnceLock::new();
 
-/// Makes every group with an account count as large, and every history as long, until the process ends. So a simulation
-/// with a few accounts runs the code for large ones.
+/// Makes every group with an account count as large, and every history as long, until the process
+/// ends. So a simulation with a few accounts runs the code for large ones.
 #[cfg(feature = "planted-bugs")]
 #[doc(hidden)]
 pub fn use_small_steps() {

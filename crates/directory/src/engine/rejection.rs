@@ -17,8 +17,8 @@ use crate::{
     providers,
 };
 
-/// Reason why a command was rejected. The command was well-formed, but a rule forbids it in the current state. It
-/// changed nothing.
+/// Reason why a command was rejected. The command was well-formed, but a rule forbids it in the
+/// current state. It changed nothing.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection {
     /// Another object has or reserves the requested value of a unique attribute.
@@ -80,7 +80,8 @@ pub enum Rejection {
         }
     )]
     NotPermitted {
-        /// The attribute that the client may not change; `None` if the whole operation is not allowed.
+        /// The attribute that the client may not change; `None` if the whole operation is not
+        /// allowed.
         attribute: Option<AttributeLabel>,
         /// The lowest role that has the right to do the operation.
         role: Role,
@@ -108,7 +109,8 @@ pub enum Rejection {
         /// The username that the request wants to free.
         name: Username,
     },
-    /// The requested id belongs to an object of another kind, for example to a group instead of an account.
+    /// The requested id belongs to an object of another kind, for example to a group instead of an
+    /// account.
     #[error("{id} is the ID of {}, but the request requires the ID of {}", indefinite(*actual), indefinite(*expected))]
     WrongKind {
         /// The object id that the request contains.
@@ -156,7 +158,8 @@ pub enum Rejection {
         id: ObjectId,
         /// Whether the object is a user, a service or a group.
         kind: ObjectKind,
-        /// The attribute that a later change touched; `None` if the later change concerned members or the whole object.
+        /// The attribute that a later change touched; `None` if the later change concerned members
+        /// or the whole object.
         attribute: Option<AttributeLabel>,
         /// Revision of the later change that prevents the undo, if it is known.
         later: Option<Revision>,
@@ -214,8 +217,8 @@ pub enum Rejection {
         /// Id of the account that the password protects.
         account: ObjectId,
     },
-    /// The account's password was changed or removed after the server had checked it, or the account is now disabled,
-    /// expired or not valid yet.
+    /// The account's password was changed or removed after the server had checked it, or the
+    /// account is now disabled, expired or not valid yet.
     #[error(
         "the password of account {account} has changed, or the account was disabled; provide the new password"
     )]
@@ -273,7 +276,8 @@ pub enum Rejection {
         /// Id of the account whose second factors were not changed.
         account: ObjectId,
     },
-    /// The one-time code or the passkey's signature was used before, or the second factor was removed.
+    /// The one-time code or the passkey's signature was used before, or the second factor was
+    /// removed.
     #[error(
         "this code or passkey login was already used or is no longer valid; try again with a new one"
     )]
@@ -314,21 +318,23 @@ pub enum Rejection {
         /// The current feature level of the directory.
         is: FeatureLevel,
     },
-    /// The request is so old that its outcome may have been removed, so the server cannot tell whether it was executed.
+    /// The request is so old that its outcome may have been removed, so the server cannot tell
+    /// whether it was executed.
     #[error(
         "the request ID dates from revision {seen}, and outcomes of requests made before revision \
          {oldest} are no longer kept: the request may or may not have been executed; check the \
          account, then send a new request if needed"
     )]
     RequestExpired {
-        /// The revision at the beginning of the request id: the highest one that the client had seen.
+        /// The revision at the beginning of the request id: the highest one that the client had
+        /// seen.
         seen: Revision,
-        /// Lowest revision that a request id may begin with. Outcomes of requests with lower ones may have been
-        /// removed.
+        /// Lowest revision that a request id may begin with. Outcomes of requests with lower ones
+        /// may have been removed.
         oldest: Revision,
     },
-    /// The request is so old that its outcome may have been removed, and its id contains a time (UUID version 7)
-    /// instead of a revision.
+    /// The request is so old that its outcome may have been removed, and its id contains a time
+    /// (UUID version 7) instead of a revision.
     #[error(
         "the request was made at {time}, and outcomes of requests made up to {floor} are no longer \
          kept: the request may or may not have been executed; check the account, then send a new \
@@ -348,14 +354,15 @@ pub enum Rejection {
         /// The request id that two different requests have.
         request: RequestId,
     },
-    /// The request id contains a revision that this directory has not reached. The client used another directory
-    /// before, or this one before it was restored from a backup.
+    /// The request id contains a revision that this directory has not reached. The client used
+    /// another directory before, or this one before it was restored from a backup.
     #[error(
         "the request ID dates from revision {seen}, but this directory is at revision {revision}, \
          so the request was made for another directory; nothing was done: send a new request"
     )]
     RequestFromFuture {
-        /// The revision at the beginning of the request id: the highest one that the client had seen.
+        /// The revision at the beginning of the request id: the highest one that the client had
+        /// seen.
         seen: Revision,
         /// Revision at which this directory rejected the request.
         revision: Revision,

@@ -49,19 +49,19 @@ pub trait ObjectView {
     /// The object with this id; `None` if it does not exist or was deleted.
     fn object(&self, id: &ObjectId) -> Result<Option<DirectoryObject>, Self::Error>;
 
-    /// Id of the object to which a unique value is assigned. The object may be deleted, or the last owner of a reserved
-    /// username.
+    /// Id of the object to which a unique value is assigned. The object may be deleted, or the last
+    /// owner of a reserved username.
     fn unique_value_owner(&self, key: &UniqueValueKey) -> Result<Option<ObjectId>, Self::Error>;
 
-    /// Ids of the groups that have this object as a direct member, in ascending order. Suspended memberships do not
-    /// count, and the staged members of committed changes do.
+    /// Ids of the groups that have this object as a direct member, in ascending order. Suspended
+    /// memberships do not count, and the staged members of committed changes do.
     fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Self::Error>;
 
     /// The tombstone of a deleted object; `None` if the object exists or cannot be restored.
     fn tombstone(&self, id: &ObjectId) -> Result<Option<Tombstone>, Self::Error>;
 
-    /// Group memberships that ended when this object was deleted and that a restore of it would add again, in ascending
-    /// order.
+    /// Group memberships that ended when this object was deleted and that a restore of it would add
+    /// again, in ascending order.
     fn former_memberships(&self, gone: &ObjectId) -> Result<Vec<GroupMembership>, Self::Error>;
 
     /// Ids of the groups that are direct members of this group, in ascending order.
@@ -73,8 +73,8 @@ pub trait ObjectView {
     /// The token with this id; `None` if it does not exist.
     fn token(&self, id: &TokenId) -> Result<Option<AccountToken>, Self::Error>;
 
-    /// Revision at which an admin last replaced the keys of single sign-on, or 0. Sessions and grants are valid only in
-    /// the epoch in which they began.
+    /// Revision at which an admin last replaced the keys of single sign-on, or 0. Sessions and
+    /// grants are valid only in the epoch in which they began.
     fn login_epoch(&self) -> Result<Revision, Self::Error>;
 
     /// Beginning of the day (UTC) of an account's last login; `None` if none is recorded.
@@ -108,15 +108,15 @@ pub trait ObjectView {
     fn stored_setting(&self, setting: DirectorySetting) -> Result<Option<u64>, Self::Error>;
 }
 
-/// Read access to the directory's state for [`decide`](crate::decide()). All earlier commands must have been applied to
-/// the state.
+/// Read access to the directory's state for [`decide`](crate::decide()). All earlier commands must
+/// have been applied to the state.
 pub trait StateView: DirectoryHistoryReader {
-    /// Ids of the deleted groups whose memberships are suspended, in ascending order. `is_member` and `members` find
-    /// these memberships.
+    /// Ids of the deleted groups whose memberships are suspended, in ascending order. `is_member`
+    /// and `members` find these memberships.
     fn suspended_groups(&self) -> Result<Vec<ObjectId>, Self::Error>;
 
-    /// The purged object with the lowest id whose history is not redacted completely, and the revision at which its
-    /// redaction continues.
+    /// The purged object with the lowest id whose history is not redacted completely, and the
+    /// revision at which its redaction continues.
     fn first_deferred_redaction(&self) -> Result<Option<(ObjectId, Revision)>, Self::Error>;
 
     /// The record of an object's change as it is stored, even if its redaction is deferred.
@@ -143,8 +143,8 @@ pub trait StateView: DirectoryHistoryReader {
     /// Whether this direct membership is stored. Staged members do not count.
     fn is_member(&self, membership: &GroupMembership) -> Result<bool, Self::Error>;
 
-    /// Ids of a group's direct members of one kind (users, services or groups), in ascending order, at most `limit`.
-    /// Staged members do not count.
+    /// Ids of a group's direct members of one kind (users, services or groups), in ascending order,
+    /// at most `limit`. Staged members do not count.
     fn members(
         &self,
         group: &ObjectId,
@@ -198,7 +198,8 @@ pub trait StateView: DirectoryHistoryReader {
     fn provisioning_target(&self, id: &TargetId)
     -> Result<Option<ProvisioningTarget>, Self::Error>;
 
-    /// The copies of an object and of its memberships at the SCIM target that was added at the revision `since`.
+    /// The copies of an object and of its memberships at the SCIM target that was added at the
+    /// revision `since`.
     fn copies_of(
         &self,
         since: Revision,
@@ -211,7 +212,8 @@ pub trait StateView: DirectoryHistoryReader {
     /// The apps in which a user may have an account; `None` if none is recorded.
     fn checklist(&self, account: &ObjectId) -> Result<Option<Checklist>, Self::Error>;
 
-    /// All requests for membership of a user, or the open ones for a group, in the order of their keys.
+    /// All requests for membership of a user, or the open ones for a group, in the order of their
+    /// keys.
     fn membership_requests(&self, id: &ObjectId) -> Result<Vec<Request>, Self::Error>;
 
     /// The password hash of an account; `None` if the account has no password.
@@ -220,7 +222,8 @@ pub trait StateView: DirectoryHistoryReader {
     /// All tokens of an account, in the order of their token ids.
     fn tokens_of(&self, account: &ObjectId) -> Result<Vec<AccountToken>, Self::Error>;
 
-    /// The grants of an account at one app, in the order of their ids. Without an app, its tokens that are no grants.
+    /// The grants of an account at one app, in the order of their ids. Without an app, its tokens
+    /// that are no grants.
     fn tokens_at(
         &self,
         account: &ObjectId,
@@ -245,10 +248,12 @@ pub trait StateView: DirectoryHistoryReader {
     /// Time at which the reservation of a username ends; `None` if the name is not reserved.
     fn reserved_until(&self, reserved: &UsernameReservation) -> Result<Option<Time>, Self::Error>;
 
-    /// The former usernames that are reserved for this account, each with the time at which its reservation ends.
+    /// The former usernames that are reserved for this account, each with the time at which its
+    /// reservation ends.
     fn reserved_of(&self, owner: &ObjectId) -> Result<Vec<(UniqueValueKey, Time)>, Self::Error>;
 
-    /// The tombstones and username reservations that expire first, in the order of their times, at most `limit`.
+    /// The tombstones and username reservations that expire first, in the order of their times, at
+    /// most `limit`.
     fn next_expirations(&self, limit: usize) -> Result<Vec<Expiry>, Self::Error>;
 
     /// Issue time up to which certificates of this holder are revoked; `None` if none were revoked.
@@ -288,14 +293,16 @@ pub trait StateView: DirectoryHistoryReader {
     /// Number of stored outcomes of requests.
     fn outcome_count(&self) -> Result<u64, Self::Error>;
 
-    /// The lowest request ids of UUID version 7 that have a stored outcome, in ascending order, at most `limit`.
+    /// The lowest request ids of UUID version 7 that have a stored outcome, in ascending order, at
+    /// most `limit`.
     fn oldest_timed_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Self::Error>;
 
-    /// Time up to which outcomes of requests with ids of UUID version 7 may have been removed; 0 if none were removed.
+    /// Time up to which outcomes of requests with ids of UUID version 7 may have been removed; 0 if
+    /// none were removed.
     fn timed_requests_floor(&self) -> Result<Time, Self::Error>;
 
-    /// Total size of the stored history records in bytes, as [`ChangeRecord::bytes`](crate::ChangeRecord::bytes)
-    /// computes it.
+    /// Total size of the stored history records in bytes, as
+    /// [`ChangeRecord::bytes`](crate::ChangeRecord::bytes) computes it.
     fn changes_bytes(&self) -> Result<u64, Self::Error>;
 
     /// Summaries of the oldest stored history records, in ascending order, at most `limit`.
@@ -305,7 +312,8 @@ pub trait StateView: DirectoryHistoryReader {
     fn clock(&self) -> Result<Time, Self::Error>;
 }
 
-/// Revision, time and size of a history record. They determine whether the record is due for removal.
+/// Revision, time and size of a history record. They determine whether the record is due for
+/// removal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HistoryRecordSummary {
     /// Revision of the recorded change.

@@ -1,12 +1,15 @@
 //! Delegated groups: their owners, requests for membership, and reviews.
 //!
-//! **Invariant:** an owner gives nobody a role. [`Action::ChangeMembers`](crate::Action::ChangeMembers) is never granted to
-//! owners, so an operation is closed to them unless it calls `change_as_owner`.
+//! **Invariant:** an owner gives nobody a role.
+//! [`Action::ChangeMembers`](crate::Action::ChangeMembers) is never granted to owners, so an
+//! operation is closed to them unless it calls `change_as_owner`.
 //!
-//! That function changes no privileged group. `tests/rules/promotion.rs` checks that only admins give roles.
+//! That function changes no privileged group. `tests/rules/promotion.rs` checks that only admins
+//! give roles.
 //!
-//! Owners are attributes of a group, and requests are rows that a deadline removes. A review is memberships that end,
-//! and a recurring deadline. Emails wait in a replicated queue, from which the leader sends them.
+//! Owners are attributes of a group, and requests are rows that a deadline removes. A review is
+//! memberships that end, and a recurring deadline. Emails wait in a replicated queue, from which
+//! the leader sends them.
 
 mod owners;
 mod requests;

@@ -61,7 +61,8 @@ pub enum DirectoryLimit {
     ReservedNames,
     /// Number of tokens of one account.
     Tokens,
-    /// Number of password reset links that unauthenticated clients can have emailed to one account within 15 minutes.
+    /// Number of password reset links that unauthenticated clients can have emailed to one account
+    /// within 15 minutes.
     MailedLinks,
     /// Number of passkeys of one account.
     Passkeys,
@@ -166,15 +167,15 @@ impl fmt::Display for DirectoryLimit {
 /// The members of one group that a command adds and removes.
 #[derive(Default)]
 pub(crate) struct GroupMemberChanges {
-    /// Changes of members to record in the history. Added members that the group already had are left out, and so are
-    /// removed members that it did not have.
+    /// Changes of members to record in the history. Added members that the group already had are
+    /// left out, and so are removed members that it did not have.
     pub(crate) changes: Vec<GroupMemberChange>,
     pub(crate) ends: Vec<EndChange>,
     pub(crate) events: Vec<StateChangeEvent>,
 }
 
-/// Computes which members a group gets and loses. Adding an existing member or removing a missing one changes nothing,
-/// unless `ends` has another end for it.
+/// Computes which members a group gets and loses. Adding an existing member or removing a missing
+/// one changes nothing, unless `ends` has another end for it.
 pub(crate) fn change_members<V: StateView>(
     view: &V,
     group: &DirectoryObject,
@@ -250,7 +251,8 @@ pub(crate) fn check_is_group<E>(object: &DirectoryObject) -> Result<(), Executio
     }
 }
 
-/// The memberships that a command names, each with whether it should exist. A removal overrides an addition.
+/// The memberships that a command names, each with whether it should exist. A removal overrides an
+/// addition.
 pub(crate) fn requested_memberships<V: StateView>(
     view: &V,
     group: ObjectId,
@@ -274,16 +276,18 @@ pub(crate) fn requested_memberships<V: StateView>(
 
 /// The memberships that end and the groups that change when an object is deleted.
 pub(crate) struct EndedGroupMemberships {
-    /// The deleted object's memberships in groups and, if it is a group, the memberships of its own members.
+    /// The deleted object's memberships in groups and, if it is a group, the memberships of its own
+    /// members.
     pub(crate) memberships: Vec<GroupMembership>,
-    /// Events that store the groups which lose the deleted object as a member, with their new version.
+    /// Events that store the groups which lose the deleted object as a member, with their new
+    /// version.
     pub(crate) touched: Vec<StateChangeEvent>,
     /// The groups that lose the deleted object as a member, for the history record.
     pub(crate) groups: Vec<GroupWithChangedMembers>,
 }
 
-/// Refuses the deletion of a group with more than `groups_max` groups as direct members. Unlike the memberships of
-/// accounts, theirs cannot be suspended: restoring them has to check for cycles.
+/// Refuses the deletion of a group with more than `groups_max` groups as direct members. Unlike the
+/// memberships of accounts, theirs cannot be suspended: restoring them has to check for cycles.
 pub(crate) fn check_nested_groups<V: StateView>(
     view: &V,
     gone: &DirectoryObject,
@@ -301,9 +305,9 @@ pub(crate) fn check_nested_groups<V: StateView>(
     }
 }
 
-/// Determines which group memberships end and which groups change when an object is deleted. With `keeps_accounts`, the
-/// accounts in a deleted group stay its members. `unrecorded` are groups that the object has left without a history
-/// record; they change too.
+/// Determines which group memberships end and which groups change when an object is deleted. With
+/// `keeps_accounts`, the accounts in a deleted group stay its members. `unrecorded` are groups that
+/// the object has left without a history record; they change too.
 pub(crate) fn end_memberships<V: StateView>(
     view: &V,
     revision: Revision,
@@ -354,8 +358,8 @@ pub(crate) fn end_memberships<V: StateView>(
     })
 }
 
-/// All groups that contain an object, directly or through other groups. Groups with a shorter path to the object come
-/// first, and groups at the same distance are ordered by id.
+/// All groups that contain an object, directly or through other groups. Groups with a shorter path
+/// to the object come first, and groups at the same distance are ordered by id.
 pub fn all_groups_of<E>(
     member: &ObjectId,
     mut groups_of: impl FnMut(&ObjectId) -> Result<Vec<ObjectId>, E>,
@@ -383,8 +387,8 @@ pub fn all_groups_of<E>(
 pub(crate) struct AddedGroupMemberships {
     groups_of: BTreeMap<ObjectId, Vec<ObjectId>>,
     groups_within: BTreeMap<ObjectId, Vec<ObjectId>>,
-    /// Cache of the groups that directly contain an object. The search for outer groups reaches an object on several
-    /// paths.
+    /// Cache of the groups that directly contain an object. The search for outer groups reaches an
+    /// object on several paths.
     read: RefCell<BTreeMap<ObjectId, Vec<ObjectId>>>,
 }
 
@@ -401,7 +405,8 @@ impl AddedGroupMemberships {
         }
     }
 
-    /// The groups that directly contain an object, including those that the current command adds it to.
+    /// The groups that directly contain an object, including those that the current command adds it
+    /// to.
     fn all_groups_of<V: StateView>(
         &self,
         view: &V,
@@ -425,10 +430,11 @@ impl AddedGroupMemberships {
 pub(crate) struct NewGroupMemberValidator<'v, V> {
     view: &'v V,
     group: ObjectId,
-    /// All group memberships that the command adds, if it adds members to several groups; otherwise `None`.
+    /// All group memberships that the command adds, if it adds members to several groups; otherwise
+    /// `None`.
     joining: Option<&'v AddedGroupMemberships>,
-    /// The group with all groups that contain it, and the depth of their nesting. Computed at the first check that
-    /// needs it.
+    /// The group with all groups that contain it, and the depth of their nesting. Computed at the
+    /// first check that needs it.
     outer: Option<(BTreeSet<ObjectId>, usize)>,
     looked_at: usize,
     /// Cache of the direct groups of the groups that new members are in.
@@ -447,8 +453,8 @@ impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
         }
     }
 
-    /// Creates a check for memberships that a restored object regains. It reads any number of memberships, because all
-    /// of the regained ones existed before.
+    /// Creates a check for memberships that a restored object regains. It reads any number of
+    /// memberships, because all of the regained ones existed before.
     pub(crate) fn of_restored(
         view: &'v V,
         group: ObjectId,
@@ -489,8 +495,8 @@ impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
         Ok(())
     }
 
-    /// All groups that a new member is in already. [`DirectoryLimit::GroupsOfOne`] bounds this work, so from feature level
-    /// 14 it counts against no other limit.
+    /// All groups that a new member is in already. [`DirectoryLimit::GroupsOfOne`] bounds this
+    /// work, so from feature level 14 it counts against no other limit.
     fn present_groups(
         &mut self,
         member: ObjectId,
@@ -567,8 +573,8 @@ pub(crate) fn check_limit<E>(limit: DirectoryLimit, count: usize) -> Result<(), 
     }
 }
 
-/// Number of objects on the longest path that begins at `from` and follows `next`. The search stops beyond the maximum
-/// nesting depth of groups.
+/// Number of objects on the longest path that begins at `from` and follows `next`. The search stops
+/// beyond the maximum nesting depth of groups.
 fn nesting_depth<E>(
     from: ObjectId,
     mut next: impl FnMut(&ObjectId) -> Result<Vec<ObjectId>, ExecutionError<E>>,

@@ -35,7 +35,8 @@ const ORIGINS_MAX: usize = 8;
 /// A reason why a member is in a group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Origin {
-    /// A request that named the member: of an admin, an owner, a configuration file or a SCIM client.
+    /// A request that named the member: of an admin, an owner, a configuration file or a SCIM
+    /// client.
     Manual,
     /// The group's rule.
     Rule,

@@ -1,4 +1,5 @@
-//! The parsed rules of all groups. Each new user needs them, so a view may keep them between commands.
+//! The parsed rules of all groups. Each new user needs them, so a view may keep them between
+//! commands.
 
 use std::{
     cell::OnceCell,
@@ -150,7 +151,8 @@ impl RuleSet {
     }
 }
 
-/// The rules of a state that changes. They are read at their first use, and again after a change of one or of nested groups.
+/// The rules of a state that changes. They are read at their first use, and again after a change of
+/// one or of nested groups.
 #[derive(Debug, Default)]
 pub struct LazyRules(OnceCell<RuleSet>);
 

@@ -1,10 +1,14 @@
-//! Groups whose users follow from a [`MemberRule`]. The members are stored, so no reader knows of rules.
+//! Groups whose users follow from a [`MemberRule`]. The members are stored, so no reader knows of
+//! rules.
 //!
-//! The command that changes a user also changes her memberships. A new rule is applied by a [`RulePass`].
+//! The command that changes a user also changes her memberships. A new rule is applied by a
+//! [`RulePass`].
 //!
-//! **Invariant:** a rule adds a user to a privileged group only by an admin's change of the user or of the rule.
+//! **Invariant:** a rule adds a user to a privileged group only by an admin's change of the user or
+//! of the rule.
 //!
-//! A user's history record names the groups. Her values select the rules, which the state keeps parsed (`rule_set.rs`).
+//! A user's history record names the groups. Her values select the rules, which the state keeps
+//! parsed (`rule_set.rs`).
 
 use crate::{
     engine::{
@@ -223,7 +227,8 @@ fn check_group_count<V: StateView>(view: &V, record: &ChangeRecord) -> Checked<(
     check_limit(DirectoryLimit::GroupsOfOne, groups.len())
 }
 
-/// Refuses to add or remove a user against the rule of her group, and to give her membership an end.
+/// Refuses to add or remove a user against the rule of her group, and to give her membership an
+/// end.
 pub(crate) fn check_agrees<V: StateView>(
     view: &V,
     rule: Option<&MemberRule>,

@@ -1,11 +1,12 @@
 //! Staged changes: changes of more members of a group than one command may write.
 //!
-//! Several commands store the accounts to add and to remove as *staged members*, which have no effect yet. One command
-//! commits them, together with the rest of the group's change. From then on they override the stored memberships, so
-//! readers see the whole change at once. Further commands *settle* them: they move them into the stored memberships,
-//! and record them in the history.
+//! Several commands store the accounts to add and to remove as *staged members*, which have no
+//! effect yet. One command commits them, together with the rest of the group's change. From then on
+//! they override the stored memberships, so readers see the whole change at once. Further commands
+//! *settle* them: they move them into the stored memberships, and record them in the history.
 //!
-//! Only accounts are staged. Groups are added and removed by the commit, because they have to be checked for cycles.
+//! Only accounts are staged. Groups are added and removed by the commit, because they have to be
+//! checked for cycles.
 
 use crate::{
     engine::{
@@ -37,7 +38,8 @@ use crate::{
     permissions::Action,
 };
 
-/// Maximum number of staged changes at one time. Every lookup of an account's groups reads them all.
+/// Maximum number of staged changes at one time. Every lookup of an account's groups reads them
+/// all.
 const STAGED_CHANGES_MAX: usize = 16;
 
 /// Id of a staged change. A server generated it at random.
@@ -65,14 +67,15 @@ pub enum StagedChangePhase {
         /// Number of commands that have staged members.
         steps: u32,
     },
-    /// The staged members override the stored memberships. The group exists, and has no other committed change.
+    /// The staged members override the stored memberships. The group exists, and has no other
+    /// committed change.
     Committed,
     /// The change will never be committed, and its members are being removed.
     Abandoned,
 }
 
-/// Position of a command in a staged change. A command is refused unless all earlier steps are still stored, so that a
-/// part of a change is never committed.
+/// Position of a command in a staged change. A command is refused unless all earlier steps are
+/// still stored, so that a part of a change is never committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StagedChangeStep {
     /// Id of the staged change.
@@ -136,7 +139,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             None => {
                 self.check_permissions(Action::Create(ObjectKind::Group, &[]))?;
-                // A deleted group seems to have no members, so their removal would be lost if it is restored.
+                // A deleted group seems to have no members, so their removal would be lost if it is
+                // restored.
                 if view.tombstone(&group)?.is_some() {
                     let object = ObjectSelector::GroupId(group);
                     return reject(Rejection::NotFound { object });
@@ -213,13 +217,14 @@ impl<V: StateView> OperationExecution<'_, V> {
             phase: StagedChangePhase::Committed,
         };
         let (settled, are_left) = self.remove_next_members(&committed)?;
-        // Readers already see the members that are still staged, so the group needs a new version for them too.
+        // Readers already see the members that are still staged, so the group needs a new version
+        // for them too.
         let is_changed = are_left || !settled.changes.is_empty();
         Ok(self.with_settled(executed, settled, is_changed))
     }
 
-    /// Processes the next members of a staged change. If it is committed, they move into the stored memberships.
-    /// Otherwise they are discarded, and the change can no longer be committed.
+    /// Processes the next members of a staged change. If it is committed, they move into the stored
+    /// memberships. Otherwise they are discarded, and the change can no longer be committed.
     pub(crate) fn finish_staged(mut self, id: StagedChangeId) -> RuleResult<V> {
         let mut all = self.view.staged_changes()?.into_iter();
         let Some(mut change) = all.find(|staged| staged.id == id) else {
@@ -241,8 +246,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.with_settled(Execution::unchanged(group), settled, is_changed))
     }
 
-    /// Removes one step of staged members, and settles them if the change is committed. Stores the change if members
-    /// are left, and removes it otherwise. Also returns whether members are left.
+    /// Removes one step of staged members, and settles them if the change is committed. Stores the
+    /// change if members are left, and removes it otherwise. Also returns whether members are left.
     fn remove_next_members(
         &self,
         change: &StagedChange,
@@ -272,8 +277,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok((removed, are_left))
     }
 
-    /// Adds settled members to the result of an operation on their group. With `is_changed`, the group gets a new
-    /// version and a history record even if the operation itself changed nothing.
+    /// Adds settled members to the result of an operation on their group. With `is_changed`, the
+    /// group gets a new version and a history record even if the operation itself changed nothing.
     fn with_settled(
         self,
         mut executed: Execution,
@@ -312,8 +317,8 @@ fn check_open<E>(all: &[StagedChange], step: &StagedChangeStep) -> Result<(), Ex
     }
 }
 
-/// Adds the events that remove a staged member and, if its change is committed, settle it. Returns whether a stored
-/// membership changes.
+/// Adds the events that remove a staged member and, if its change is committed, settle it. Returns
+/// whether a stored membership changes.
 fn remove_staged_member<V: StateView>(
     view: &V,
     change: &StagedChange,
@@ -352,8 +357,9 @@ fn remove_staged_member<V: StateView>(
     Ok(true)
 }
 
-/// Adds the events that must precede the deletion of an object: an account is removed from all staged changes, and
-/// settled in the committed ones. Returns the groups that it has left without a history record so far.
+/// Adds the events that must precede the deletion of an object: an account is removed from all
+/// staged changes, and settled in the committed ones. Returns the groups that it has left without a
+/// history record so far.
 ///
 /// A group with a committed change cannot be deleted yet, because settling continues its history.
 pub(crate) fn prepare_deletion<V: StateView>(
@@ -375,7 +381,8 @@ pub(crate) fn prepare_deletion<V: StateView>(
     Ok(left)
 }
 
-/// Whether a committed change has added or removed this object, which its history does not show yet.
+/// Whether a committed change has added or removed this object, which its history does not show
+/// yet.
 pub(crate) fn is_unsettled_member<V: StateView>(
     view: &V,
     object: &DirectoryObject,
@@ -392,7 +399,8 @@ pub(crate) fn is_unsettled_member<V: StateView>(
     Ok(false)
 }
 
-/// The direct members of one group as readers see them: the stored memberships, overridden by a committed change.
+/// The direct members of one group as readers see them: the stored memberships, overridden by a
+/// committed change.
 pub(crate) struct CurrentGroupMembers<'v, V> {
     view: &'v V,
     committed: Option<StagedChange>,
@@ -413,7 +421,8 @@ impl<'v, V: StateView> CurrentGroupMembers<'v, V> {
         }
     }
 
-    /// Adds the events that settle one member, if it is staged. They must precede another change of its membership.
+    /// Adds the events that settle one member, if it is staged. They must precede another change of
+    /// its membership.
     pub(crate) fn settle(
         &self,
         membership: &GroupMembership,

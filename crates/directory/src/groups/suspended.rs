@@ -1,8 +1,9 @@
 //! Suspended memberships: the accounts of a large group that was deleted.
 //!
-//! Ending every membership of a large group would take one command too long, and too much memory. So its deletion only
-//! marks the group. Its memberships stay stored, and `groups_of` leaves them out. Restoring the group removes the mark.
-//! Once the group can no longer be restored, each later command removes a few of them.
+//! Ending every membership of a large group would take one command too long, and too much memory.
+//! So its deletion only marks the group. Its memberships stay stored, and `groups_of` leaves them
+//! out. Restoring the group removes the mark. Once the group can no longer be restored, each later
+//! command removes a few of them.
 
 use crate::{
     engine::{event::StateChangeEvent, level::FeatureLevel, view::StateView},
@@ -13,12 +14,12 @@ use crate::{
     },
 };
 
-/// Maximum number of suspended memberships that one command removes besides its own work. It is small, because
-/// hundreds of commands may share one transaction.
+/// Maximum number of suspended memberships that one command removes besides its own work. It is
+/// small, because hundreds of commands may share one transaction.
 const REMOVED_MAX: usize = 16;
 
-/// Whether the deletion of an object suspends memberships: it is a group with more than `accounts_max` accounts as
-/// direct members.
+/// Whether the deletion of an object suspends memberships: it is a group with more than
+/// `accounts_max` accounts as direct members.
 pub(crate) fn is_large_group<V: StateView>(
     view: &V,
     object: &DirectoryObject,
@@ -51,8 +52,9 @@ pub(crate) fn suspended_memberships<V: StateView>(
     Ok(found)
 }
 
-/// The events that give a restored account a suspended membership in a group that is still deleted. `None` if the group
-/// is small: it has no suspended memberships, and fewer than `former_max` former ones.
+/// The events that give a restored account a suspended membership in a group that is still deleted.
+/// `None` if the group is small: it has no suspended memberships, and fewer than `former_max`
+/// former ones.
 pub(crate) fn rejoin_large_group<V: StateView>(
     view: &V,
     membership: GroupMembership,
@@ -69,8 +71,8 @@ pub(crate) fn rejoin_large_group<V: StateView>(
     Ok(has_grown.then(|| vec![StateChangeEvent::MembershipsSuspended { group }, added]))
 }
 
-/// Adds events that remove some suspended memberships of a group that can no longer be restored, and the group's mark
-/// with the last ones.
+/// Adds events that remove some suspended memberships of a group that can no longer be restored,
+/// and the group's mark with the last ones.
 pub(crate) fn remove_unrestorable<V: StateView>(
     view: &V,
     events: &mut Vec<StateChangeEvent>,

@@ -1,7 +1,8 @@
 //! Memberships that end, and groups that users may join for a while.
 //!
-//! **Invariant:** only [`TimedMembers`] without a duration makes a membership with an end permanent. Adding the member
-//! again keeps the end. So does a deletion of either side: at that time, the membership that a restore would add is removed.
+//! **Invariant:** only [`TimedMembers`] without a duration makes a membership with an end
+//! permanent. Adding the member again keeps the end. So does a deletion of either side: at that
+//! time, the membership that a restore would add is removed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -40,7 +41,8 @@ use crate::{
 
 /// Maximum length of the reason for a membership, in bytes.
 pub(crate) const REASON_BYTES_MAX: usize = 256;
-/// Longest membership that users can give themselves in a group without `longest_membership`, in ms.
+/// Longest membership that users can give themselves in a group without `longest_membership`, in
+/// ms.
 const DEFAULT_LONGEST_MS: u64 = 60 * 60 * 1_000;
 
 /// Members that a group gets for a time. Those that it has already get the new end.
@@ -63,13 +65,15 @@ pub struct TimedMembers {
 pub struct Joining {
     /// A group whose `may_join` names one of the user's groups.
     pub group: ObjectId,
-    /// Time from the command to the end, in ms. It is shortened to [`latest_end`]. With 0, the user leaves early.
+    /// Time from the command to the end, in ms. It is shortened to [`latest_end`]. With 0, the user
+    /// leaves early.
     pub duration_ms: u64,
     /// Text for the history.
     pub reason: String,
 }
 
-/// The end of a membership before and after a change. It is `None` for a permanent member, and for no member.
+/// The end of a membership before and after a change. It is `None` for a permanent member, and for
+/// no member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EndChange {
     /// The account or group whose membership it is.
@@ -100,8 +104,8 @@ pub(crate) struct Reach {
     pub(crate) until: Time,
 }
 
-/// All groups that contain an object at this time, the nearest first. Below feature level 14, a membership counts until the
-/// leader has removed it.
+/// All groups that contain an object at this time, the nearest first. Below feature level 14, a
+/// membership counts until the leader has removed it.
 pub(crate) fn reached_groups<V: Memberships>(
     view: &V,
     object: &ObjectId,
@@ -148,8 +152,8 @@ pub(crate) fn reached_groups<V: Memberships>(
     Ok(order.iter().map(|group| best[group]).collect())
 }
 
-/// The latest end of a membership that a user may give themselves now; `None` if they may not join the group. It is no
-/// later than the end of the membership that lets them join.
+/// The latest end of a membership that a user may give themselves now; `None` if they may not join
+/// the group. It is no later than the end of the membership that lets them join.
 pub fn latest_end<V: StateView>(
     view: &V,
     group: &DirectoryObject,
@@ -203,7 +207,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         self.change_timed(group, &members, &ends, &timed.reason)
     }
 
-    /// Adds the client to a group. A permanent membership stays permanent, and a longer one keeps its end.
+    /// Adds the client to a group. A permanent membership stays permanent, and a longer one keeps
+    /// its end.
     pub(crate) fn join(self, joining: &Joining) -> RuleResult<V> {
         let (view, now) = (self.view, self.stamp.time);
         let Principal::Token { id, account } = self.principal else {

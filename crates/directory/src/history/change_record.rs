@@ -1,4 +1,5 @@
-//! Records of object changes: author, time, and the values before and after. They never contain a password or its hash.
+//! Records of object changes: author, time, and the values before and after. They never contain a
+//! password or its hash.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,8 +31,8 @@ const PERMISSIONS: [AttributeNumber; 8] = [
     MAY_JOIN,
 ];
 
-/// Record of one change of an object, stored under the revision of the command that made the change. Commands that
-/// changed nothing have no record.
+/// Record of one change of an object, stored under the revision of the command that made the
+/// change. Commands that changed nothing have no record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChangeRecord {
     /// Time, author and client address of the recorded change.
@@ -42,10 +43,11 @@ pub struct ChangeRecord {
     pub id: ObjectId,
     /// Whether the changed object is a user, a service or a group.
     pub kind: ObjectKind,
-    /// Username or group name after the change; for a deletion, the name before it. Empty if the object was erased.
+    /// Username or group name after the change; for a deletion, the name before it. Empty if the
+    /// object was erased.
     pub name: String,
-    /// Version of the object before the change. It is also the revision of the object's previous record, so these
-    /// fields link the whole history of an object.
+    /// Version of the object before the change. It is also the revision of the object's previous
+    /// record, so these fields link the whole history of an object.
     pub previous: Option<Revision>,
     /// Attributes of the object whose values changed.
     pub attributes: BTreeMap<AttributeNumber, AttributeValuesChange>,
@@ -57,22 +59,24 @@ pub struct ChangeRecord {
     pub members: Vec<GroupMemberChange>,
     /// Members of the group whose membership got an end, another end, or had one.
     pub ends: Vec<EndChange>,
-    /// The author's reason for a membership, or the deadline that caused the change. Usually it is empty.
+    /// The author's reason for a membership, or the deadline that caused the change. Usually it is
+    /// empty.
     pub reason: String,
     /// Groups that this object left or joined: by its deletion, its restoration, or their rules.
     pub groups: Vec<GroupWithChangedMembers>,
     /// Services that got `open_to=groups`, because the changed group began or ceased to open them.
     pub closed_apps: Vec<ClosedApp>,
-    /// Tokens of the account that were created or revoked. Tokens that ended because the account was deleted are not
-    /// included.
+    /// Tokens of the account that were created or revoked. Tokens that ended because the account
+    /// was deleted are not included.
     pub tokens: Vec<TokenEffect>,
-    /// For a deletion: time, author and client address of the object's creation and of its last change, so that the
-    /// object can be reconstructed.
+    /// For a deletion: time, author and client address of the object's creation and of its last
+    /// change, so that the object can be reconstructed.
     pub origin: Option<Box<ObjectStamps>>,
     /// For the deletion of a group: its members, whom reports need after the group can no longer
     /// be restored. `None` for a large group, and below feature level 15.
     pub last_members: Option<Vec<GroupMemberChange>>,
-    /// Revision of the earlier change that this change undid; `None` for a change that is not a revert.
+    /// Revision of the earlier change that this change undid; `None` for a change that is not a
+    /// revert.
     pub reverts: Option<Revision>,
 }
 
@@ -85,8 +89,8 @@ pub struct AttributeValuesChange {
     pub after: Vec<AttributeValue>,
 }
 
-/// Effect of a change on an account's password, as the history records it. The record contains neither the password nor
-/// its hash.
+/// Effect of a change on an account's password, as the history records it. The record contains
+/// neither the password nor its hash.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PasswordEffect {
     /// The change did not affect the object's password.
@@ -114,12 +118,14 @@ pub struct GroupMemberChange {
     pub added: bool,
 }
 
-/// A group whose members changed because one of them was deleted or restored, or began or ceased to match its rule.
+/// A group whose members changed because one of them was deleted or restored, or began or ceased to
+/// match its rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupWithChangedMembers {
     /// Id of the group whose members changed.
     pub group: ObjectId,
-    /// Version of the group before it lost or regained the member. Such a change gives the group a new version.
+    /// Version of the group before it lost or regained the member. Such a change gives the group a
+    /// new version.
     pub previous: Revision,
     /// Whether the group's rule has added the member.
     pub joined_by_rule: bool,
@@ -170,7 +176,8 @@ impl ChangeRecord {
         }
     }
 
-    /// Record of a change that turned the object `before` into `after`. `before` is `None` for a new object.
+    /// Record of a change that turned the object `before` into `after`. `before` is `None` for a
+    /// new object.
     pub(crate) fn between(before: Option<&DirectoryObject>, after: &DirectoryObject) -> Self {
         let password_before = before.and_then(|object| object.password_version);
         let done = match before {
@@ -227,8 +234,8 @@ impl ChangeRecord {
         }
     }
 
-    /// Version that the object with this id had before the recorded change; `None` if the change created the object or
-    /// did not concern it.
+    /// Version that the object with this id had before the recorded change; `None` if the change
+    /// created the object or did not concern it.
     pub fn previous_of(&self, id: &ObjectId) -> Option<Revision> {
         if *id == self.id {
             return self.previous;
@@ -239,7 +246,8 @@ impl ChangeRecord {
             .or_else(|| Some(self.closed_app(id)?.previous))
     }
 
-    /// The groups that the changed object has joined (`true`) or left: by its deletion, its restoration, or their rules.
+    /// The groups that the changed object has joined (`true`) or left: by its deletion, its
+    /// restoration, or their rules.
     pub fn own_memberships(&self) -> impl Iterator<Item = (ObjectId, bool)> {
         let is_restored = self.done == ObjectChangeKind::Restored;
         self.groups
@@ -251,14 +259,14 @@ impl ChangeRecord {
         self.closed_apps.iter().find(|closed| closed.app == *id)
     }
 
-    /// Whether the recorded change gave the object with this id a new version. It also gives one to groups that lost or
-    /// regained the object as a member, and to apps that it closed.
+    /// Whether the recorded change gave the object with this id a new version. It also gives one to
+    /// groups that lost or regained the object as a member, and to apps that it closed.
     pub fn changed(&self, id: &ObjectId) -> bool {
         *id == self.id || self.previous_of(id).is_some()
     }
 
-    /// Objects whose history lists this change although it gave them no new version: members that were added or
-    /// removed, and a deleted or purged object.
+    /// Objects whose history lists this change although it gave them no new version: members that
+    /// were added or removed, and a deleted or purged object.
     pub fn mentions(&self) -> impl Iterator<Item = ObjectId> {
         let members = self.members.iter().map(|change| change.member);
         let ends = matches!(
@@ -279,8 +287,8 @@ impl ChangeRecord {
         members
     }
 
-    /// Approximate size of the history record on disk, in bytes. All servers must compute the same number, because the
-    /// size limit of the history depends on it.
+    /// Approximate size of the history record on disk, in bytes. All servers must compute the same
+    /// number, because the size limit of the history depends on it.
     pub fn bytes(&self) -> u64 {
         let of_value = |value: &AttributeValue| match value {
             AttributeValue::Text(text) => 4 + text.len(),
@@ -303,8 +311,9 @@ impl ChangeRecord {
         bytes as u64
     }
 
-    /// A copy of the history record without names and values, for an object that was erased. Time and kind of the
-    /// change remain. If the object itself was the author, its network address is removed too.
+    /// A copy of the history record without names and values, for an object that was erased. Time
+    /// and kind of the change remain. If the object itself was the author, its network address is
+    /// removed too.
     ///
     /// With `keeps_permissions`, a group's record keeps what the group gave access to. That is not
     /// personal data, and reports about other objects need it.

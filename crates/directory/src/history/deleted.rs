@@ -1,11 +1,11 @@
 //! Deleted objects and former usernames.
 //!
-//! A deleted object leaves a tombstone for a limited time. Until the tombstone expires, no other object can get the
-//! unique values of the deleted one, and the object can be restored with its id, password, MFA
-//! methods, groups and POSIX number. An admin can erase it earlier. A username that an account
-//! gives up also stays reserved for that account for a limited time, so that a new owner is not
-//! mistaken for the former one. The times in commands measure both periods, and later commands
-//! remove expired tombstones and reservations.
+//! A deleted object leaves a tombstone for a limited time. Until the tombstone expires, no other
+//! object can get the unique values of the deleted one, and the object can be restored with its id,
+//! password, MFA methods, groups and POSIX number. An admin can erase it earlier. A username that
+//! an account gives up also stays reserved for that account for a limited time, so that a new owner
+//! is not mistaken for the former one. The times in commands measure both periods, and later
+//! commands remove expired tombstones and reservations.
 
 use crate::{
     apps::client,
@@ -72,7 +72,8 @@ pub struct UsernameReservation {
     pub key: UniqueValueKey,
 }
 
-/// A tombstone of a deleted object or a reservation of a username, with the time at which it expires.
+/// A tombstone of a deleted object or a reservation of a username, with the time at which it
+/// expires.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Expiry {
     /// Time at which the tombstone or the reservation expires.
@@ -90,11 +91,12 @@ pub enum ExpiringItem {
     Reservation(UsernameReservation),
 }
 
-/// Maximum number of expired tombstones and reservations that one command removes, so that no command is slow. A
-/// maximum of one would never reduce a backlog.
+/// Maximum number of expired tombstones and reservations that one command removes, so that no
+/// command is slow. A maximum of one would never reduce a backlog.
 const ENDED_MAX: usize = 2;
 
-/// Creates the tombstone of an object that is being deleted. `None` if the directory keeps no deleted objects.
+/// Creates the tombstone of an object that is being deleted. `None` if the directory keeps no
+/// deleted objects.
 pub(crate) fn tombstone<V: StateView>(
     view: &V,
     revision: Revision,
@@ -124,8 +126,8 @@ pub(crate) fn tombstone<V: StateView>(
     }))
 }
 
-/// Events that free the unique values of an object that can no longer be restored. Its username stays reserved for a
-/// period that began with the deletion.
+/// Events that free the unique values of an object that can no longer be restored. Its username
+/// stays reserved for a period that began with the deletion.
 pub(crate) fn free_unique_values<V: StateView>(
     view: &V,
     now: Time,
@@ -153,8 +155,8 @@ pub(crate) fn free_unique_values<V: StateView>(
     Ok(events)
 }
 
-/// Time until which a unique value stays reserved that an object gave up at `since`; `None` if the value is free at
-/// once.
+/// Time until which a unique value stays reserved that an object gave up at `since`; `None` if the
+/// value is free at once.
 fn reserved_until<V: StateView>(
     view: &V,
     key: &UniqueValueKey,
@@ -167,9 +169,9 @@ fn reserved_until<V: StateView>(
     Ok((ms > 0).then(|| Time(since.0.saturating_add(ms))))
 }
 
-/// The event that frees or reserves a unique value that an existing object gives up. `taken_back` is the number of
-/// reserved names that the same change assigns to the object again; they do not count towards the limit of reserved
-/// names.
+/// The event that frees or reserves a unique value that an existing object gives up. `taken_back`
+/// is the number of reserved names that the same change assigns to the object again; they do not
+/// count towards the limit of reserved names.
 pub(crate) fn free_or_reserve<V: StateView>(
     view: &V,
     now: Time,
@@ -234,7 +236,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(Execution::object(object, record, events))
     }
 
-    /// Erases a deleted object: its tombstone, its reserved usernames, and all names and values in its history.
+    /// Erases a deleted object: its tombstone, its reserved usernames, and all names and values in
+    /// its history.
     pub(crate) fn purge(self, target: &ObjectSelector) -> RuleResult<V> {
         let view = self.view;
         let (object, deletion, mut events) = match target.find_deleted(view)? {
@@ -329,8 +332,9 @@ struct RestoredGroupMemberships {
     groups: Vec<GroupWithChangedMembers>,
 }
 
-/// Restores the group memberships that ended when an object was deleted. If the group or the member at the other end is
-/// deleted too, its tombstone gets the membership, so that restoring that object restores the membership.
+/// Restores the group memberships that ended when an object was deleted. If the group or the member
+/// at the other end is deleted too, its tombstone gets the membership, so that restoring that
+/// object restores the membership.
 fn restore_memberships<V: StateView>(
     view: &V,
     retention: &Retention,
@@ -404,14 +408,15 @@ pub(crate) fn end_reservation(reserved: UsernameReservation) -> [StateChangeEven
     ]
 }
 
-/// Adds events that remove some expired tombstones and reservations, except those that the current command already
-/// ends.
+/// Adds events that remove some expired tombstones and reservations, except those that the current
+/// command already ends.
 pub(crate) fn remove_expired<V: StateView>(
     view: &V,
     now: Time,
     events: &mut Vec<StateChangeEvent>,
 ) -> Result<(), V::Error> {
-    // Usually no tombstone or reservation has expired, so first read only the one that expires next.
+    // Usually no tombstone or reservation has expired, so first read only the one that expires
+    // next.
     if view.next_expirations(1)?.iter().all(|due| due.time > now) {
         return Ok(());
     }
@@ -428,7 +433,8 @@ pub(crate) fn remove_expired<V: StateView>(
                 let Some(tombstone) = view.tombstone(&id)? else {
                     continue;
                 };
-                // A suspended membership that the command adds is removed later, with the others of its group.
+                // A suspended membership that the command adds is removed later, with the others of
+                // its group.
                 events.retain(|event| !stores_former_membership(event, &id));
                 events.push(StateChangeEvent::TombstoneRemoved { id });
                 // The command itself may have ticked off a line.
@@ -496,7 +502,8 @@ pub(crate) enum Ownership {
     },
 }
 
-/// Reason why another object owns a unique value: it has the value, was deleted with it, or has it reserved.
+/// Reason why another object owns a unique value: it has the value, was deleted with it, or has it
+/// reserved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum OwnershipReason {
     /// The owner exists and has the unique value.
@@ -555,8 +562,8 @@ pub(crate) fn find_owner<V: StateView>(
     })
 }
 
-/// The event that ends the reservation of a unique value when its former owner gets the value again. `None` if the
-/// value was not reserved.
+/// The event that ends the reservation of a unique value when its former owner gets the value
+/// again. `None` if the value was not reserved.
 pub(crate) fn end_own_reservation<V: StateView>(
     view: &V,
     object: &DirectoryObject,

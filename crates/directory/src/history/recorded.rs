@@ -1,4 +1,5 @@
-//! Records in the history of the directory: one for each command that changed an object or the directory as a whole.
+//! Records in the history of the directory: one for each command that changed an object or the
+//! directory as a whole.
 
 use crate::{
     authentication::revocation::HolderRevocation,
@@ -8,7 +9,8 @@ use crate::{
     site::settings::DirectorySetting,
 };
 
-/// A record in the history of the directory, stored under the revision of the command that made the change.
+/// A record in the history of the directory, stored under the revision of the command that made the
+/// change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(
     clippy::large_enum_variant,
@@ -44,8 +46,8 @@ pub enum DirectoryWideChange {
         /// Feature level after the change.
         after: FeatureLevel,
     },
-    /// An admin ended the reservation of a former username early. This record does not contain the name: the
-    /// history of its owner has it, and a purge of the owner removes it there.
+    /// An admin ended the reservation of a former username early. This record does not contain the
+    /// name: the history of its owner has it, and a purge of the owner removes it there.
     NameFreed {
         /// Id of the account for which the username was reserved.
         owner: ObjectId,
@@ -85,8 +87,8 @@ impl HistoryRecord {
         }
     }
 
-    /// Returns the change of an object that this record describes; `None` if the record describes a change of the
-    /// directory as a whole.
+    /// Returns the change of an object that this record describes; `None` if the record describes a
+    /// change of the directory as a whole.
     pub fn object(&self) -> Option<&ChangeRecord> {
         match self {
             Self::Object(record) => Some(record),
@@ -94,8 +96,8 @@ impl HistoryRecord {
         }
     }
 
-    /// Returns the change of an object that this record describes; `None` if the record describes a change of the
-    /// directory as a whole.
+    /// Returns the change of an object that this record describes; `None` if the record describes a
+    /// change of the directory as a whole.
     pub fn into_object(self) -> Option<ChangeRecord> {
         match self {
             Self::Object(record) => Some(record),
@@ -103,14 +105,14 @@ impl HistoryRecord {
         }
     }
 
-    /// Ids of the objects whose history mentions this change, as in [`ChangeRecord::mentions`]. A change of the
-    /// directory as a whole has none.
+    /// Ids of the objects whose history mentions this change, as in [`ChangeRecord::mentions`]. A
+    /// change of the directory as a whole has none.
     pub fn mentions(&self) -> impl Iterator<Item = ObjectId> {
         self.object().into_iter().flat_map(ChangeRecord::mentions)
     }
 
-    /// Approximate size of the history record on disk, in bytes. All servers must compute the same number, because the
-    /// size limit of the history depends on it.
+    /// Approximate size of the history record on disk, in bytes. All servers must compute the same
+    /// number, because the size limit of the history depends on it.
     pub fn bytes(&self) -> u64 {
         match self {
             Self::Object(record) => record.bytes(),

@@ -1,7 +1,8 @@
 //! Redaction: removes the names and values of a purged object from its history records.
 //!
-//! A long history would take one command too long. So the purge rewrites only its newest records, and marks the object.
-//! Readers get all records of a marked object in redacted form. Each later command rewrites a few more.
+//! A long history would take one command too long. So the purge rewrites only its newest records,
+//! and marks the object. Readers get all records of a marked object in redacted form. Each later
+//! command rewrites a few more.
 
 use crate::{
     engine::{event::StateChangeEvent, level::FeatureLevel, view::StateView},
@@ -9,11 +10,12 @@ use crate::{
     model::{Revision, id::ObjectId},
 };
 
-/// Size of the history records that one command reads besides its own work, in bytes. It is small, because hundreds of
-/// commands may share one transaction.
+/// Size of the history records that one command reads besides its own work, in bytes. It is small,
+/// because hundreds of commands may share one transaction.
 const CONTINUED_BYTES_MAX: u64 = 4096;
 
-/// The events with which a purge redacts the history of an object, whose newest record has the revision `newest`.
+/// The events with which a purge redacts the history of an object, whose newest record has the
+/// revision `newest`.
 pub(crate) fn begin_redaction<V: StateView>(
     retention: &Retention,
     view: &V,
@@ -31,7 +33,8 @@ pub(crate) fn begin_redaction<V: StateView>(
     Ok(events)
 }
 
-/// Adds events that redact some more records of a marked object, and remove its mark with the last ones.
+/// Adds events that redact some more records of a marked object, and remove its mark with the last
+/// ones.
 pub(crate) fn continue_redaction<V: StateView>(
     view: &V,
     events: &mut Vec<StateChangeEvent>,
@@ -46,8 +49,8 @@ pub(crate) fn continue_redaction<V: StateView>(
     Ok(())
 }
 
-/// Adds events that redact the records of an object from the revision `from` backwards, until more than `bytes_max`
-/// were read. Returns the revision of the next record, if one may be left.
+/// Adds events that redact the records of an object from the revision `from` backwards, until more
+/// than `bytes_max` were read. Returns the revision of the next record, if one may be left.
 fn redact<V: StateView>(
     view: &V,
     object: ObjectId,

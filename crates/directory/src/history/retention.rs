@@ -14,34 +14,36 @@ use crate::{
     site::settings::DirectorySetting,
 };
 
-/// Limits on stored outcomes of requests and on the history. They determine the content of the replicated state, so all
-/// servers of a cluster need the same limits.
+/// Limits on stored outcomes of requests and on the history. They determine the content of the
+/// replicated state, so all servers of a cluster need the same limits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Retention {
-    /// Number of revisions for which the outcome of a request is kept. It is counted from the revision at the beginning
-    /// of the request id.
+    /// Number of revisions for which the outcome of a request is kept. It is counted from the
+    /// revision at the beginning of the request id.
     pub window: u64,
-    /// How far a leader's clock may be behind the directory's clock, in ms. Within this limit, the directory's clock
-    /// stops until the leader's clock has caught up. Beyond the limit, the directory's clock is set back, because it
-    /// must have been wrong.
+    /// How far a leader's clock may be behind the directory's clock, in ms. Within this limit, the
+    /// directory's clock stops until the leader's clock has caught up. Beyond the limit, the
+    /// directory's clock is set back, because it must have been wrong.
     pub behind_max_ms: u64,
-    /// Maximum number of outcomes, and also of history records, that one command removes, so that no command is slow. A
-    /// maximum of one would never reduce a backlog.
+    /// Maximum number of outcomes, and also of history records, that one command removes, so that
+    /// no command is slow. A maximum of one would never reduce a backlog.
     pub forgotten_max: usize,
-    /// Maximum number of stored outcomes. Above it, the oldest outcomes of requests with ids of UUID version 7 are
-    /// removed.
+    /// Maximum number of stored outcomes. Above it, the oldest outcomes of requests with ids of
+    /// UUID version 7 are removed.
     pub outcomes_max: u64,
-    /// How far the time in a request id (UUID version 7) may be ahead of the directory's clock, in ms.
+    /// How far the time in a request id (UUID version 7) may be ahead of the directory's clock, in
+    /// ms.
     pub ahead_max_ms: u64,
     /// Maximum age of history records in ms. The directory's settings can only lower it.
     pub history_ms: u64,
-    /// Maximum total size of the history records in bytes. The directory's settings can only lower it.
+    /// Maximum total size of the history records in bytes. The directory's settings can only lower
+    /// it.
     pub history_bytes: u64,
-    /// Maximum number of accounts whose memberships end with the deletion of their group. Those of a larger group are
-    /// suspended.
+    /// Maximum number of accounts whose memberships end with the deletion of their group. Those of
+    /// a larger group are suspended.
     pub ended_memberships_max: usize,
-    /// Size of the history records after which a purge leaves the rest of an object's history to later commands, in
-    /// bytes.
+    /// Size of the history records after which a purge leaves the rest of an object's history to
+    /// later commands, in bytes.
     pub redacted_bytes_max: u64,
     /// Maximum number of groups that a group may have as direct members when it is deleted.
     pub deleted_subgroups_max: usize,
@@ -50,8 +52,8 @@ pub struct Retention {
 }
 
 impl Retention {
-    /// The retention limits that [`decide`](crate::decide()) uses. Outcomes are kept for 262,144 revisions. Only the
-    /// settings of the directory limit the history.
+    /// The retention limits that [`decide`](crate::decide()) uses. Outcomes are kept for 262,144
+    /// revisions. Only the settings of the directory limit the history.
     pub const STANDARD: Self = Self {
         window: 262_144,
         behind_max_ms: 10_000,
@@ -66,14 +68,15 @@ impl Retention {
         settled_members_max: 1_000,
     };
 
-    /// Lowest revision with which the id of an acceptable request can begin. Outcomes of older requests may have been
-    /// removed.
+    /// Lowest revision with which the id of an acceptable request can begin. Outcomes of older
+    /// requests may have been removed.
     fn oldest(&self, revision: Revision) -> Revision {
         Revision(revision.0.saturating_sub(self.window))
     }
 
-    /// Checks the age of a request that has no stored outcome, before it is executed at `revision`. `seen` is the
-    /// revision at the beginning of the request id: the highest one that the client had seen.
+    /// Checks the age of a request that has no stored outcome, before it is executed at `revision`.
+    /// `seen` is the revision at the beginning of the request id: the highest one that the client
+    /// had seen.
     pub fn check_revision(&self, seen: Revision, revision: Revision) -> Result<(), Rejection> {
         let oldest = self.oldest(revision);
         if seen < oldest {
@@ -85,8 +88,8 @@ impl Retention {
         Ok(())
     }
 
-    /// Checks the age of a request whose id contains a time (UUID version 7). `floor` is the time up to which outcomes
-    /// may have been removed.
+    /// Checks the age of a request whose id contains a time (UUID version 7). `floor` is the time
+    /// up to which outcomes may have been removed.
     pub(crate) fn check_time(&self, time: Time, floor: Time, now: Time) -> Result<(), Rejection> {
         let floor = floor.max(RequestId::EARLIEST);
         if time <= floor {
@@ -99,7 +102,8 @@ impl Retention {
     }
 }
 
-/// Removes expired outcomes of requests. Retries of these requests would be refused as expired anyway.
+/// Removes expired outcomes of requests. Retries of these requests would be refused as expired
+/// anyway.
 pub(crate) fn forget_outcomes<V: StateView>(
     retention: &Retention,
     view: &V,
@@ -121,9 +125,9 @@ pub(crate) fn forget_outcomes<V: StateView>(
     Ok(())
 }
 
-/// Removes the oldest outcomes of requests with ids of UUID version 7 if too many outcomes are stored. From then on,
-/// requests with ids from these times are refused. This runs for every request with such an id, so the number of
-/// outcomes stays close to the limit.
+/// Removes the oldest outcomes of requests with ids of UUID version 7 if too many outcomes are
+/// stored. From then on, requests with ids from these times are refused. This runs for every
+/// request with such an id, so the number of outcomes stays close to the limit.
 pub(crate) fn forget_timed_outcomes<V: StateView>(
     retention: &Retention,
     view: &V,
@@ -148,8 +152,8 @@ pub(crate) fn forget_timed_outcomes<V: StateView>(
     Ok(())
 }
 
-/// Removes the oldest history records if they are too old or too large in total. `added` is the size of the new record
-/// in bytes.
+/// Removes the oldest history records if they are too old or too large in total. `added` is the
+/// size of the new record in bytes.
 pub(crate) fn forget_changes<V: StateView>(
     retention: &Retention,
     view: &V,

@@ -1,5 +1,5 @@
-//! Reverts one earlier change of an object, unless a later change touched the same values. The revert is a new change,
-//! and needs the permissions for the opposite of the earlier one.
+//! Reverts one earlier change of an object, unless a later change touched the same values. The
+//! revert is a new change, and needs the permissions for the opposite of the earlier one.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -92,7 +92,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             return Ok(reverting(of, self.restore(tombstone)?));
         }
         let Some(object) = view.object(&record.id)? else {
-            // Without the right to read the history, a client must not learn what happened to a deleted object.
+            // Without the right to read the history, a client must not learn what happened to a
+            // deleted object.
             self.check_permissions(Action::ReadHistory(None))?;
             return Err(irreversible_or_gone(view, of, &record)?);
         };
@@ -104,7 +105,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             ObjectChangeKind::Changed => {
                 let mut edits = edits_back(&record);
-                // A change of second factors is refused below, with a better reason than its read-only attribute.
+                // A change of second factors is refused below, with a better reason than its
+                // read-only attribute.
                 edits.retain(|edit| edit.attribute != SECOND_FACTORS);
                 // An inactive account that is enabled again gets a new warning.
                 if record.attributes.contains_key(&DISABLED) {
@@ -239,8 +241,8 @@ fn since<E>(
     })
 }
 
-/// Reverting a creation deletes the object. This check allows it only if the object was neither changed nor added to a
-/// group since its creation.
+/// Reverting a creation deletes the object. This check allows it only if the object was neither
+/// changed nor added to a group since its creation.
 fn check_untouched<V: StateView>(
     view: &V,
     of: Revision,
@@ -287,8 +289,8 @@ fn check_attributes<V: StateView>(
     Err(since(of, object.id, object.kind, Some(name), later))
 }
 
-/// Checks that no later change touched the members of the group that the change to revert added or removed, and that
-/// the removed ones still exist.
+/// Checks that no later change touched the members of the group that the change to revert added or
+/// removed, and that the removed ones still exist.
 fn check_members<V: StateView>(
     view: &V,
     of: Revision,

@@ -1,4 +1,5 @@
-//! Reconstructs earlier versions of objects by undoing later changes in a copy of the current version.
+//! Reconstructs earlier versions of objects by undoing later changes in a copy of the current
+//! version.
 
 use crate::{
     engine::{
@@ -23,20 +24,20 @@ const SEARCHED_CHANGES_MAX: usize = 1_000;
 
 /// Read access to the history of the directory's changes.
 pub trait DirectoryHistoryReader: ObjectView {
-    /// The history record of the change with this revision; `None` if nothing changed at the revision, or if the record
-    /// has expired. The records of a purged object are redacted.
+    /// The history record of the change with this revision; `None` if nothing changed at the
+    /// revision, or if the record has expired. The records of a purged object are redacted.
     fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Self::Error>;
 
-    /// The history record of an object's change with this revision. `None` also if the change concerned the directory
-    /// as a whole.
+    /// The history record of an object's change with this revision. `None` also if the change
+    /// concerned the directory as a whole.
     fn change(&self, revision: Revision) -> Result<Option<ChangeRecord>, Self::Error> {
         let recorded = self.recorded(revision)?;
         Ok(recorded.and_then(HistoryRecord::into_object))
     }
 
-    /// Revisions of changes that belong to an object's history although they gave it no new version: changes of groups
-    /// that it joined or left, and its own deletion. The newest revision comes first. With `before`, only earlier
-    /// revisions are returned, at most `limit`.
+    /// Revisions of changes that belong to an object's history although they gave it no new
+    /// version: changes of groups that it joined or left, and its own deletion. The newest revision
+    /// comes first. With `before`, only earlier revisions are returned, at most `limit`.
     fn mentions(
         &self,
         id: &ObjectId,
@@ -45,13 +46,14 @@ pub trait DirectoryHistoryReader: ObjectView {
     ) -> Result<Vec<Revision>, Self::Error>;
 }
 
-/// Maximum number of changes of an object that the server undoes to answer a retry. More changes are rare while the
-/// outcome of the request is stored, and the client should not wait longer.
+/// Maximum number of changes of an object that the server undoes to answer a retry. More changes
+/// are rare while the outcome of the request is stored, and the client should not wait longer.
 const UNDONE_MAX: usize = 1_000;
 
-/// Reconstructs the object as the first answer to a request contained it, to answer a retry. If the history no longer
-/// has all later changes, returns the current object, or the last version of a deleted one. If that is unknown too,
-/// returns an object with only the id, kind and version from the outcome.
+/// Reconstructs the object as the first answer to a request contained it, to answer a retry. If the
+/// history no longer has all later changes, returns the current object, or the last version of a
+/// deleted one. If that is unknown too, returns an object with only the id, kind and version from
+/// the outcome.
 pub fn object_in_first_answer<H: DirectoryHistoryReader>(
     history: &H,
     change: &ObjectChangeSummary,
@@ -70,7 +72,8 @@ pub fn object_in_first_answer<H: DirectoryHistoryReader>(
     Ok(then.or(now).unwrap_or_else(|| placeholder_object(change)))
 }
 
-/// The object as it was at an earlier version; `None` if the history no longer has all later changes.
+/// The object as it was at an earlier version; `None` if the history no longer has all later
+/// changes.
 pub fn object_at_version<H: DirectoryHistoryReader>(
     history: &H,
     mut object: DirectoryObject,
@@ -96,8 +99,8 @@ pub fn object_at_version<H: DirectoryHistoryReader>(
     Ok(None)
 }
 
-/// History record of an object's deletion or purge, with its revision. `None` if the object never existed or the
-/// history no longer has the record.
+/// History record of an object's deletion or purge, with its revision. `None` if the object never
+/// existed or the history no longer has the record.
 pub fn last_record_of_deleted<H: DirectoryHistoryReader>(
     history: &H,
     id: &ObjectId,
@@ -112,8 +115,8 @@ pub fn last_record_of_deleted<H: DirectoryHistoryReader>(
     Ok(its_own.map(|record| (revision, record)))
 }
 
-/// The attributes and the password version that the object with this id had before a change; `None` if it did not exist.
-/// An object that was purged has no attributes.
+/// The attributes and the password version that the object with this id had before a change; `None`
+/// if it did not exist. An object that was purged has no attributes.
 pub(crate) fn object_before(
     id: &ObjectId,
     after: Option<DirectoryObject>,
@@ -163,7 +166,8 @@ fn undo(object: &mut DirectoryObject, record: &ChangeRecord) {
 }
 
 impl ChangeRecord {
-    /// The object as it was before the recorded change deleted it; `None` if the change was no deletion.
+    /// The object as it was before the recorded change deleted it; `None` if the change was no
+    /// deletion.
     pub fn last_state(&self) -> Option<DirectoryObject> {
         let origin = self.origin.as_deref()?;
         let mut object = DirectoryObject {

@@ -11,8 +11,8 @@ use crate::{
     },
 };
 
-/// A valid definition of a new attribute, without the attribute's number. The state machine assigns the number when it
-/// applies the command.
+/// A valid definition of a new attribute, without the attribute's number. The state machine assigns
+/// the number when it applies the command.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Definition {
     row: SchemaAttribute,
@@ -27,7 +27,8 @@ pub struct AttributeProperties {
     pub accounts: bool,
     /// Whether groups can have the attribute.
     pub groups: bool,
-    /// Name of the syntax of the attribute's values; [`AttributeSyntax::for_site_attributes`] lists the possible names.
+    /// Name of the syntax of the attribute's values; [`AttributeSyntax::for_site_attributes`] lists
+    /// the possible names.
     pub syntax: String,
     /// Highest number of values that one object can have for the attribute.
     pub values_max: usize,
@@ -37,7 +38,8 @@ pub struct AttributeProperties {
     pub indexed: bool,
     /// Clients that can change the attribute: the account's owner, managers or admins.
     pub changed_by: WriteAccess,
-    /// Clients that can read the attribute: all, or only admins, accounts with a role and the account itself.
+    /// Clients that can read the attribute: all, or only admins, accounts with a role and the
+    /// account itself.
     pub read_by: ReadAccess,
 }
 
@@ -169,8 +171,8 @@ pub enum InvalidAttributeDefinition {
         /// The requested maximum number of attribute values, which is out of range.
         values_max: usize,
     },
-    /// Several values were requested for an attribute with the syntax `text`. It can have only one, because import
-    /// files separate values by line breaks.
+    /// Several values were requested for an attribute with the syntax `text`. It can have only one,
+    /// because import files separate values by line breaks.
     #[error(
         "an attribute with the syntax text can have only one value, because its values may have several lines; use \
          the syntax line instead"

@@ -32,8 +32,8 @@ use crate::{
     },
 };
 
-/// A search condition on objects. LDAP, SCIM and the other interfaces parse their query languages into it. Comparisons
-/// of text ignore case: an extra search result is better than a missing one.
+/// A search condition on objects. LDAP, SCIM and the other interfaces parse their query languages
+/// into it. Comparisons of text ignore case: an extra search result is better than a missing one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SearchFilter {
     /// Matches an object if all of these conditions match it.
@@ -58,8 +58,8 @@ pub enum SearchFilter {
         /// The text pattern that a value must match.
         like: WildcardTextPattern,
     },
-    /// Matches if one value of the attribute is within a range. Numbers are compared as numbers, text by its
-    /// characters.
+    /// Matches if one value of the attribute is within a range. Numbers are compared as numbers,
+    /// text by its characters.
     Between {
         /// The attribute whose values are compared.
         attribute: AttributeNumber,
@@ -103,8 +103,8 @@ pub enum SearchFilter {
         /// Whether the condition also matches groups that contain the member through nested groups.
         at_any_depth: bool,
     },
-    /// A condition that cannot be evaluated: neither the condition nor its negation matches. This is the value
-    /// `Undefined` of LDAP filters.
+    /// A condition that cannot be evaluated: neither the condition nor its negation matches. This
+    /// is the value `Undefined` of LDAP filters.
     Undefined,
 }
 
@@ -118,7 +118,8 @@ pub enum DerivedAttributeTextRule {
     LastWord,
     /// An interface such as LDAP shows the text of the stored attribute without its last word.
     WithoutLastWord,
-    /// An interface such as LDAP shows a fixed prefix, such as `/home/`, followed by the text of the stored attribute.
+    /// An interface such as LDAP shows a fixed prefix, such as `/home/`, followed by the text of
+    /// the stored attribute.
     WithPrefix(&'static str),
 }
 
@@ -160,8 +161,9 @@ impl SearchFilter {
         objects: &O,
         object: &DirectoryObject,
     ) -> Result<Option<bool>, O::Error> {
-        // Combines conditions with three-valued logic: a single result equal to `decisive` decides the whole filter.
-        // Without such a result, one undefined condition makes the whole filter undefined.
+        // Combines conditions with three-valued logic: a single result equal to `decisive` decides
+        // the whole filter. Without such a result, one undefined condition makes the whole filter
+        // undefined.
         let all = |filters: &[Self], decisive: bool| {
             let mut whole = Some(!decisive);
             for filter in filters {
@@ -225,8 +227,9 @@ impl SearchFilter {
         }))
     }
 
-    /// Replaces usernames in references by account ids, and conditions on the members of groups by the ids of the
-    /// matching groups. After that, the evaluation of an object compares ids only. Adds other spellings of values.
+    /// Replaces usernames in references by account ids, and conditions on the members of groups by
+    /// the ids of the matching groups. After that, the evaluation of an object compares ids only.
+    /// Adds other spellings of values.
     pub fn resolved<O: StateView>(self, objects: &O) -> Result<Self, O::Error> {
         let all = |filters: Vec<Self>| {
             let filters = filters.into_iter().map(|filter| filter.resolved(objects));
@@ -291,8 +294,8 @@ impl SearchFilter {
         })
     }
 
-    /// Conditions for the other spellings of a value. For a unique value they match no second object, because programs
-    /// search for a name or an address and log the user in as the result.
+    /// Conditions for the other spellings of a value. For a unique value they match no second
+    /// object, because programs search for a name or an address and log the user in as the result.
     fn other_spellings<O: StateView>(
         objects: &O,
         attribute: AttributeNumber,
@@ -315,8 +318,8 @@ impl SearchFilter {
         Ok(aliases.into_iter().map(of_owner).collect())
     }
 
-    /// A unique value that every object must have to match this filter. At most one object has it, so at most one
-    /// matches.
+    /// A unique value that every object must have to match this filter. At most one object has it,
+    /// so at most one matches.
     pub fn unique_key(&self, schema: &Schema) -> Option<UniqueValueKey> {
         self.find_required(&|filter| {
             let Self::Equal {
@@ -340,8 +343,9 @@ impl SearchFilter {
         })
     }
 
-    /// An indexed value that every object must have to match this filter. Only ASCII values use the index: for others,
-    /// the index cannot find the values that differ only in case. An object may have a [variant](key_variants) instead.
+    /// An indexed value that every object must have to match this filter. Only ASCII values use the
+    /// index: for others, the index cannot find the values that differ only in case. An object may
+    /// have a [variant](key_variants) instead.
     pub fn index_key(&self, schema: &Schema) -> Option<SearchKey> {
         self.find_required(&|filter| {
             if let Self::Like { attribute, like } = filter {
@@ -381,23 +385,24 @@ impl SearchFilter {
         })
     }
 
-    /// An attribute with an index, and the prefix that one of its keys must have in every object that matches this
-    /// condition. `None` unless the condition is a pattern that begins with ASCII text. An object may have a
-    /// [variant](key_variants) instead.
+    /// An attribute with an index, and the prefix that one of its keys must have in every object
+    /// that matches this condition. `None` unless the condition is a pattern that begins with ASCII
+    /// text. An object may have a [variant](key_variants) instead.
     pub fn index_prefix(&self, schema: &Schema) -> Option<(AttributeNumber, &str)> {
         let Self::Like { attribute, like } = self else {
             return None;
         };
         let row = schema.by_number(*attribute)?;
-        // Keys have only their ASCII letters in lower case. The lower case of `İ` begins with an `i`, so a final `i` is
-        // dropped from the prefix.
+        // Keys have only their ASCII letters in lower case. The lower case of `İ` begins with an
+        // `i`, so a final `i` is dropped from the prefix.
         let ascii = ascii_prefix(like.indexed(&like.begins));
         let prefix = ascii.strip_suffix('i').unwrap_or(ascii);
         let is_stored = like.derivation == DerivedAttributeTextRule::Unchanged;
         (has_text_keys(row) && is_stored && !prefix.is_empty()).then_some((*attribute, prefix))
     }
 
-    /// The set of object ids to which this filter limits the result; `None` if it does not limit them.
+    /// The set of object ids to which this filter limits the result; `None` if it does not limit
+    /// them.
     pub fn required_ids(&self) -> Option<&BTreeSet<ObjectId>> {
         self.find_required(&|filter| {
             let Self::Ids(ids) = filter else {
@@ -407,7 +412,8 @@ impl SearchFilter {
         })
     }
 
-    /// Applies `found` to each condition that every matching object must meet, and returns the first result.
+    /// Applies `found` to each condition that every matching object must meet, and returns the
+    /// first result.
     fn find_required<'f, T>(&'f self, found: &impl Fn(&'f Self) -> Option<T>) -> Option<T> {
         if let Self::And(filters) = self {
             return filters
@@ -449,7 +455,8 @@ fn any(object: &DirectoryObject, attribute: AttributeNumber, fits: impl Fn(&str)
     })
 }
 
-/// A full name in Unicode form KC, in which `Mª` equals `Ma`. Version 0.2 stored full names in that form.
+/// A full name in Unicode form KC, in which `Mª` equals `Ma`. Version 0.2 stored full names in that
+/// form.
 fn plain_form(attribute: AttributeNumber, text: &str) -> Option<String> {
     (attribute == REAL_NAME && !text.is_ascii()).then(|| text.nfkc().collect())
 }
@@ -461,8 +468,8 @@ fn is_before(value: &AttributeValue, other: &AttributeValue) -> bool {
     }
 }
 
-/// The text in lower case, mapped one character at a time. `str::to_lowercase` maps a Greek sigma by its neighbours, so
-/// a prefix of a text could differ from the beginning of the whole text.
+/// The text in lower case, mapped one character at a time. `str::to_lowercase` maps a Greek sigma
+/// by its neighbours, so a prefix of a text could differ from the beginning of the whole text.
 fn lower(text: &str) -> impl Iterator<Item = char> {
     text.chars().flat_map(char::to_lowercase)
 }

@@ -60,12 +60,13 @@ pub struct InvalidObjectId(#[from] InvalidUuid);
 
 /// Id of a request: a UUID that the client generates. Every retry of the request has the same id.
 ///
-/// Clients generate UUIDs of version 8. They begin with the highest revision that the client had seen before the
-/// request (60 bits, around the version field). The other bits are random, so a request id depends on no clock.
+/// Clients generate UUIDs of version 8. They begin with the highest revision that the client had
+/// seen before the request (60 bits, around the version field). The other bits are random, so a
+/// request id depends on no clock.
 ///
-/// Clients of version 0.1 generate UUIDs of version 7, which begin with the time on the client's clock. In order, they
-/// follow all UUIDs of version 8, because no log has 2^52 entries and times before [`EARLIEST`](Self::EARLIEST) are
-/// refused.
+/// Clients of version 0.1 generate UUIDs of version 7, which begin with the time on the client's
+/// clock. In order, they follow all UUIDs of version 8, because no log has 2^52 entries and times
+/// before [`EARLIEST`](Self::EARLIEST) are refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId([u8; 16]);
 
@@ -82,7 +83,8 @@ impl RequestId {
     /// Earliest time that a request id of UUID version 7 may contain: 2^40 ms, in November 2004.
     pub const EARLIEST: Time = Time(1 << 40);
 
-    /// Generates a request id from the highest revision that the client has seen and the lower 62 bits of `random`.
+    /// Generates a request id from the highest revision that the client has seen and the lower 62
+    /// bits of `random`.
     ///
     /// # Panics
     /// If the revision has more than 60 bits, which no log reaches.
@@ -178,7 +180,8 @@ enum InvalidUuid {
 
 const LENGTH: usize = uuid::fmt::Hyphenated::LENGTH;
 
-/// Parses a UUID in its hyphenated form only, so that each id has one spelling, except for the case of its letters.
+/// Parses a UUID in its hyphenated form only, so that each id has one spelling, except for the case
+/// of its letters.
 fn parse_hyphenated(text: &str) -> Result<Uuid, InvalidUuid> {
     if text.len() != LENGTH {
         return Err(InvalidUuid::Length(text.len()));

@@ -25,8 +25,8 @@ impl NameKind {
         self.chars_max() * 4
     }
 
-    /// Maximum number of bytes in a name before it is normalised. Normalising may shorten a name: a Hangul syllable
-    /// that is written as three letters has nine bytes before and three after.
+    /// Maximum number of bytes in a name before it is normalised. Normalising may shorten a name: a
+    /// Hangul syllable that is written as three letters has nine bytes before and three after.
     pub const fn input_bytes_max(self) -> usize {
         self.chars_max() * 16
     }
@@ -54,7 +54,8 @@ pub enum CharacterError {
     Context,
     /// The Unicode version of the PRECIS tables does not contain the character.
     Unknown,
-    /// The character is a symbol, an invisible character, or a compatibility form of an ordinary character.
+    /// The character is a symbol, an invisible character, or a compatibility form of an ordinary
+    /// character.
     Class,
 }
 

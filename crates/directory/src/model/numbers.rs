@@ -18,7 +18,8 @@ use crate::{
     },
 };
 
-/// First POSIX number that the directory assigns. Operating systems use lower numbers for their own accounts.
+/// First POSIX number that the directory assigns. Operating systems use lower numbers for their own
+/// accounts.
 pub const NUMBERS_FROM: u64 = 65_536;
 
 /// If an admin chooses a POSIX number at most this far above the counter for automatic numbers,

@@ -51,7 +51,8 @@ impl ObjectKind {
         Self::ACCOUNTS.contains(&self)
     }
 
-    /// Code of this object kind in stored keys and in fingerprints. A code is never reused for another kind.
+    /// Code of this object kind in stored keys and in fingerprints. A code is never reused for
+    /// another kind.
     pub fn byte(self) -> u8 {
         match self {
             Self::User => 1,
@@ -85,17 +86,18 @@ pub struct DirectoryObject {
     pub kind: ObjectKind,
     /// Time, author and client address of the object's creation.
     pub created: ChangeMetadata,
-    /// Time, author and client address of the object's last change; those of its creation if it never changed.
+    /// Time, author and client address of the object's last change; those of its creation if it
+    /// never changed.
     pub changed: ChangeMetadata,
     /// Revision of the object's last change.
     pub version: Revision,
     /// Revision that set the account's password; `None` if the object has no password.
     pub password_version: Option<Revision>,
-    /// `Some(false)` if a stranger has created the account or set its password, and `Some(true)` once a manager has
-    /// replaced that password. `None` if neither is recorded.
+    /// `Some(false)` if a stranger has created the account or set its password, and `Some(true)`
+    /// once a manager has replaced that password. `None` if neither is recorded.
     pub is_vouched: Option<bool>,
-    /// The object's values by attribute, in the order in which they were added. Attributes that this program version
-    /// does not know are kept unchanged.
+    /// The object's values by attribute, in the order in which they were added. Attributes that
+    /// this program version does not know are kept unchanged.
     pub attributes: BTreeMap<AttributeNumber, Vec<AttributeValue>>,
 }
 
@@ -104,7 +106,8 @@ pub struct DirectoryObject {
 pub struct UniqueValueKey {
     /// The attribute to which the unique value belongs.
     pub attribute: AttributeNumber,
-    /// The unique value in the form that comparisons use, from [`AttributeSyntax::key`](crate::AttributeSyntax::key).
+    /// The unique value in the form that comparisons use, from
+    /// [`AttributeSyntax::key`](crate::AttributeSyntax::key).
     pub key: Vec<u8>,
 }
 
@@ -125,8 +128,8 @@ impl UniqueValueKey {
         }
     }
 
-    /// Whether the unique value stays assigned to its last owner forever. This applies to POSIX numbers, so that no
-    /// number is assigned twice.
+    /// Whether the unique value stays assigned to its last owner forever. This applies to POSIX
+    /// numbers, so that no number is assigned twice.
     pub fn is_never_reused(&self, schema: &Schema) -> bool {
         let attribute = schema.by_number(self.attribute);
         attribute.is_some_and(|attribute| attribute.never_reused)
@@ -141,13 +144,14 @@ impl UniqueValueKey {
     }
 }
 
-/// Index key of an attribute value by which searches find objects. Several objects may have the same value.
+/// Index key of an attribute value by which searches find objects. Several objects may have the
+/// same value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SearchKey {
     /// The attribute to which the indexed value belongs.
     pub attribute: AttributeNumber,
-    /// Text of the indexed value, with ASCII letters in lower case. Other letters are unchanged, because servers with
-    /// different Unicode tables would map them differently.
+    /// Text of the indexed value, with ASCII letters in lower case. Other letters are unchanged,
+    /// because servers with different Unicode tables would map them differently.
     pub key: Vec<u8>,
 }
 
@@ -241,7 +245,8 @@ pub enum SchemaViolation {
          owners"
     )]
     OwnerCycle,
-    /// The text is no rule. The cause is not stored, because it depends on the attributes that a server's version knows.
+    /// The text is no rule. The cause is not stored, because it depends on the attributes that a
+    /// server's version knows.
     #[error(
         "a rule must be a filter, such as department=Sales, and can refer only to attributes \
          that no one but managers can set"
@@ -366,8 +371,9 @@ impl DirectoryObject {
         self.text(GROUP_NAME)
     }
 
-    /// Whether the account may log in at this time: it is not disabled, and the time is between the attributes
-    /// `valid_from` and `expires`. If one of these cannot be parsed, the account may not log in.
+    /// Whether the account may log in at this time: it is not disabled, and the time is between the
+    /// attributes `valid_from` and `expires`. If one of these cannot be parsed, the account may not
+    /// log in.
     pub fn may_log_in(&self, now: Time) -> bool {
         self.bar(now).is_none()
     }
@@ -384,9 +390,9 @@ impl DirectoryObject {
             .map_or(Time::NEVER, Time)
     }
 
-    /// Whether the account is locked at this time because of too many wrong passwords. A locked account still accepts
-    /// logins from addresses with an earlier successful login, unlike an account that [may not log
-    /// in](Self::may_log_in).
+    /// Whether the account is locked at this time because of too many wrong passwords. A locked
+    /// account still accepts logins from addresses with an earlier successful login, unlike an
+    /// account that [may not log in](Self::may_log_in).
     pub fn is_locked(&self, now: Time) -> bool {
         match self.text(LOCKED_UNTIL) {
             "" => false,
@@ -394,9 +400,9 @@ impl DirectoryObject {
         }
     }
 
-    /// The edit that stores the default home directory of this account, if `edits` rename it to `after`. The default
-    /// follows the username, but the files stay where they are. `None` if the edits decide the home directory, as
-    /// those do that undo a renaming.
+    /// The edit that stores the default home directory of this account, if `edits` rename it to
+    /// `after`. The default follows the username, but the files stay where they are. `None` if the
+    /// edits decide the home directory, as those do that undo a renaming.
     pub(crate) fn home_to_keep(
         &self,
         after: &Self,
@@ -430,8 +436,8 @@ impl DirectoryObject {
         })
     }
 
-    /// The object's values of indexed attributes. Unique attributes are not included, because they have their own
-    /// index. All groups with a rule share one more key.
+    /// The object's values of indexed attributes. Unique attributes are not included, because they
+    /// have their own index. All groups with a rule share one more key.
     pub fn index_keys(&self, schema: &Schema) -> BTreeSet<SearchKey> {
         let indexed = self.attributes.iter().filter(|(number, _)| {
             let row = schema.by_number(**number);
@@ -445,7 +451,8 @@ impl DirectoryObject {
         keys.chain(rule.map(|_| MemberRule::index_key())).collect()
     }
 
-    /// The objects to which attributes of this one such as `manager` refer. They may have been deleted since.
+    /// The objects to which attributes of this one such as `manager` refer. They may have been
+    /// deleted since.
     pub fn references<'a>(
         &'a self,
         schema: &'a Schema,
@@ -460,8 +467,8 @@ impl DirectoryObject {
         })
     }
 
-    /// Approximate size of the object's attributes, in bytes. All servers must compute the same number, because the
-    /// size limit of objects depends on it.
+    /// Approximate size of the object's attributes, in bytes. All servers must compute the same
+    /// number, because the size limit of objects depends on it.
     pub(crate) fn attribute_bytes(&self) -> usize {
         let bytes = |value: &AttributeValue| match value {
             AttributeValue::Text(text) => text.len(),
@@ -471,8 +478,8 @@ impl DirectoryObject {
         values.map(|value| bytes(value) + 8).sum()
     }
 
-    /// The first violation of the schema in this object. Edits never cause one. The check is for objects that were read
-    /// from a file or a snapshot.
+    /// The first violation of the schema in this object. Edits never cause one. The check is for
+    /// objects that were read from a file or a snapshot.
     pub fn violation(&self, schema: &Schema) -> Option<(AttributeNumber, SchemaViolation)> {
         let of = |(number, values): (&AttributeNumber, &Vec<AttributeValue>)| {
             let violation = match schema.by_number(*number) {
@@ -501,8 +508,8 @@ impl DirectoryObject {
         (values.is_empty() || !values.iter().all(fits)).then_some(SchemaViolation::Value)
     }
 
-    /// Checks the rules that concern several attributes: required attributes, and the name of an object with a POSIX
-    /// number.
+    /// Checks the rules that concern several attributes: required attributes, and the name of an
+    /// object with a POSIX number.
     fn check_combinations(
         &self,
         schema: &Schema,
@@ -533,8 +540,8 @@ impl DirectoryObject {
         Some((row.number, SchemaViolation::Required))
     }
 
-    /// Applies edits to the object in their order. `next` is the POSIX number for an edit that assigns one. After an
-    /// error, the object is partly edited and must be discarded.
+    /// Applies edits to the object in their order. `next` is the POSIX number for an edit that
+    /// assigns one. After an error, the object is partly edited and must be discarded.
     pub(crate) fn edit(
         &mut self,
         schema: &Schema,
@@ -589,8 +596,8 @@ impl DirectoryObject {
     }
 }
 
-/// Applies an edit to the values of one attribute. The values are an ordered set: adding an existing value changes
-/// nothing, nor does removing a missing one.
+/// Applies an edit to the values of one attribute. The values are an ordered set: adding an
+/// existing value changes nothing, nor does removing a missing one.
 fn apply(
     attribute: &SchemaAttribute,
     values: &mut Vec<AttributeValue>,
@@ -641,7 +648,8 @@ pub(crate) fn time_value(time: Time) -> AttributeValue {
 
 /// Whether an account or a group with this name can have a POSIX number.
 ///
-/// The rule for the first character excludes `.` and `..`, whose default home directories would be `/home` and `/`.
+/// The rule for the first character excludes `.` and `..`, whose default home directories would be
+/// `/home` and `/`.
 pub fn is_posix_name(name: &str, level: FeatureLevel) -> bool {
     let marks = if level >= FeatureLevel::POSIX_DOTS {
         "_-."

@@ -1,18 +1,20 @@
-//! Normalises names by the PRECIS profiles of the crate `precis-profiles`, and corrects these cases:
+//! Normalises names by the PRECIS profiles of the crate `precis-profiles`, and corrects these
+//! cases:
 //!
-//! - Greek: the crate maps every capital sigma to σ, so ΣΟΦΟΣ and σοφος would be two names. Here, a sigma becomes ς at
-//!   the end of a word.
-//! - Cherokee: the crate maps capital letters to small ones that its tables (Unicode 6.3) do not have. Here, names keep
-//!   the capital letters, as in Unicode's case folding.
-//! - The crate checks a name before it maps its case. It would refuse `L·L` but allow `l·l`, and refuse the Kelvin sign
-//!   but allow `k`. Here, the mapped name is checked.
-//! - The crate's bidi rule refuses vocalised Hebrew and Arabic, because a vowel mark ends the name. Here, such marks
-//!   are ignored, as RFC 5893 requires.
-//! - The crate refuses Hangul in separate letters, as macOS writes it in file names. Here, the letters are composed
-//!   first.
-//! - The crate does not repeat UsernameCaseMapped until the result is stable (RFC 8264, section 7). Here, it is
-//!   repeated.
-//! - The profile Nickname has Unicode form KC, which turns `Mª` into `Ma`. Full names are only shown, so they get form C.
+//! - Greek: the crate maps every capital sigma to σ, so ΣΟΦΟΣ and σοφος would be two names. Here, a
+//!   sigma becomes ς at the end of a word.
+//! - Cherokee: the crate maps capital letters to small ones that its tables (Unicode 6.3) do not
+//!   have. Here, names keep the capital letters, as in Unicode's case folding.
+//! - The crate checks a name before it maps its case. It would refuse `L·L` but allow `l·l`, and
+//!   refuse the Kelvin sign but allow `k`. Here, the mapped name is checked.
+//! - The crate's bidi rule refuses vocalised Hebrew and Arabic, because a vowel mark ends the name.
+//!   Here, such marks are ignored, as RFC 5893 requires.
+//! - The crate refuses Hangul in separate letters, as macOS writes it in file names. Here, the
+//!   letters are composed first.
+//! - The crate does not repeat UsernameCaseMapped until the result is stable (RFC 8264, section 7).
+//!   Here, it is repeated.
+//! - The profile Nickname has Unicode form KC, which turns `Mª` into `Ma`. Full names are only
+//!   shown, so they get form C.
 
 use std::borrow::Cow;
 
@@ -30,7 +32,8 @@ use crate::model::{
     name::Username,
 };
 
-/// Mark in the names of the guests of Microsoft Entra ID: `ana_example.com#EXT#@example.onmicrosoft.com`.
+/// Mark in the names of the guests of Microsoft Entra ID:
+/// `ana_example.com#EXT#@example.onmicrosoft.com`.
 const GUEST_MARK: &str = "#ext#";
 const GUEST_PLACEHOLDER: &str = "_ext_";
 
@@ -38,7 +41,8 @@ const GUEST_PLACEHOLDER: &str = "_ext_";
 pub(crate) fn username(text: &str) -> Result<String, InvalidNameReason> {
     const KIND: NameKind = NameKind::Login;
     within_input_bounds(KIND, text)?;
-    // The mark of a guest has a reserved character, so a placeholder stands for it while the rest is checked.
+    // The mark of a guest has a reserved character, so a placeholder stands for it while the rest
+    // is checked.
     let guest = replace_before_domain(text, GUEST_MARK, GUEST_PLACEHOLDER);
     let text = guest.as_deref().unwrap_or(text);
     let mut normal = match ascii_username(text) {
@@ -57,8 +61,8 @@ pub(crate) fn username(text: &str) -> Result<String, InvalidNameReason> {
     Ok(normal)
 }
 
-/// Replaces the text directly before the last `@` of a name. `None` if that is not `old`, in any case, or if the name
-/// begins with it.
+/// Replaces the text directly before the last `@` of a name. `None` if that is not `old`, in any
+/// case, or if the name begins with it.
 fn replace_before_domain(name: &str, old: &str, new: &str) -> Option<String> {
     let (local, domain) = name.rsplit_once('@')?;
     let (stem, end) = local.split_at_checked(local.len().checked_sub(old.len())?)?;
@@ -90,7 +94,8 @@ pub(crate) fn within_bounds(kind: NameKind, normal: &str) -> Result<(), InvalidN
     Ok(())
 }
 
-/// Checks the length of a name before it is normalised, because normalising a long text would be slow.
+/// Checks the length of a name before it is normalised, because normalising a long text would be
+/// slow.
 fn within_input_bounds(kind: NameKind, text: &str) -> Result<(), InvalidNameReason> {
     if text.len() > kind.input_bytes_max() {
         let bytes = text.len();
@@ -99,8 +104,8 @@ fn within_input_bounds(kind: NameKind, text: &str) -> Result<(), InvalidNameReas
     Ok(())
 }
 
-/// Applies a PRECIS profile repeatedly until the text no longer changes, at most four times (RFC 8264, section 7).
-/// Returns `None` if the fourth result still differs.
+/// Applies a PRECIS profile repeatedly until the text no longer changes, at most four times (RFC
+/// 8264, section 7). Returns `None` if the fourth result still differs.
 pub(crate) fn until_stable<E>(
     text: &str,
     apply: impl Fn(&str) -> Result<String, E>,
@@ -116,14 +121,15 @@ pub(crate) fn until_stable<E>(
     Ok(None)
 }
 
-/// Normalises usernames of visible ASCII only. A fast path with the same result as [`enforce_username`].
+/// Normalises usernames of visible ASCII only. A fast path with the same result as
+/// [`enforce_username`].
 fn ascii_username(text: &str) -> Option<String> {
     let plain = |byte: u8| byte.is_ascii_graphic() && !is_reserved(char::from(byte));
     (!text.is_empty() && text.bytes().all(plain)).then(|| text.to_ascii_lowercase())
 }
 
-/// Normalises full names of ASCII words with single spaces between them. A fast path with the same result as
-/// [`enforce_full_name`].
+/// Normalises full names of ASCII words with single spaces between them. A fast path with the same
+/// result as [`enforce_full_name`].
 fn ascii_full_name(text: &str) -> Option<String> {
     let word = |word: &str| !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_graphic());
     text.split(' ').all(word).then(|| text.to_owned())
@@ -155,8 +161,8 @@ fn enforce_username(text: &str) -> Result<String, InvalidNameReason> {
     }
     let lower = lower_case(&wide);
     if let Err(error) = class.allows(&lower) {
-        // If the name is invalid before the case mapping too, the error names the original character, not its lower
-        // case.
+        // If the name is invalid before the case mapping too, the error names the original
+        // character, not its lower case.
         class
             .allows(&wide)
             .map_err(|error| refused(KIND, &wide, error))?;
@@ -193,7 +199,8 @@ pub(crate) fn compose_hangul(text: &str) -> Cow<'_, str> {
         .unwrap_or(Cow::Borrowed(text))
 }
 
-/// Converts a name to lower case. Cherokee letters become capitals, and a sigma at the end of a word becomes ς.
+/// Converts a name to lower case. Cherokee letters become capitals, and a sigma at the end of a
+/// word becomes ς.
 fn lower_case(text: &str) -> String {
     let mut lower = String::with_capacity(text.len());
     let mut has_sigma = false;
@@ -226,8 +233,8 @@ fn place_sigmas(text: &str) -> String {
         .collect()
 }
 
-/// Checks the bidi rule for usernames (RFC 5893, section 2). Nonspacing marks are ignored, except at the beginning of
-/// the name.
+/// Checks the bidi rule for usernames (RFC 5893, section 2). Nonspacing marks are ignored, except
+/// at the beginning of the name.
 fn directions_fit(profile: &UsernameCaseMapped, name: &str) -> bool {
     if profile.directionality_rule(name).is_ok() {
         return true;
@@ -244,9 +251,10 @@ fn directions_fit(profile: &UsernameCaseMapped, name: &str) -> bool {
     profile.directionality_rule(without_marks).is_ok()
 }
 
-/// Whether the character has the bidi class NSM (nonspacing mark). The table of the crate `precis-profiles` is private,
-/// so this function derives the class from the crate's bidi rule: after a right-to-left letter, the rule allows
-/// right-to-left letters, digits and marks, but before one only letters.
+/// Whether the character has the bidi class NSM (nonspacing mark). The table of the crate
+/// `precis-profiles` is private, so this function derives the class from the crate's bidi rule:
+/// after a right-to-left letter, the rule allows right-to-left letters, digits and marks, but
+/// before one only letters.
 fn is_nonspacing_mark(profile: &UsernameCaseMapped, character: char) -> bool {
     const ALEF: char = '\u{5D0}';
     let fits = |pair: [char; 2]| {
@@ -265,7 +273,8 @@ fn refused(kind: NameKind, text: &str, error: Error) -> InvalidNameReason {
             UnexpectedError::ContextRuleNotApplicable(info)
             | UnexpectedError::MissingContextRule(info),
         ) => info,
-        // The crate `precis-core` reports no position for a contextual character at the start or the end of the text.
+        // The crate `precis-core` reports no position for a contextual character at the start or
+        // the end of the text.
         Error::Unexpected(
             UnexpectedError::Undefined | UnexpectedError::ProfileRuleNotApplicable,
         ) => {
@@ -301,8 +310,8 @@ fn fault(info: &CodepointInfo) -> CharacterError {
     }
 }
 
-/// Position of the first character that PRECIS allows only in some contexts, counted from 1. Returns 1 if there is
-/// none.
+/// Position of the first character that PRECIS allows only in some contexts, counted from 1.
+/// Returns 1 if there is none.
 pub(crate) fn first_contextual(text: &str) -> usize {
     let class = FreeformClass::default();
     let contextual = |character: char| {

@@ -1,6 +1,6 @@
-//! References between objects: attributes whose values are accounts, such as `manager`. Requests name the account by
-//! username or id; objects store the id. Therefore, renaming or deleting an account does not change the objects that
-//! refer to it.
+//! References between objects: attributes whose values are accounts, such as `manager`. Requests
+//! name the account by username or id; objects store the id. Therefore, renaming or deleting an
+//! account does not change the objects that refer to it.
 
 use std::borrow::Cow;
 
@@ -18,8 +18,9 @@ use crate::{
     },
 };
 
-/// Replaces usernames in the edits of reference attributes by account ids. A reference that the object already has is
-/// accepted even if its account was deleted, so that edits can keep or remove it.
+/// Replaces usernames in the edits of reference attributes by account ids. A reference that the
+/// object already has is accepted even if its account was deleted, so that edits can keep or remove
+/// it.
 pub(crate) fn resolve<'e, V: StateView>(
     view: &V,
     object: &DirectoryObject,
@@ -82,8 +83,8 @@ pub(crate) fn resolve<'e, V: StateView>(
     resolved.collect::<Result<_, _>>().map(Cow::Owned)
 }
 
-/// Finds the account that a reference names, and returns its id as an attribute value; `None` if no such account
-/// exists.
+/// Finds the account that a reference names, and returns its id as an attribute value; `None` if no
+/// such account exists.
 pub fn referenced_account<O: StateView>(
     objects: &O,
     value: &AttributeValue,

@@ -19,7 +19,8 @@ use crate::{
     model::{object::ObjectKind, syntax::AttributeSyntax},
 };
 
-/// Number by which stored data and the log identify an attribute. A number is never reused for another attribute.
+/// Number by which stored data and the log identify an attribute. A number is never reused for
+/// another attribute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AttributeNumber(pub u32);
 
@@ -32,8 +33,8 @@ impl AttributeNumber {
         self >= Self::FIRST_SITE_NUMBER
     }
 
-    /// Whether this is a built-in attribute that gives up its name to a custom one. Only those of version 0.1.0 do not:
-    /// no site could ever use their names.
+    /// Whether this is a built-in attribute that gives up its name to a custom one. Only those of
+    /// version 0.1.0 do not: no site could ever use their names.
     pub fn yields_name(self) -> bool {
         self > LOCKED_UNTIL && !self.is_site_attribute()
     }
@@ -66,8 +67,8 @@ impl From<AttributeNumber> for AttributeLabel {
     }
 }
 
-/// All attributes that objects can have: the built-in ones and the custom ones, which admins have added. Cloning a
-/// schema is cheap.
+/// All attributes that objects can have: the built-in ones and the custom ones, which admins have
+/// added. Cloning a schema is cheap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Schema {
     /// The attributes of the schema, in the order of their numbers.
@@ -111,10 +112,11 @@ impl Schema {
         })
     }
 
-    /// Like [`by_name`](Self::by_name), but it also knows `email`, `username` and `full_name`, unless
-    /// the site has its own attribute of that name.
+    /// Like [`by_name`](Self::by_name), but it also knows `email`, `username` and `full_name`,
+    /// unless the site has its own attribute of that name.
     ///
-    /// Stored texts, such as rules, must not use it: a new custom attribute would change their meaning.
+    /// Stored texts, such as rules, must not use it: a new custom attribute would change their
+    /// meaning.
     pub fn by_spelling(&self, name: &str) -> Result<&SchemaAttribute, UnknownAttributeError> {
         self.by_name(name).or_else(|unknown| match name {
             "email" => self.by_name("mail"),
@@ -124,7 +126,8 @@ impl Schema {
         })
     }
 
-    /// The built-in attribute with this [usual name](SchemaAttribute::usual_name), whatever it is called at this site.
+    /// The built-in attribute with this [usual name](SchemaAttribute::usual_name), whatever it is
+    /// called at this site.
     pub fn by_usual_name(&self, name: &str) -> Option<&SchemaAttribute> {
         self.by_number(Self::builtin().by_name(name).ok()?.number)
     }
@@ -136,8 +139,8 @@ impl Schema {
             .filter(|row| !row.number.yields_name())
     }
 
-    /// The attributes with this LDAP name, such as `uid`, without regard to case. There may be two: `cn` is the full
-    /// name of an account and the name of a group.
+    /// The attributes with this LDAP name, such as `uid`, without regard to case. There may be two:
+    /// `cn` is the full name of an account and the name of a group.
     pub fn by_ldap_name(&self, name: &str) -> impl Iterator<Item = &SchemaAttribute> {
         self.rows.iter().filter(|row| row.has_ldap_name(name))
     }
@@ -150,8 +153,9 @@ impl Schema {
         &self.rows[builtin..]
     }
 
-    /// A copy of the schema with one more custom attribute. A built-in one that [yields](AttributeNumber::yields_name)
-    /// the name gets the prefix `quorid_`, repeated until its name is free.
+    /// A copy of the schema with one more custom attribute. A built-in one that
+    /// [yields](AttributeNumber::yields_name) the name gets the prefix `quorid_`, repeated until
+    /// its name is free.
     ///
     /// # Panics
     /// If the number of the new attribute is not higher than all others.
@@ -185,7 +189,8 @@ impl Schema {
         })
     }
 
-    /// Name of the attribute, or a placeholder such as `attribute_1007` if the schema does not have it.
+    /// Name of the attribute, or a placeholder such as `attribute_1007` if the schema does not have
+    /// it.
     pub fn name(&self, number: AttributeNumber) -> AttributeLabel {
         let name = match self.by_number(number) {
             Some(row) => row.name.clone(),
@@ -211,11 +216,11 @@ pub struct SchemaAttribute {
     pub level: FeatureLevel,
     /// Name of the attribute in the API, in command-line options, in files and in JSON.
     pub name: Cow<'static, str>,
-    /// Standard LDAP names of the attribute, the preferred one first. If there is none, LDAP uses `name` with hyphens:
-    /// see [`ldap_names`](Self::ldap_names).
+    /// Standard LDAP names of the attribute, the preferred one first. If there is none, LDAP uses
+    /// `name` with hyphens: see [`ldap_names`](Self::ldap_names).
     pub ldap: &'static [&'static str],
-    /// Path of the attribute in the SCIM schemas (RFC 7643), such as `name.givenName`. If it is empty, the attribute is
-    /// in Quorid's extension schema, under `name`.
+    /// Path of the attribute in the SCIM schemas (RFC 7643), such as `name.givenName`. If it is
+    /// empty, the attribute is in Quorid's extension schema, under `name`.
     pub scim: &'static str,
     /// Kinds of objects that can have the attribute.
     pub kinds: &'static [ObjectKind],
@@ -225,14 +230,14 @@ pub struct SchemaAttribute {
     pub syntax: AttributeSyntax,
     /// Maximum number of values that one object can have for the attribute.
     pub values_max: usize,
-    /// Whether two objects can never have the same value of the attribute. Values with the same [`AttributeSyntax::key`] are
-    /// equal.
+    /// Whether two objects can never have the same value of the attribute. Values with the same
+    /// [`AttributeSyntax::key`] are equal.
     pub unique: bool,
-    /// Whether an index finds the objects with a given value of the attribute, so that a search need not read all
-    /// objects.
+    /// Whether an index finds the objects with a given value of the attribute, so that a search
+    /// need not read all objects.
     pub indexed: bool,
-    /// Whether a value stays assigned to its last owner forever, even after the owner's deletion. This is for POSIX
-    /// numbers.
+    /// Whether a value stays assigned to its last owner forever, even after the owner's deletion.
+    /// This is for POSIX numbers.
     pub never_reused: bool,
     /// Clients that can change the attribute: the account's owner, managers or admins.
     pub changed_by: WriteAccess,
@@ -255,8 +260,8 @@ impl SchemaAttribute {
         self.ldap.iter().map(|name| Cow::Borrowed(*name)).chain(own)
     }
 
-    /// Whether one of [`ldap_names`](Self::ldap_names) is this one, in any case. It does not allocate, because each
-    /// condition of an LDAP filter is compared with all attributes.
+    /// Whether one of [`ldap_names`](Self::ldap_names) is this one, in any case. It does not
+    /// allocate, because each condition of an LDAP filter is compared with all attributes.
     fn has_ldap_name(&self, name: &str) -> bool {
         if !self.ldap.is_empty() {
             return self
@@ -274,14 +279,16 @@ impl SchemaAttribute {
                 .all(|(own, other)| own.eq_ignore_ascii_case(&other))
     }
 
-    /// Whether only the servers change the attribute. Exports leave such an attribute out, and imports ignore it.
+    /// Whether only the servers change the attribute. Exports leave such an attribute out, and
+    /// imports ignore it.
     pub fn is_read_only(&self) -> bool {
         self.changed_by == WriteAccess::Server
     }
 
-    /// Whether the attribute only describes a user. An invalid value of it is left out of an import or of a new
-    /// account, instead of keeping the user out. No attribute that identifies an account or limits its logins is
-    /// descriptive, and neither is a custom one with free text or a flag, whose meaning is unknown.
+    /// Whether the attribute only describes a user. An invalid value of it is left out of an import
+    /// or of a new account, instead of keeping the user out. No attribute that identifies an
+    /// account or limits its logins is descriptive, and neither is a custom one with free text or a
+    /// flag, whose meaning is unknown.
     pub fn is_descriptive(&self) -> bool {
         use AttributeSyntax::{Gecos, Language, Mail, Phone, SshKey, Zone};
         const NAMES: [&str; 6] = [
@@ -296,7 +303,8 @@ impl SchemaAttribute {
             || self.usual_name().is_some_and(|name| NAMES.contains(&name))
     }
 
-    /// Whether the index for searches has rows of this attribute. Unique values have their own index.
+    /// Whether the index for searches has rows of this attribute. Unique values have their own
+    /// index.
     pub(crate) fn has_index_rows(&self) -> bool {
         self.indexed && !self.unique
     }
@@ -349,8 +357,8 @@ impl ReadAccess {
     }
 }
 
-/// The clients that can read an attribute if the servers have `access = "closed"`. With `access = "open"`, every client
-/// can read every attribute.
+/// The clients that can read an attribute if the servers have `access = "closed"`. With
+/// `access = "open"`, every client can read every attribute.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ReadAccess {
     /// Every client that can read the directory can read the attribute.
@@ -365,8 +373,8 @@ pub enum ReadAccess {
 pub struct UnknownAttributeError {
     /// The unknown attribute name, truncated if it is long.
     pub name: String,
-    /// Number of custom attributes, which admins have added. The error message gives only this number, because there
-    /// may be many.
+    /// Number of custom attributes, which admins have added. The error message gives only this
+    /// number, because there may be many.
     pub of_site: usize,
 }
 

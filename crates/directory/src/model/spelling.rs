@@ -1,8 +1,9 @@
-//! Values with several spellings: a username with `i` or with the lower case of `İ`, and an email address whose domain
-//! is in Unicode or in Punycode.
+//! Values with several spellings: a username with `i` or with the lower case of `İ`, and an email
+//! address whose domain is in Unicode or in Punycode.
 //!
-//! Values are stored and indexed as they were given, because a directory may have two spellings with different owners
-//! from before [`FeatureLevel::SPELLINGS`]. Nothing here uses Unicode tables: Punycode is arithmetic (RFC 3492).
+//! Values are stored and indexed as they were given, because a directory may have two spellings
+//! with different owners from before [`FeatureLevel::SPELLINGS`]. Nothing here uses Unicode tables:
+//! Punycode is arithmetic (RFC 3492).
 
 use std::borrow::Cow;
 
@@ -25,12 +26,13 @@ const DOT_ABOVE: char = '\u{307}';
 const DOTTED_I: &str = "i\u{307}";
 const ACE_PREFIX: &str = "xn--";
 
-/// Maximum number of other spellings that a look-up follows at once. It bounds the rows that a command reads, and covers
-/// all spellings of a name with six `i`.
+/// Maximum number of other spellings that a look-up follows at once. It bounds the rows that a
+/// command reads, and covers all spellings of a name with six `i`.
 const BRANCHES_MAX: usize = 64;
 
 impl AttributeSyntax {
-    /// The text that all spellings of a value share: a username with plain `i`, an email address with a Unicode domain.
+    /// The text that all spellings of a value share: a username with plain `i`, an email address
+    /// with a Unicode domain.
     pub fn fold(self, text: &str) -> String {
         let parts = parts(self, text);
         let is_email = self == Self::Mail;
@@ -45,7 +47,8 @@ impl AttributeSyntax {
         }
     }
 
-    /// The spellings of a value that users type, other than `text`: the folded one, and the one in ASCII.
+    /// The spellings of a value that users type, other than `text`: the folded one, and the one in
+    /// ASCII.
     pub(crate) fn respell(self, text: &str) -> Vec<String> {
         if text.is_ascii() && !text.contains(ACE_PREFIX) {
             return Vec::new();
@@ -59,8 +62,9 @@ impl AttributeSyntax {
     }
 }
 
-/// The other spellings of a unique value that stand for it, and their owner. The owner of the exact spelling comes first,
-/// even a deleted or former one. Without one, the other spellings count only if they all have the same owner.
+/// The other spellings of a unique value that stand for it, and their owner. The owner of the exact
+/// spelling comes first, even a deleted or former one. Without one, the other spellings count only
+/// if they all have the same owner.
 pub fn aliases<V: StateView>(
     view: &V,
     key: &UniqueValueKey,
@@ -90,7 +94,8 @@ pub(crate) fn stored_spellings<V: StateView>(
     if parts.iter().all(|part| part.other.is_none()) || view.level()? < FeatureLevel::SPELLINGS {
         return Ok(Vec::new());
     }
-    // Each part doubles the possible spellings, so only beginnings that the index has are followed. The first is `key`.
+    // Each part doubles the possible spellings, so only beginnings that the index has are followed.
+    // The first is `key`.
     let mut branches = vec![String::new()];
     for part in &parts {
         for index in 0..branches.len() {
@@ -111,7 +116,8 @@ pub(crate) fn stored_spellings<V: StateView>(
     Ok(found)
 }
 
-/// Makes edits that remove a value remove the object's spelling of it, unless the object has the given one.
+/// Makes edits that remove a value remove the object's spelling of it, unless the object has the
+/// given one.
 pub(crate) fn respell_removals(
     schema: &Schema,
     object: &DirectoryObject,
@@ -203,7 +209,8 @@ fn address_parts(address: &str) -> Vec<Part<'_>> {
     parts
 }
 
-/// Converts a label of a domain from Unicode to Punycode or back. `None` if it has one spelling only.
+/// Converts a label of a domain from Unicode to Punycode or back. `None` if it has one spelling
+/// only.
 fn other_label(label: &str) -> Option<String> {
     if !label.is_ascii() {
         return Some(format!("{ACE_PREFIX}{}", punycode::encode_str(label)?));

@@ -1,4 +1,5 @@
-//! Syntaxes of attribute values. A syntax parses text into a value; `Display` converts the value back to text.
+//! Syntaxes of attribute values. A syntax parses text into a value; `Display` converts the value
+//! back to text.
 
 mod app_tokens;
 mod invisible;
@@ -39,8 +40,8 @@ pub enum AttributeSyntax {
     RealName,
     /// A group name: see [`GroupName`](crate::GroupName).
     GroupName,
-    /// One line of text in Unicode form C, without white space at either end. Comparisons ignore the case of ASCII
-    /// letters.
+    /// One line of text in Unicode form C, without white space at either end. Comparisons ignore
+    /// the case of ASCII letters.
     Line {
         /// Maximum length of an attribute value in bytes.
         bytes_max: usize,
@@ -50,11 +51,11 @@ pub enum AttributeSyntax {
         /// Maximum length of an attribute value in bytes.
         bytes_max: usize,
     },
-    /// An email address. The domain is stored in lower case, the part before `@` unchanged. Comparisons ignore the case
-    /// of ASCII letters.
+    /// An email address. The domain is stored in lower case, the part before `@` unchanged.
+    /// Comparisons ignore the case of ASCII letters.
     Mail,
-    /// A telephone number: digits, an optional `+` at the beginning, spaces and `-.()/`, and an optional extension such
-    /// as ` x12`.
+    /// A telephone number: digits, an optional `+` at the beginning, spaces and `-.()/`, and an
+    /// optional extension such as ` x12`.
     Phone,
     /// A language tag (BCP 47), such as `pt-BR`.
     Language,
@@ -74,15 +75,16 @@ pub enum AttributeSyntax {
     Gecos,
     /// A line of an `authorized_keys` file without options: key type, key, comment.
     SshKey,
-    /// A reference to an account, stored as the account's id. A request can contain the username instead; the state
-    /// machine replaces it by the id when it applies the command.
+    /// A reference to an account, stored as the account's id. A request can contain the username
+    /// instead; the state machine replaces it by the id when it applies the command.
     Reference,
     /// Like [`Reference`](Self::Reference), for a group: its id, or in a request its name.
     GroupReference,
-    /// The address to which a browser returns from a login page: a URI without fragment and wildcards. Apps on phones
-    /// and desktops may use a scheme of their own.
+    /// The address to which a browser returns from a login page: a URI without fragment and
+    /// wildcards. Apps on phones and desktops may use a scheme of their own.
     RedirectUri,
-    /// The address of a web page or endpoint: a [`RedirectUri`](Self::RedirectUri) with the scheme `https` or `http`.
+    /// The address of a web page or endpoint: a [`RedirectUri`](Self::RedirectUri) with the scheme
+    /// `https` or `http`.
     WebAddress,
     /// The lifetime of a token in minutes or hours, from `1m` to `24h`.
     TokenLifetime,
@@ -93,7 +95,8 @@ pub enum AttributeSyntax {
     Oauth(OauthSyntax),
 }
 
-/// Error for a text that is not a valid value of an attribute. The error messages do not contain the text.
+/// Error for a text that is not a valid value of an attribute. The error messages do not contain
+/// the text.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ValueError {
     /// The text is not a valid username or full name.
@@ -118,7 +121,8 @@ pub enum ValueError {
         /// Description of a valid attribute value, with an example.
         expected: &'static str,
     },
-    /// The text contains a character that readers cannot see, so the value would look like another one.
+    /// The text contains a character that readers cannot see, so the value would look like another
+    /// one.
     #[error("it has the invisible character U+{code_point:04X} at position {position}; remove it")]
     Invisible {
         /// Unicode code point of the invisible character.
@@ -126,7 +130,8 @@ pub enum ValueError {
         /// Position of the invisible character in the text, counted from 1.
         position: usize,
     },
-    /// The text contains U+FFFD, which programs write in place of a character that they could not decode.
+    /// The text contains U+FFFD, which programs write in place of a character that they could not
+    /// decode.
     #[error(
         "the character at position {position} is U+FFFD, which replaces a letter that was lost \
          when the text was converted; enter the letter again"
@@ -143,7 +148,8 @@ pub enum ValueError {
     },
 }
 
-/// Valid POSIX numbers. 0 is the user id of root, and 4,294,967,295 (-1) means "no id" in system calls.
+/// Valid POSIX numbers. 0 is the user id of root, and 4,294,967,295 (-1) means "no id" in system
+/// calls.
 const POSIX_NUMBERS: RangeInclusive<u64> = 1..=4_294_967_294;
 
 const POSIX_NUMBER: &str = "a number from 1 to 4294967294";
@@ -153,8 +159,8 @@ const TEXT: &str = "text without control characters";
 const GROUP_NAME: &str = "a name such as `Head office` that is not a UUID";
 
 impl AttributeSyntax {
-    /// The syntaxes that custom attributes can have. The other syntaxes are for built-in attributes only, because the
-    /// directory's code depends on their meaning.
+    /// The syntaxes that custom attributes can have. The other syntaxes are for built-in attributes
+    /// only, because the directory's code depends on their meaning.
     pub fn for_site_attributes() -> impl Iterator<Item = Self> {
         [
             Self::Line { bytes_max: 256 },
@@ -178,7 +184,8 @@ impl AttributeSyntax {
         self.into()
     }
 
-    /// Finds a syntax by its name. `bytes_max` is the maximum length of a value for `line` and `text`.
+    /// Finds a syntax by its name. `bytes_max` is the maximum length of a value for `line` and
+    /// `text`.
     pub fn named(name: &str, bytes_max: usize) -> Option<Self> {
         let bounded = [Self::Line { bytes_max }, Self::Text { bytes_max }];
         let others = [
@@ -201,7 +208,8 @@ impl AttributeSyntax {
         all.find(|syntax| syntax.name() == name)
     }
 
-    /// Parses a text into a normalised attribute value. Parsing the text of that value again returns the same value.
+    /// Parses a text into a normalised attribute value. Parsing the text of that value again
+    /// returns the same value.
     pub fn parse(self, text: &str) -> Result<AttributeValue, ValueError> {
         if self == Self::PosixNumber {
             posix_number(text).map(AttributeValue::Number)
@@ -276,8 +284,9 @@ impl AttributeSyntax {
         }
     }
 
-    /// Whether an attribute value has the right type and length. That is enough for values from the log: a server
-    /// parsed them before it proposed the command, perhaps by the rules of another program version.
+    /// Whether an attribute value has the right type and length. That is enough for values from the
+    /// log: a server parsed them before it proposed the command, perhaps by the rules of another
+    /// program version.
     pub fn accepts(self, value: &AttributeValue) -> bool {
         let text = match (self, value) {
             (Self::PosixNumber, AttributeValue::Number(number)) => {
@@ -297,8 +306,8 @@ impl AttributeSyntax {
         }
     }
 
-    /// Whether an object can store the attribute value. This is stricter than [`accepts`](Self::accepts): a reference
-    /// must be an account id, not a username.
+    /// Whether an object can store the attribute value. This is stricter than
+    /// [`accepts`](Self::accepts): a reference must be an account id, not a username.
     pub(crate) fn can_store(self, value: &AttributeValue) -> bool {
         self.accepts(value) && (!self.is_reference() || referenced(value).is_some())
     }
@@ -321,8 +330,9 @@ impl AttributeSyntax {
         )
     }
 
-    /// Comparison key of an attribute value: values with the same key are equal. The key ignores the case of ASCII
-    /// letters only, because all servers need the same keys, whatever their Unicode tables.
+    /// Comparison key of an attribute value: values with the same key are equal. The key ignores
+    /// the case of ASCII letters only, because all servers need the same keys, whatever their
+    /// Unicode tables.
     pub fn key(self, value: &AttributeValue) -> Vec<u8> {
         match value {
             AttributeValue::Text(text) => match self {
@@ -417,8 +427,8 @@ fn role(text: &str) -> Result<String, ValueError> {
     }
 }
 
-/// Normalises a group name. Invisible characters are accepted here, so that a group whose stored name has one can be
-/// found and renamed.
+/// Normalises a group name. Invisible characters are accepted here, so that a group whose stored
+/// name has one can be found and renamed.
 pub(crate) fn group_name(text: &str) -> Result<String, ValueError> {
     let text = AttributeSyntax::GroupName.line(text)?;
     shape(text.parse::<ObjectId>().is_err(), GROUP_NAME)?;

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-/// One value of an attribute. The attribute's [`AttributeSyntax`](crate::AttributeSyntax) determines its type.
+/// One value of an attribute. The attribute's [`AttributeSyntax`](crate::AttributeSyntax)
+/// determines its type.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AttributeValue {
     /// A text value, normalised by the syntax of its attribute.

@@ -1,4 +1,5 @@
-//! Restrictions of what a client can do with a token, in addition to the permissions of the token's account.
+//! Restrictions of what a client can do with a token, in addition to the permissions of the token's
+//! account.
 
 use super::{Action, PasswordAction, Role, is_privileged, roles_of};
 use crate::{
@@ -53,8 +54,8 @@ pub(super) fn check_token<O: ObjectView>(
     }
 }
 
-/// Checks an operation in a session. A user who needs a second factor but logged in without one can only add a factor
-/// and log out.
+/// Checks an operation in a session. A user who needs a second factor but logged in without one can
+/// only add a factor and log out.
 fn check_session<O: ObjectView>(
     objects: &O,
     session: &AccountToken,
@@ -75,8 +76,9 @@ fn check_session<O: ObjectView>(
     }
 }
 
-/// Checks an operation with a password reset link. The link allows setting the password of its account. The same
-/// request can also change attributes that owners change, such as the account's name.
+/// Checks an operation with a password reset link. The link allows setting the password of its
+/// account. The same request can also change attributes that owners change, such as the account's
+/// name.
 fn check_link<O: ObjectView>(
     objects: &O,
     token: &AccountToken,
@@ -109,13 +111,15 @@ fn is_creator_still_authorized<O: ObjectView>(
     })
 }
 
-/// Whether the scope of a token allows this operation. The permissions of the token's account are checked separately.
+/// Whether the scope of a token allows this operation. The permissions of the token's account are
+/// checked separately.
 fn check_scope<E>(token: &AccountToken, action: Action<'_>) -> Result<(), ExecutionError<E>> {
     let needed = match action {
         Action::ReadHistory(_) | Action::ExplainAccess | Action::ReadInvitations => {
             Some(TokenScope::Read)
         }
-        // Creating a password reset link also needs the right to set the password, which is checked separately.
+        // Creating a password reset link also needs the right to set the password, which is checked
+        // separately.
         Action::CreateToken(_, TokenPurpose::PasswordLink) => Some(TokenScope::Write),
         // Only a browser session can authorize a login to an app; a program's access token cannot.
         Action::CreateToken(_, TokenPurpose::Grant) => {

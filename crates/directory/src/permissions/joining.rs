@@ -1,5 +1,5 @@
-//! Privileges that come from `may_join`: whoever can add themselves to a group with a role is protected like its members.
-//! So are the owners of such a group, who see and refuse its requests.
+//! Privileges that come from `may_join`: whoever can add themselves to a group with a role is
+//! protected like its members. So are the owners of such a group, who see and refuse its requests.
 
 use std::collections::BTreeSet;
 
@@ -15,8 +15,8 @@ use crate::{
     },
 };
 
-/// Whether an object is, or is in, a group that has a role or can get one by joining others. The object may be deleted.
-/// The search starts from the groups with roles, which are few.
+/// Whether an object is, or is in, a group that has a role or can get one by joining others. The
+/// object may be deleted. The search starts from the groups with roles, which are few.
 pub(super) fn can_reach_role<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<bool, O::Error> {
     let near: BTreeSet<_> = objects.groups_of(id)?.into_iter().chain([*id]).collect();
     let mut next = Vec::new();

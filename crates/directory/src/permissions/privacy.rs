@@ -1,12 +1,13 @@
-//! The value of the setting `visible_attributes`: the data of other users that a user without a role sees.
+//! The value of the setting `visible_attributes`: the data of other users that a user without a
+//! role sees.
 
 use std::fmt;
 use std::str::FromStr;
 
 use crate::model::schema::{FAMILY_NAME, GIVEN_NAME, LOGIN_NAME, REAL_NAME, SchemaAttribute};
 
-/// The categories of data that the setting can make visible, each with its built-in attributes. The position of a
-/// category is its bit in the stored value, so new ones are added at the end.
+/// The categories of data that the setting can make visible, each with its built-in attributes. The
+/// position of a category is its bit in the stored value, so new ones are added at the end.
 const CATEGORIES: [(&str, &[&str]); 14] = [
     ("mail", &["mail"]),
     ("phone", &["phone"]),
@@ -47,7 +48,8 @@ impl VisibleAttributes {
             return true;
         }
         match category(attribute) {
-            // A machine that lets users in by their keys or POSIX data must also learn who may not log in.
+            // A machine that lets users in by their keys or POSIX data must also learn who may not
+            // log in.
             Some("state") => ["state", "ssh_public_key", "posix"]
                 .iter()
                 .any(|category| self.has(category)),

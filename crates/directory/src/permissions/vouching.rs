@@ -1,6 +1,8 @@
-//! Accounts that a stranger has created or taken in an open directory. They open no app until a manager vouches for them.
+//! Accounts that a stranger has created or taken in an open directory. They open no app until a
+//! manager vouches for them.
 //!
-//! The mark is a part of the account, because the history expires, and the stranger can change the password again.
+//! The mark is a part of the account, because the history expires, and the stranger can change the
+//! password again.
 
 use crate::{
     authentication::{factor::has_second_factor, token::TokenPurpose},
@@ -13,7 +15,8 @@ use crate::{
 /// Number of an account's own changes of its password behind which a stranger is assumed.
 const OWN_PASSWORDS_MAX: usize = 100;
 
-/// Value of [`DirectoryObject::is_vouched`] after `principal` has created the account or set its password.
+/// Value of [`DirectoryObject::is_vouched`] after `principal` has created the account or set its
+/// password.
 pub(crate) fn vouched_after<V: StateView>(
     view: &V,
     principal: &Principal,
@@ -28,7 +31,8 @@ pub(crate) fn vouched_after<V: StateView>(
     if is_stranger {
         return Ok(Some(false));
     }
-    // A link counts for its creator. One that was requested without a login went to an address that a manager has set.
+    // A link counts for its creator. One that was requested without a login went to an address that
+    // a manager has set.
     let mut author = principal.actor();
     if let Principal::Token { id, .. } = principal
         && let Some(link) = view
@@ -48,8 +52,9 @@ pub(crate) fn vouched_after<V: StateView>(
     })
 }
 
-/// Whether a stranger may hold this account. For one without a mark, which is all of them below feature level 13, its
-/// creator decides, and the author of the last password that it has not set itself.
+/// Whether a stranger may hold this account. For one without a mark, which is all of them below
+/// feature level 13, its creator decides, and the author of the last password that it has not set
+/// itself.
 pub fn is_held_by_stranger<H: DirectoryHistoryReader>(
     history: &H,
     account: &DirectoryObject,

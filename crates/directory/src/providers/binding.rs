@@ -1,4 +1,5 @@
-//! An account that a provider has created is *bound* to it: it gets no way to log in that avoids the provider's restriction.
+//! An account that a provider has created is *bound* to it: it gets no way to log in that avoids
+//! the provider's restriction.
 //!
 //! The binding follows from the account's creator, which no edit, revert or restore changes.
 
@@ -20,7 +21,8 @@ use crate::{
     permissions::{Action, PasswordAction, Role, roles_of},
 };
 
-/// Id of the provider to which an account is bound. A deleted provider allows nothing, so its accounts are bound.
+/// Id of the provider to which an account is bound. A deleted provider allows nothing, so its
+/// accounts are bound.
 pub fn bound_to<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
@@ -37,7 +39,8 @@ pub fn bound_to<O: ObjectView>(
     Ok((!is_released).then_some(id))
 }
 
-/// Id of the provider that has created a user. Once that is purged, only a link shows that it was a provider.
+/// Id of the provider that has created a user. Once that is purged, only a link shows that it was a
+/// provider.
 pub(crate) fn creating_provider<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
@@ -58,8 +61,8 @@ pub(crate) fn creating_provider<O: ObjectView>(
     Ok(creator.filter(is_provider).map(|provider| provider.id))
 }
 
-/// Refuses a way in that does not lead through the provider of a bound account. `through` is `None` for a way without any
-/// provider. An account with a password has such a way already.
+/// Refuses a way in that does not lead through the provider of a bound account. `through` is `None`
+/// for a way without any provider. An account with a password has such a way already.
 pub(crate) fn check_way_in<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
@@ -73,7 +76,8 @@ pub(crate) fn check_way_in<O: ObjectView>(
     Ok(())
 }
 
-/// Whether an account, whoever has created it, has no way in but by providers that allow no local logins.
+/// Whether an account, whoever has created it, has no way in but by providers that allow no local
+/// logins.
 fn depends_on_provider<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
@@ -92,8 +96,9 @@ fn depends_on_provider<O: ObjectView>(
     Ok(!providers.is_empty() && !providers.iter().any(allows))
 }
 
-/// Refuses a first password, a link for one, and a token for programs, unless an admin gives them to the bound account.
-/// A link that is requested by email is refused even if the account has a password.
+/// Refuses a first password, a link for one, and a token for programs, unless an admin gives them
+/// to the bound account. A link that is requested by email is refused even if the account has a
+/// password.
 pub(crate) fn check_new_credential<O: ObjectView>(
     objects: &O,
     principal: &Principal,

@@ -1,7 +1,8 @@
 //! Links between users and their accounts at providers.
 //!
-//! A link is a value of the unique attribute `provider_link`, and no token. So the index of unique values finds it, the
-//! history records it, and a deleted user keeps it, instead of getting a new account at the next login.
+//! A link is a value of the unique attribute `provider_link`, and no token. So the index of unique
+//! values finds it, the history records it, and a deleted user keeps it, instead of getting a new
+//! account at the next login.
 
 use std::fmt;
 
@@ -35,7 +36,8 @@ pub struct Link {
 }
 
 impl Link {
-    /// Describes the account with this subject at the provider's present issuer. An invalid label is left out.
+    /// Describes the account with this subject at the provider's present issuer. An invalid label
+    /// is left out.
     pub fn new(provider: &DirectoryObject, subject: &str, label: &str) -> Self {
         let issuer = Sha256::digest(provider.text(PROVIDER_ISSUER));
         let digest = Sha256::new_with_prefix(provider.id.as_bytes())

@@ -108,7 +108,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.recorded(provider, effects, events))
     }
 
-    /// A password link makes only a first way in, so that it bypasses no factor. The change uses it up.
+    /// A password link makes only a first way in, so that it bypasses no factor. The change uses it
+    /// up.
     fn link_own(self, link: &Link) -> RuleResult<V> {
         let (view, now) = (self.view, self.stamp.time);
         let Principal::Token { id, account } = self.principal else {
@@ -157,8 +158,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         self.add_link(account, link, &provider)
     }
 
-    /// Adds a link, in place of one to a former issuer of its provider. Password links end: they were made for an account
-    /// without this way in.
+    /// Adds a link, in place of one to a former issuer of its provider. Password links end: they
+    /// were made for an account without this way in.
     fn add_link(
         self,
         account: DirectoryObject,
@@ -196,7 +197,8 @@ impl<V: StateView> OperationExecution<'_, V> {
 
     fn follow_claim(self, link: &Link, group: ObjectId, is_member: bool) -> RuleResult<V> {
         let view = self.view;
-        // A user who may not log in leaves the group too, or enabling the account would bring the membership back.
+        // A user who may not log in leaves the group too, or enabling the account would bring the
+        // membership back.
         let (provider, account) = if is_member || view.level()? < FeatureLevel::BOUND_ACCOUNTS {
             check_linked(view, self.stamp.time, self.principal, link)?
         } else {
@@ -363,8 +365,8 @@ fn find_linked<V: ObjectView>(
     Ok((provider, account.ok_or(refused(Refusal::AccountOff))?))
 }
 
-/// Refuses edits that let a privileged group follow a claim, or that rename a provider. `former_name` is empty for a new
-/// object.
+/// Refuses edits that let a privileged group follow a claim, or that rename a provider.
+/// `former_name` is empty for a new object.
 pub(crate) fn check_edits<V: ObjectView>(
     view: &V,
     former_name: &str,

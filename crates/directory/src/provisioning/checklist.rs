@@ -1,6 +1,8 @@
-//! The apps in which a user may have an account or a session. When she leaves, each must confirm, or be marked as done.
+//! The apps in which a user may have an account or a session. When she leaves, each must confirm,
+//! or be marked as done.
 //!
-//! The list is stored, because what it follows from does not last: logins expire, and leavers are taken out of their groups.
+//! The list is stored, because what it follows from does not last: logins expire, and leavers are
+//! taken out of their groups.
 
 use super::consequences::may_bar;
 use crate::{
@@ -54,7 +56,8 @@ pub struct Line {
     /// Whether the first login, or the present username, dates from feature level 16 or later.
     /// Otherwise the user keeps this app even with an unconfirmed username.
     pub checks_name: bool,
-    /// Beginning of the last day (UTC) on which she logged in to the app, or the app refreshed her tokens.
+    /// Beginning of the last day (UTC) on which she logged in to the app, or the app refreshed her
+    /// tokens.
     pub last_opened: Option<Time>,
     /// Author and time of the statement that she is out there.
     pub tick: Option<ChangeMetadata>,
@@ -166,8 +169,8 @@ pub(crate) fn forget<V: StateView>(
         }))
 }
 
-/// The event that completes the list of a user who leaves, or removes the ticks of one who returns. `events` are those of
-/// the change.
+/// The event that completes the list of a user who leaves, or removes the ticks of one who returns.
+/// `events` are those of the change.
 pub(crate) fn follow_departure<V: StateView>(
     view: &V,
     revision: Revision,

@@ -1,4 +1,5 @@
-//! Finds the objects that a change concerns at a SCIM target, and those that the threshold must not hold.
+//! Finds the objects that a change concerns at a SCIM target, and those that the threshold must not
+//! hold.
 
 use std::collections::BTreeSet;
 
@@ -37,12 +38,14 @@ pub struct Consequences {
     pub has_members: bool,
 }
 
-/// Whether so many deactivations or creations wait for an admin: more than ten, and a fifth of all accounts.
+/// Whether so many deactivations or creations wait for an admin: more than ten, and a fifth of all
+/// accounts.
 pub fn exceeds_threshold(count: u64, accounts: u64) -> bool {
     count > FEW as u64 && count * 5 > accounts
 }
 
-/// Whether a change may have taken access away from a few users. Such a change overtakes other deliveries.
+/// Whether a change may have taken access away from a few users. Such a change overtakes other
+/// deliveries.
 pub fn is_urgent(record: &ChangeRecord) -> bool {
     let removed = record.members.iter().filter(|member| !member.added).count();
     record.kind.is_account() && may_bar(record)
@@ -55,7 +58,8 @@ pub fn is_urgent(record: &ChangeRecord) -> bool {
 pub(super) fn may_bar(record: &ChangeRecord) -> bool {
     match record.done {
         ObjectChangeKind::Deleted => true,
-        // Only the passing of time, inactivity, or the refusal of a provider, gives the change of an account a reason.
+        // Only the passing of time, inactivity, or the refusal of a provider, gives the change of
+        // an account a reason.
         ObjectChangeKind::Changed => {
             let bars = [DISABLED, EXPIRES, VALID_FROM];
             !record.reason.is_empty() || bars.iter().any(|bar| record.attributes.contains_key(bar))
@@ -75,8 +79,8 @@ pub fn ended_members(record: &ChangeRecord) -> impl Iterator<Item = &GroupMember
 }
 
 impl<V: StateView> Scope<'_, V> {
-    /// The app's groups, and those within them at any depth. `ended` are former memberships that count too, each as a group
-    /// and its member.
+    /// The app's groups, and those within them at any depth. `ended` are former memberships that
+    /// count too, each as a group and its member.
     pub fn groups_at_any_depth(
         &self,
         ended: &[(ObjectId, ObjectId)],
@@ -93,9 +97,10 @@ impl<V: StateView> Scope<'_, V> {
         Ok(found)
     }
 
-    /// The work that a change causes. `groups` are the [`groups_at_any_depth`](Self::groups_at_any_depth) with the memberships
-    /// that have ended since. Any other change by which a group has left them causes a comparison, which covers the group's
-    /// earlier changes.
+    /// The work that a change causes. `groups` are the
+    /// [`groups_at_any_depth`](Self::groups_at_any_depth) with the memberships that have ended
+    /// since. Any other change by which a group has left them causes a comparison, which covers the
+    /// group's earlier changes.
     pub fn consequences(&self, groups: &BTreeSet<ObjectId>, record: &ChangeRecord) -> Consequences {
         let mut found = Consequences::default();
         match record.kind {

@@ -26,7 +26,8 @@ pub struct Options {
     pub user_name: UserName,
     /// Features that are never tried.
     pub lacks: Features,
-    /// The client that exchanges the secret for access tokens. Without one, the secret is the token.
+    /// The client that exchanges the secret for access tokens. Without one, the secret is the
+    /// token.
     pub oauth: Option<OauthClient>,
 }
 

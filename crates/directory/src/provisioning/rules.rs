@@ -1,4 +1,5 @@
-//! The commands that change targets. They leave no record in the history, which would have to be delivered in turn.
+//! The commands that change targets. They leave no record in the history, which would have to be
+//! delivered in turn.
 
 use std::collections::BTreeMap;
 
@@ -96,8 +97,8 @@ impl ProvisioningTarget {
         }
     }
 
-    /// Pauses a target of a restored cluster. The former cluster may have changed it after the backup, which has
-    /// this revision and level.
+    /// Pauses a target of a restored cluster. The former cluster may have changed it after the
+    /// backup, which has this revision and level.
     pub fn pause_after_restore(&mut self, revision: Revision, level: FeatureLevel) {
         self.pause.get_or_insert(Pause::Restored);
         self.progress.read = None;
@@ -133,7 +134,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             (Control::Resume, _) => target.pause = None,
             (Control::Compare, Protocol::Scim) => {
                 (progress.read, progress.is_comparing) = (None, true);
-                // The app may have been upgraded. Hidden members would count as lost, and reading notices if they appear.
+                // The app may have been upgraded. Hidden members would count as lost, and reading
+                // notices if they appear.
                 let lacks = progress.lacks.iter();
                 progress.lacks = lacks
                     .filter(|feature| *feature == Feature::MemberList)
@@ -198,8 +200,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.directory_result(None, events))
     }
 
-    /// Makes the copies of a user who must be out due now, and discards their evidence. The targets keep their `revision`,
-    /// so their senders go on.
+    /// Makes the copies of a user who must be out due now, and discards their evidence. The targets
+    /// keep their `revision`, so their senders go on.
     pub(crate) fn ask_targets(self, question: &Question) -> RuleResult<V> {
         let now = self.stamp.time;
         let mut events = Vec::new();

@@ -1,7 +1,7 @@
 //! Decides what a SCIM target should have, and compares that with its copies.
 //!
-//! The target gets everybody who may open the app, and the groups that open it. Groups are flat there: their members are
-//! the active users in them at any depth.
+//! The target gets everybody who may open the app, and the groups that open it. Groups are flat
+//! there: their members are the active users in them at any depth.
 
 use sha2::{Digest as _, Sha256};
 
@@ -53,7 +53,8 @@ pub enum Wanted {
     Inactive {
         /// The names by which the target may know the user: her user name and her addresses.
         names: Vec<String>,
-        /// Whether she would get in if she could log in. Only then may a user with her name be adopted.
+        /// Whether she would get in if she could log in. Only then may a user with her name be
+        /// adopted.
         is_admitted: bool,
     },
     /// A group with this name.
@@ -62,7 +63,8 @@ pub enum Wanted {
     Member(String, String),
     /// No membership.
     NoMember,
-    /// The object can no longer be restored. The target deletes or deactivates it, and its copy is forgotten.
+    /// The object can no longer be restored. The target deletes or deactivates it, and its copy is
+    /// forgotten.
     Gone,
     /// The target gets no groups. The copy is forgotten without a request.
     Unmanaged,
@@ -79,16 +81,20 @@ pub struct Step {
     pub wanted: Wanted,
 }
 
-/// All items of one object, its own first. There are none for an object that does not concern the target.
+/// All items of one object, its own first. There are none for an object that does not concern the
+/// target.
 #[derive(Debug, Default)]
 pub struct Plan {
     /// The items, whether they differ or not.
     pub steps: Vec<Step>,
-    /// Whether the object is a user who can log in, but not to this app. One mistake can do that to many.
+    /// Whether the object is a user who can log in, but not to this app. One mistake can do that to
+    /// many.
     pub is_outside: bool,
-    /// Whether the object is a user who has left, and whom the target never got. Only her deprovisioning status needs the step.
+    /// Whether the object is a user who has left, and whom the target never got. Only her
+    /// deprovisioning status needs the step.
     pub is_for_receipt: bool,
-    /// Revision after which the target must have shown that a user is out; `None` if nothing has to be shown.
+    /// Revision after which the target must have shown that a user is out; `None` if nothing has to
+    /// be shown.
     pub evidence_after: Option<Revision>,
 }
 
@@ -233,7 +239,8 @@ impl<'v, V: StateView> Scope<'v, V> {
                             self.user_name(account),
                         ))))
                     }
-                    // Somebody who is barred before the first delivery may have an account there already.
+                    // Somebody who is barred before the first delivery may have an account there
+                    // already.
                     Err(Refusal::Barred(_)) => Some(self.inactive(account, true)),
                     Err(_) if super::has_left(account, self.now) => {
                         plan.is_for_receipt = own.is_none();

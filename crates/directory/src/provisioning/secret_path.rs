@@ -1,11 +1,13 @@
-//! Path and query of a webhook's address. Services for automation put their secret there, so only admins read them.
+//! Path and query of a webhook's address. Services for automation put their secret there, so only
+//! admins read them.
 
 use crate::{
     history::recorded::HistoryRecord,
     model::{object::DirectoryObject, schema::WEBHOOK_ADDRESS, value::AttributeValue},
 };
 
-/// Replaces path and query. No valid address has a `#`, so a client cannot store the shortened one by mistake.
+/// Replaces path and query. No valid address has a `#`, so a client cannot store the shortened one
+/// by mistake.
 const HIDDEN: &str = "/#hidden";
 
 /// Returns path and query of a web address; `None` if it has none but `/`.

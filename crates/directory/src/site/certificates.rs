@@ -25,7 +25,8 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 pub struct Certificates {
     /// Revision of the last change; 0 before the first.
     pub version: Revision,
-    /// A backup of an earlier revision lacks the CA key, the ACME settings or the first certificate.
+    /// A backup of an earlier revision lacks the CA key, the ACME settings or the first
+    /// certificate.
     pub backup_due: Revision,
     /// The CA's certificate and key, encrypted once for each backup key.
     pub ca_key: Vec<SealedKey>,
@@ -193,7 +194,8 @@ impl Certificates {
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Replaces the certificates. Changes nothing if the stored ones have changed since they were read.
+    /// Replaces the certificates. Changes nothing if the stored ones have changed since they were
+    /// read.
     pub(crate) fn configure_certificates(self, new: &Certificates) -> RuleResult<V> {
         let stored = self.view.certificates()?;
         if stored.version != new.version {

@@ -1,5 +1,5 @@
-//! Settings of the directory. They are replicated, so that all servers use the same values. A changed setting applies
-//! to all later commands.
+//! Settings of the directory. They are replicated, so that all servers use the same values. A
+//! changed setting applies to all later commands.
 
 use std::fmt;
 use std::ops::RangeInclusive;

@@ -18,8 +18,8 @@ use crate::{
     tokens::ask_at,
 };
 
-/// A directory with `ana`, who has an address and no password, `ben` of the help desk, `mona`, a user manager, and `xena`
-/// without a role.
+/// A directory with `ana`, who has an address and no password, `ben` of the help desk, `mona`, a
+/// user manager, and `xena` without a role.
 struct Site(CommandExecutingTestDirectory);
 
 const ANA: u8 = 1;

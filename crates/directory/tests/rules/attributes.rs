@@ -1,4 +1,5 @@
-//! Tests of the rules for attributes: the effect of edits, violations of the schema, and unique values.
+//! Tests of the rules for attributes: the effect of edits, violations of the schema, and unique
+//! values.
 
 use crate::support::{
     CommandExecutingTestDirectory, account_id, by_login, change, create, create_with,

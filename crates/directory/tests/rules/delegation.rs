@@ -20,7 +20,8 @@ const MONA: u8 = 4;
 const TEAM: u8 = 20;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
-/// A directory with a clock. Olga owns `team`, which takes requests. Mona is in `managers`, and Ben in `leads`.
+/// A directory with a clock. Olga owns `team`, which takes requests. Mona is in `managers`, and Ben
+/// in `leads`.
 pub(crate) struct Site {
     pub(crate) log: CommandExecutingTestDirectory,
     now_ms: u64,

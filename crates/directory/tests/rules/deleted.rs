@@ -17,8 +17,8 @@ const KEPT: u64 = 1_000;
 /// Time for which former usernames are reserved in these tests, in ms.
 const RESERVED: u64 = 3_000;
 
-/// Creates a directory with the accounts `ana` and `ben` and the groups `staff` and `dev`. `staff` contains `ben` and
-/// `dev`, and `dev` contains `ana`. The last command has revision 7.
+/// Creates a directory with the accounts `ana` and `ben` and the groups `staff` and `dev`. `staff`
+/// contains `ben` and `dev`, and `dev` contains `ana`. The last command has revision 7.
 fn log() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     for change in keep(KEPT, RESERVED) {
@@ -330,7 +330,8 @@ fn only_deleted_objects_of_the_named_kind_are_restored_or_purged() {
         ),
         "{refused:?}"
     );
-    // The id of a deleted object stays in use until its tombstone expires, so no new object can have it.
+    // The id of a deleted object stays in use until its tombstone expires, so no new object can
+    // have it.
     let reused = log.run(create(4, "cleo")).expect_err("in use");
     assert!(matches!(reused, Rejection::RequestReused { .. }));
 }
@@ -456,7 +457,8 @@ fn only_admins_restore_an_account_that_would_get_a_role_back() {
 
 #[test]
 fn only_admins_restore_an_account_whose_deleted_group_has_a_role() {
-    // The deleted account was a member of the group with the role, directly or through a nested group.
+    // The deleted account was a member of the group with the role, directly or through a nested
+    // group.
     for inner in [None, Some("dev")] {
         let mut log = log();
         log.run(create_with_password(9, "mona", "x")).expect("8");

@@ -1,4 +1,5 @@
-//! Tests of second factors: each code and signature is accepted once, wrong codes lock, and who changes factors.
+//! Tests of second factors: each code and signature is accepted once, wrong codes lock, and who
+//! changes factors.
 
 use quorid_directory::{
     Command, DirectoryLimit, DirectorySetting, FactorCredential, HashChange, Impact, Irreversible,

@@ -10,7 +10,8 @@ fn parse(text: &str) -> Result<SearchFilter, InvalidSearchFilter> {
     SearchFilter::parse(Schema::builtin(), text)
 }
 
-/// Creates a directory with the accounts `ana` (Head of Sales), `ben` (in IT) and `cleo` (without optional attributes).
+/// Creates a directory with the accounts `ana` (Head of Sales), `ben` (in IT) and `cleo` (without
+/// optional attributes).
 fn directory() -> MemoryState {
     let mut log = CommandExecutingTestDirectory::new();
     for (id, name) in [(1, "ana"), (2, "ben"), (3, "cleo")] {
@@ -80,7 +81,8 @@ fn filters_find_the_matching_accounts() {
     }
 }
 
-/// Tests conditions that only LDAP and SCIM filters have: parts of a text, ranges, and undefined conditions.
+/// Tests conditions that only LDAP and SCIM filters have: parts of a text, ranges, and undefined
+/// conditions.
 #[test]
 fn filters_support_text_parts_ranges_and_undefined_conditions() {
     let directory = directory();

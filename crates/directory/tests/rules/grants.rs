@@ -1,5 +1,6 @@
-//! Property test of the life of grants: random logins, refreshes, copies, revocations, time-outs and new keys, against a
-//! model that knows which secrets work and which apps still have to be told.
+//! Property test of the life of grants: random logins, refreshes, copies, revocations, time-outs
+//! and new keys, against a model that knows which secrets work and which apps still have to be
+//! told.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -244,7 +245,8 @@ impl World {
         }
     }
 
-    /// Exactly the grants of the model are valid, no app is told without a cause, and ended grants do not pile up.
+    /// Exactly the grants of the model are valid, no app is told without a cause, and ended grants
+    /// do not pile up.
     fn check(&mut self) {
         let directory = &self.log.directory;
         for grant in &self.grants {

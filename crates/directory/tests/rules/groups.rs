@@ -10,8 +10,8 @@ use quorid_directory::{
     all_groups_of,
 };
 
-/// Creates a directory with the accounts `ana` (id 1) and `ben` (id 2) and the groups `staff` (id 11), `dev` (id 12)
-/// and `ops` (id 13).
+/// Creates a directory with the accounts `ana` (id 1) and `ben` (id 2) and the groups `staff` (id
+/// 11), `dev` (id 12) and `ops` (id 13).
 fn log() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     for operation in [
@@ -276,7 +276,8 @@ fn thousand_groups() -> CommandExecutingTestDirectory {
         }
     };
     let most = DirectoryLimit::GroupsOfOne.max();
-    // Ana joins every 25th group herself, and that one joins the next 24. Each join reads all groups of the member.
+    // Ana joins every 25th group herself, and that one joins the next 24. Each join reads all
+    // groups of the member.
     for number in 0..=most {
         log.run(group(number)).expect("created");
     }

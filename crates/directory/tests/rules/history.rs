@@ -13,8 +13,8 @@ use quorid_directory::{
     PasswordEffect, Retention, Revision, object_at_version, object_in_first_answer,
 };
 
-/// Creates a directory with the accounts `ana` (id 1, with a password) and `ben` (id 2) and the group `staff` (id 11),
-/// at revision 3.
+/// Creates a directory with the accounts `ana` (id 1, with a password) and `ben` (id 2) and the
+/// group `staff` (id 11), at revision 3.
 fn log() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     for operation in [

@@ -71,7 +71,8 @@ fn versions() -> impl Strategy<Value = Option<Revision>> {
     prop::option::weighted(0.2, (0..40_u64).prop_map(Revision))
 }
 
-/// Generates random edits of every kind, for required, unique and multi-valued attributes and for references.
+/// Generates random edits of every kind, for required, unique and multi-valued attributes and for
+/// references.
 fn edits() -> impl Strategy<Value = AttributeEdit> {
     let named = |name: &'static str, texts: &'static [&'static str]| {
         let values = prop::sample::subsequence(texts, 1..=texts.len().min(2));
@@ -211,15 +212,16 @@ fn operations() -> impl Strategy<Value = Operation> {
     ]
 }
 
-/// Generates settings that keep deleted objects and former usernames for no time, for a few commands, or for the
-/// whole test.
+/// Generates settings that keep deleted objects and former usernames for no time, for a few
+/// commands, or for the whole test.
 fn kept() -> impl Strategy<Value = Operation> {
     let ms = || prop::sample::select(&[0, 15, 60, 1_000][..]);
     (ms(), ms()).prop_map(|(tombstones, names)| Operation::Configure(keep(tombstones, names)))
 }
 
-/// Generates commands with unusual times and request ids. The clocks of leaders and clients jump. Some clients have
-/// seen only old revisions, or revisions that do not exist. Some request ids contain times, and some are used twice.
+/// Generates commands with unusual times and request ids. The clocks of leaders and clients jump.
+/// Some clients have seen only old revisions, or revisions that do not exist. Some request ids
+/// contain times, and some are used twice.
 fn commands() -> impl Strategy<Value = Vec<Command>> {
     let one = (
         (principals(), operations()),
@@ -241,8 +243,8 @@ fn commands() -> impl Strategy<Value = Vec<Command>> {
             if let Operation::CreateToken { token, .. } = &mut operation {
                 token.id = token_id(number);
             }
-            // Request ids contain a revision that the client has seen. The command with this index gets the revision
-            // `index + 2`, so most request ids contain a recent revision.
+            // Request ids contain a revision that the client has seen. The command with this index
+            // gets the revision `index + 2`, so most request ids contain a recent revision.
             let seen = (index as u64 + 3).saturating_sub(behind);
             let request = if timed {
                 request_timed(ms + 30 - 4 * behind.min(7), salt)
@@ -370,7 +372,8 @@ fn assert_told_truly(outcome: &CommandOutcome, events: &[StateChangeEvent]) {
             );
         }
         (None, Ok(change)) => {
-            // The object already had the requested values, or the command erased an object that was deleted earlier.
+            // The object already had the requested values, or the command erased an object that was
+            // deleted earlier.
             assert!(
                 [ObjectChangeKind::Changed, ObjectChangeKind::Purged].contains(&change.change_kind)
             );

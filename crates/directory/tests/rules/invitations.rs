@@ -12,8 +12,8 @@ use crate::{
 
 const NAME: &str = "operator-0a1b2c3d";
 
-/// Creates an account with a link that is valid for a day, executes `meanwhile`, and returns whether the account is
-/// deleted as unused at the time `ms`.
+/// Creates an account with a link that is valid for a day, executes `meanwhile`, and returns
+/// whether the account is deleted as unused at the time `ms`.
 fn is_deleted(meanwhile: Option<Operation>, ms: u64) -> bool {
     let mut log = CommandExecutingTestDirectory::new();
     log.run(create_with(

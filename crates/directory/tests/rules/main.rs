@@ -1,4 +1,5 @@
-//! Tests of the directory's rules through the public interface of the crate, with one file for each topic.
+//! Tests of the directory's rules through the public interface of the crate, with one file for each
+//! topic.
 
 mod access;
 mod account_invitations;

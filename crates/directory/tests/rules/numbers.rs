@@ -110,8 +110,8 @@ fn an_admin_gives_any_number_that_nobody_has() {
         held: OwnershipReason::Current,
     };
     assert_eq!(log.run(give(by_group_name("staff"), "500")), Err(taken));
-    // An object can get its former POSIX number again. Another object can get the number only after the former owner
-    // was erased.
+    // An object can get its former POSIX number again. Another object can get the number only after
+    // the former owner was erased.
     log.run(take_away(by_login("ana"))).expect("cleared");
     log.run(give(by_login("ana"), "500")).expect("its own");
     log.run(delete(by_login("ana"))).expect("deleted");

@@ -14,8 +14,8 @@ use crate::{
 
 const MINUTE_MS: u64 = 60_000;
 
-/// Creates a directory with three accounts that have passwords: `ana` with an email address, `ben` with the help desk
-/// role, and `olga` with the admin role.
+/// Creates a directory with three accounts that have passwords: `ana` with an email address, `ben`
+/// with the help desk role, and `olga` with the admin role.
 fn log() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     for (id, name) in [(1, "ana"), (2, "ben"), (3, "olga")] {

@@ -29,9 +29,9 @@ const ASKING: &[(char, &str)] = &[
     ('a', "anyone"),
 ];
 
-/// Creates a directory for the permissions table. The accounts `opal`, `mona`, `hedy` and `rita` have a role each, `mona`
-/// through a nested group. The accounts `otto` and `xena` have no role. The accounts `open` and `inez` have no
-/// password, and `inez` has a role through a nested group.
+/// Creates a directory for the permissions table. The accounts `opal`, `mona`, `hedy` and `rita`
+/// have a role each, `mona` through a nested group. The accounts `otto` and `xena` have no role.
+/// The accounts `open` and `inez` have no password, and `inez` has a role through a nested group.
 fn log() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     for (id, name) in (1..).zip(["opal", "mona", "hedy", "rita", "otto", "xena"]) {
@@ -90,8 +90,8 @@ fn create_object(
     }
 }
 
-/// The client that a letter in the permissions table stands for. The letter `s` stands for the target account itself, which
-/// has the number `itself`.
+/// The client that a letter in the permissions table stands for. The letter `s` stands for the
+/// target account itself, which has the number `itself`.
 fn principal(column: char, itself: Option<u8>) -> Option<Principal> {
     let account = |id: u8| logged_in(id, id.into());
     Some(match column {
@@ -129,8 +129,8 @@ fn new_password() -> HashChange {
     HashChange::Set(verifier("y"))
 }
 
-/// A row of the permissions table: name of the operation, number of the target account if it can log in, the operation, and
-/// the letters of the clients that can do it.
+/// A row of the permissions table: name of the operation, number of the target account if it can
+/// log in, the operation, and the letters of the clients that can do it.
 type AuthorizationTestCase = (&'static str, Option<u8>, Operation, &'static str);
 
 fn edit(target: &ObjectSelector, name: &str, text: &str) -> Operation {
@@ -162,7 +162,8 @@ fn rows_of_new_objects() -> Vec<AuthorizationTestCase> {
     ]
 }
 
-/// Rows of the permissions table for accounts without a role and with one, each with and without a password.
+/// Rows of the permissions table for accounts without a role and with one, each with and without a
+/// password.
 fn rows_of_accounts() -> Vec<AuthorizationTestCase> {
     let mut table = Vec::new();
     for (name, itself, may) in [
@@ -225,7 +226,8 @@ fn rows_of_accounts() -> Vec<AuthorizationTestCase> {
     table
 }
 
-/// Rows of the permissions table for tokens of a service, of users without a role and of a user with a role.
+/// Rows of the permissions table for tokens of a service, of users without a role and of a user
+/// with a role.
 fn rows_of_tokens() -> Vec<AuthorizationTestCase> {
     let mut table = Vec::new();
     for (name, itself, creates, revokes) in [
@@ -289,8 +291,8 @@ fn rows_of_groups() -> Vec<AuthorizationTestCase> {
     table
 }
 
-/// Deleted objects with and without a role, and with and without a password. Each has the letters of the clients that
-/// can restore it.
+/// Deleted objects with and without a role, and with and without a password. Each has the letters
+/// of the clients that can restore it.
 fn rows_of_deleted_objects() -> Vec<(ObjectSelector, &'static str)> {
     vec![
         (by_login("otto"), "oOm"),
@@ -338,8 +340,8 @@ fn rows() -> Vec<AuthorizationTestCase> {
     tables.concat()
 }
 
-/// Whether no token allows this operation. With a token, an account can neither create tokens, nor change its own
-/// password, nor delete itself.
+/// Whether no token allows this operation. With a token, an account can neither create tokens, nor
+/// change its own password, nor delete itself.
 fn is_for_no_token(operation: &Operation, account: usize) -> bool {
     let names = ["opal", "mona", "hedy", "rita", "otto", "xena"];
     let itself = by_login(names[account - 1]);
@@ -495,7 +497,8 @@ impl ObjectView for ReadCountingTestDirectory<'_> {
     }
 }
 
-/// Creates a directory in which the account `ana` is in 11 groups, each of which is in 100 other groups.
+/// Creates a directory in which the account `ana` is in 11 groups, each of which is in 100 other
+/// groups.
 fn in_many_groups() -> CommandExecutingTestDirectory {
     let mut log = log();
     log.run(create(9, "ana")).expect("made");

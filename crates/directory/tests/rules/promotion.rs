@@ -1,4 +1,5 @@
-//! A seeded test that only admins give roles. All others conspire, with every account that they can take over.
+//! A seeded test that only admins give roles. All others conspire, with every account that they can
+//! take over.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -68,8 +69,8 @@ fn no_sequence_of_actions_without_an_admin_gives_anybody_a_role() {
     assert_eq!(accepted, (0..KINDS).collect(), "some actions never succeed");
 }
 
-/// A site in which an admin has given every group an owner, and has made mistakes that others could revert.
-/// Rita has `role`.
+/// A site in which an admin has given every group an owner, and has made mistakes that others could
+/// revert. Rita has `role`.
 fn arranged(random: &mut TestRng, role: Role) -> Site {
     let mut site = Site::new();
     for (id, name) in (5..).zip(&USERS[4..]) {

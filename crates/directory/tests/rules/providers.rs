@@ -1,4 +1,5 @@
-//! Tests of the steps of providers: the rules check again what a server has seen before it proposed them.
+//! Tests of the steps of providers: the rules check again what a server has seen before it proposed
+//! them.
 
 mod binding;
 mod chosen_names;

@@ -1,4 +1,5 @@
-//! Tests of the reports about access: the past, periods and drafts against what was recorded at each step.
+//! Tests of the reports about access: the past, periods and drafts against what was recorded at
+//! each step.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -42,7 +43,8 @@ struct Site {
 }
 
 impl Site {
-    /// Ana is in `team`, which is in `staff`, which opens `wiki`. Ben is in `staff`. `crm` is open to everybody.
+    /// Ana is in `team`, which is in `staff`, which opens `wiki`. Ben is in `staff`. `crm` is open
+    /// to everybody.
     fn new(log: Log) -> Self {
         let mut site = Self { log, ms: 0 };
         let app = ("redirect_uri", "https://app.example.org/");

@@ -205,7 +205,8 @@ fn the_fingerprint_excludes_whatever_a_retry_changes() {
     }
 }
 
-/// Stored outcomes contain fingerprints, so every program version must compute the same fingerprint for a request.
+/// Stored outcomes contain fingerprints, so every program version must compute the same fingerprint
+/// for a request.
 #[test]
 fn fingerprints_stay_the_same_across_versions() {
     let fingerprint = |operation| {
@@ -285,7 +286,8 @@ fn requests_older_than_the_window_are_refused_whether_or_not_they_were_executed(
         let expected = Rejection::RequestExpired { seen, oldest };
         assert_eq!(rejection(&mut log, &late), Some(expected));
     }
-    // A retry of a request with a stored outcome gets that outcome. A new request that is not too old is executed.
+    // A retry of a request with a stored outcome gets that outcome. A new request that is not too
+    // old is executed.
     log.execute(&command(request_seen(6, 0), 5, create(7, "n7")))
         .result
         .expect("known");
@@ -320,7 +322,8 @@ fn expired(ms: u64, floor_ms: u64) -> Option<Rejection> {
     Some(Rejection::TimedRequestExpired { time, floor })
 }
 
-/// Tests request ids with a time. They are UUIDs of version 7, which clients of version 0.1 generate.
+/// Tests request ids with a time. They are UUIDs of version 7, which clients of version 0.1
+/// generate.
 #[test]
 fn a_request_whose_id_has_a_time_is_executed_once() {
     let mut log = CommandExecutingTestDirectory::with(SMALL);
@@ -379,7 +382,8 @@ fn a_client_whose_clock_is_far_ahead_is_refused() {
     }
 }
 
-/// A wrong clock of a client or a leader neither prevents the execution of a request nor repeats it.
+/// A wrong clock of a client or a leader neither prevents the execution of a request nor repeats
+/// it.
 #[test]
 fn no_clock_decides_whether_a_request_is_executed() {
     const YEAR: u64 = 365 * 86_400_000;
@@ -402,8 +406,8 @@ fn no_clock_decides_whether_a_request_is_executed() {
     }
 }
 
-/// The clocks of two leaders may differ a little; the times of changes still never decrease. A leader's clock that was
-/// far ahead has no lasting effect once it is correct.
+/// The clocks of two leaders may differ a little; the times of changes still never decrease. A
+/// leader's clock that was far ahead has no lasting effect once it is correct.
 #[test]
 fn the_directory_clock_waits_for_a_slow_leader_and_is_set_back_after_a_wrong_one() {
     let mut log = CommandExecutingTestDirectory::with(SMALL);

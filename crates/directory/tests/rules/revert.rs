@@ -10,8 +10,8 @@ use quorid_directory::{
     ObjectChangeKind, ObjectKind, Operation, Rejection, Revision, Role, Schema,
 };
 
-/// Creates a directory with the accounts `ana` (id 1, with a password) and `ben` (id 2) and the group `staff` (id 11).
-/// `ana` joins `staff` at revision 4.
+/// Creates a directory with the accounts `ana` (id 1, with a password) and `ben` (id 2) and the
+/// group `staff` (id 11). `ana` joins `staff` at revision 4.
 fn log() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     for operation in [
@@ -99,8 +99,8 @@ fn a_later_change_of_the_same_values_prevents_a_revert_and_is_named() {
     assert_eq!(*log.directory.objects(), before);
     // A later change of other attributes does not prevent the revert.
     log.run(revert(6)).expect("the title is as it was left");
-    // The phone number was changed and changed back since revision 5. That does not prevent a revert of revision 5
-    // either.
+    // The phone number was changed and changed back since revision 5. That does not prevent a
+    // revert of revision 5 either.
     log.run(phone("+351 21")).expect("done");
     log.run(revert(5)).expect("as it was left");
 }
@@ -118,7 +118,8 @@ fn a_revert_restores_the_members() {
         .iter()
         .map(|membership| membership.member);
     assert_eq!(all.collect::<Vec<_>>(), [account_id(1)]);
-    // The account `ben` is not a member any more, so the change that added it cannot be reverted again.
+    // The account `ben` is not a member any more, so the change that added it cannot be reverted
+    // again.
     let refused = log.run(revert(5)).expect_err("undone already");
     assert_eq!(refused, since(5, 11, ObjectKind::Group, None, 6));
     log.run(revert(6)).expect("8");
@@ -196,7 +197,8 @@ fn a_revert_needs_the_permissions_of_the_opposite_change() {
     assert!(matches!(refused, Rejection::NotPermitted { .. }));
     let refused = log.run_as(&ana, revert(2)).expect_err("not her account");
     assert!(matches!(refused, Rejection::NotPermitted { .. }));
-    // Only clients that can read the history may learn from a rejection that the object was deleted.
+    // Only clients that can read the history may learn from a rejection that the object was
+    // deleted.
     log.run(delete(by_login("ben"))).expect("deleted");
     let refused = log.run_as(&ana, revert(2)).expect_err("not her account");
     assert!(matches!(refused, Rejection::NotPermitted { .. }));

@@ -19,7 +19,8 @@ const MONA: u8 = 9;
 const SALES: u8 = 20;
 const SUPPORT: u8 = 21;
 
-/// A directory in which Ana is in Sales and Ben in Support. Each department has a group by rule. Mona manages users.
+/// A directory in which Ana is in Sales and Ben in Support. Each department has a group by rule.
+/// Mona manages users.
 struct Site(CommandExecutingTestDirectory);
 
 impl Site {

@@ -1,5 +1,5 @@
-//! Tests of the sample import files: each valid account is accepted, and each invalid account has exactly the defect
-//! that its row names.
+//! Tests of the sample import files: each valid account is accepted, and each invalid account has
+//! exactly the defect that its row names.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -22,8 +22,8 @@ fn rows(name: &str, header: &[&str]) -> Vec<Vec<String>> {
         .collect()
 }
 
-/// Codes of all defects in an account's row of an import file. An empty password field means that the account has no
-/// password.
+/// Codes of all defects in an account's row of an import file. An empty password field means that
+/// the account has no password.
 fn defects(row: &[String]) -> Vec<&'static str> {
     let mut defects = Vec::new();
     if Username::parse(&row[0]).is_err() {

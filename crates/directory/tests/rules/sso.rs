@@ -1,4 +1,5 @@
-//! Tests of single sign-on: who can open an app, how long the app keeps its access, and its refresh tokens.
+//! Tests of single sign-on: who can open an app, how long the app keeps its access, and its refresh
+//! tokens.
 
 use quorid_directory::{
     ClientAddress, Command, DirectorySetting, Effect, HashChange, Impact, LoginPageAppearance,
@@ -19,7 +20,8 @@ const SESSION: u8 = 10;
 const GRANT: u8 = 20;
 const HOUR_MS: u64 = 3_600_000;
 
-/// Creates a directory with the app `gitea`, and with the user `ana`, who has a session in a browser.
+/// Creates a directory with the app `gitea`, and with the user `ana`, who has a session in a
+/// browser.
 pub(crate) fn log() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     log.run(create_with_password(ANA, "ana", "x"))

@@ -64,7 +64,8 @@ fn edits(
     }
 }
 
-/// A directory with 40 accounts, of which the first 20 are in the group `staff`. A command settles two members.
+/// A directory with 40 accounts, of which the first 20 are in the group `staff`. A command settles
+/// two members.
 fn filled() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::with(Retention {
         settled_members_max: 2,
@@ -111,7 +112,8 @@ impl CommandExecutingTestDirectory {
         self.directory.staged_changes() != Ok(Vec::new())
     }
 
-    /// The members of `staff` according to a program that has followed the history from its beginning.
+    /// The members of `staff` according to a program that has followed the history from its
+    /// beginning.
     fn staff_by_history(&self) -> BTreeSet<ObjectId> {
         let mut members = BTreeSet::new();
         for record in self
@@ -409,7 +411,8 @@ proptest! {
     fn a_commit_has_the_effect_of_one_command_whatever_runs_between_the_steps(steps in random_steps()) {
         let (mut log, mut expected) = (filled(), filled());
         log.retention.settled_members_max = 1;
-        // For each open change: its number of steps, and the accounts whose membership differed when they were staged.
+        // For each open change: its number of steps, and the accounts whose membership differed
+        // when they were staged.
         let mut open: BTreeMap<u64, (u32, BTreeMap<u8, bool>)> = BTreeMap::new();
         for step in steps {
             let earlier_steps = |change| open.get(&change).map_or(0, |staged| staged.0);

@@ -1,4 +1,5 @@
-//! Test support: short functions that build commands, and an in-memory directory that executes them.
+//! Test support: short functions that build commands, and an in-memory directory that executes
+//! them.
 
 use quorid_directory::{
     AttributeEdit, AttributeNumber, AttributeValue, ClientAddress, Command, CommandOutcome,
@@ -17,12 +18,14 @@ pub(crate) fn account_id(number: u8) -> ObjectId {
     ObjectId::from_bytes([number; 16])
 }
 
-/// Id of a request from a client that has seen no revision yet. Each pair of arguments gives a different id.
+/// Id of a request from a client that has seen no revision yet. Each pair of arguments gives a
+/// different id.
 pub(crate) fn request_at(ms: u64, salt: u8) -> RequestId {
     RequestId::new(Revision(0), (ms << 10) | u64::from(salt))
 }
 
-/// Id of a request from a client that has seen this revision. `salt` distinguishes requests with the same revision.
+/// Id of a request from a client that has seen this revision. `salt` distinguishes requests with
+/// the same revision.
 pub(crate) fn request_seen(revision: u64, salt: u8) -> RequestId {
     RequestId::new(Revision(revision), u64::from(salt))
 }
@@ -209,7 +212,8 @@ pub(crate) fn revoke_tokens(account: ObjectSelector, number: Option<u8>) -> Oper
     Operation::RevokeTokens { tokens }
 }
 
-/// A client that presents a token. `number` and `account` determine the ids of the token and of its account.
+/// A client that presents a token. `number` and `account` determine the ids of the token and of its
+/// account.
 pub(crate) fn with_token(number: u8, account: u8) -> Principal {
     Principal::Token {
         id: token_id(number),
@@ -217,7 +221,8 @@ pub(crate) fn with_token(number: u8, account: u8) -> Principal {
     }
 }
 
-/// Settings that determine how long deleted objects can be restored and former usernames are reserved.
+/// Settings that determine how long deleted objects can be restored and former usernames are
+/// reserved.
 pub(crate) fn keep(tombstones_ms: u64, reserved_names_ms: u64) -> Vec<SettingChange> {
     let settings = [
         (DirectorySetting::Tombstones, tombstones_ms),
@@ -231,7 +236,8 @@ pub(crate) fn admin() -> Principal {
     Principal::Admin(CommonName::of_certificate("olga"))
 }
 
-/// A client that has logged in to an account. `password` is the revision that set the account's password.
+/// A client that has logged in to an account. `password` is the revision that set the account's
+/// password.
 pub(crate) fn logged_in(account: u8, password: u64) -> Principal {
     Principal::Account {
         id: account_id(account),
@@ -270,7 +276,8 @@ pub(crate) struct CommandExecutingTestDirectory {
     pub(crate) directory: MemoryState,
     pub(crate) retention: Retention,
     pub(crate) revision: u64,
-    /// The object that the last command changed. `None` if that command was a retry or was rejected.
+    /// The object that the last command changed. `None` if that command was a retry or was
+    /// rejected.
     pub(crate) object: Option<DirectoryObject>,
     /// Events of the last command.
     pub(crate) events: Vec<StateChangeEvent>,
@@ -294,7 +301,8 @@ impl CommandExecutingTestDirectory {
         }
     }
 
-    /// Changes the settings of the test's directory so that it keeps neither deleted objects nor former usernames.
+    /// Changes the settings of the test's directory so that it keeps neither deleted objects nor
+    /// former usernames.
     pub(crate) fn that_keeps_nothing(mut self) -> Self {
         for change in keep(0, 0) {
             self.directory

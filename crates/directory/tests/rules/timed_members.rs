@@ -28,7 +28,8 @@ const SESSION: u8 = 12;
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 
-/// A directory with a clock. It has the users `mona`, `ben` and `ana`, and the groups `admins` and `oncall`.
+/// A directory with a clock. It has the users `mona`, `ben` and `ana`, and the groups `admins` and
+/// `oncall`.
 struct Site {
     log: CommandExecutingTestDirectory,
     now_ms: u64,
@@ -49,7 +50,8 @@ impl Site {
         site
     }
 
-    /// Members of `oncall` may join `admins` for 2 h. Ana is one, and has just logged in with a passkey.
+    /// Members of `oncall` may join `admins` for 2 h. Ana is one, and has just logged in with a
+    /// passkey.
     fn with_joining() -> Self {
         let mut site = Self::new();
         let rules = vec![set("may_join", "oncall"), set("longest_membership", "2h")];

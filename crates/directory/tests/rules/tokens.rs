@@ -15,7 +15,8 @@ use crate::support::{
 
 pub(crate) const DAY_MS: u64 = 86_400_000;
 
-/// Creates a directory with the account `gitea`, which has token 1, and the account `ana`, which has a password.
+/// Creates a directory with the account `gitea`, which has token 1, and the account `ana`, which
+/// has a password.
 fn log() -> CommandExecutingTestDirectory {
     let mut log = CommandExecutingTestDirectory::new();
     log.run(create(1, "gitea")).expect("made");

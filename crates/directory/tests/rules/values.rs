@@ -1,4 +1,5 @@
-//! Tests of ids, client addresses, password hashes and passwords: valid texts, and the errors for invalid ones.
+//! Tests of ids, client addresses, password hashes and passwords: valid texts, and the errors for
+//! invalid ones.
 
 use quorid_directory::{
     ClearTextPassword, ClientAddress, FullName, InvalidClientAddress, InvalidStoredPasswordHash,

@@ -1,6 +1,7 @@
 //! Errors of passkey registration and login.
 
-/// Reason why a passkey cannot be registered or used. The messages contain no text from the browser.
+/// Reason why a passkey cannot be registered or used. The messages contain no text from the
+/// browser.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PasskeyError {
     /// The issuer is not an origin.

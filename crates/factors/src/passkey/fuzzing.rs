@@ -1,7 +1,8 @@
-//! Fuzz target `passkey_responses`: everything that browsers send for passkeys, and the records that servers keep.
+//! Fuzz target `passkey_responses`: everything that browsers send for passkeys, and the records
+//! that servers keep.
 //!
-//! Base64 would hide the binary parts of a response from the fuzzer. So an input can also be one decoded part, which
-//! replaces that part of a valid response.
+//! Base64 would hide the binary parts of a response from the fuzzer. So an input can also be one
+//! decoded part, which replaces that part of a valid response.
 
 use std::sync::LazyLock;
 
@@ -57,7 +58,8 @@ pub fn check(data: &[u8]) {
     }
 }
 
-/// Checks that the record of an accepted passkey can be read again, and is encoded to the same bytes.
+/// Checks that the record of an accepted passkey can be read again, and is encoded to the same
+/// bytes.
 fn check_registration(response: &str) {
     let state = &VALID.registration_state;
     if let Ok(passkey) = VALID.party.finish_registration(state, response) {
@@ -81,7 +83,8 @@ fn check_login(response: &str) {
     }
 }
 
-/// Checks that each readable record can be offered to a browser, and that no other record accepts a login.
+/// Checks that each readable record can be offered to a browser, and that no other record accepts a
+/// login.
 fn check_record(record: &[u8]) {
     let is_readable = StoredPasskey::decode(record).is_some();
     let offered = VALID.party.begin_login(&[record], [3; 32]);
@@ -96,7 +99,8 @@ fn with_part(response: &Value, name: &str, bytes: &[u8]) -> String {
     response.to_string()
 }
 
-/// Returns the JSON response of a registration with this authenticator data, and with the credential id in that data.
+/// Returns the JSON response of a registration with this authenticator data, and with the
+/// credential id in that data.
 fn registration_with(authenticator_data: &[u8]) -> String {
     let mut response = VALID.registration.clone();
     let parsed = PasskeyAuthenticatorData::parse(authenticator_data);
@@ -114,7 +118,8 @@ fn attestation_object(authenticator_data: &[u8]) -> Vec<u8> {
     [head.as_slice(), &length, authenticator_data].concat()
 }
 
-/// Messages of one valid registration of a passkey and of one valid login with it, parts of which fuzz inputs replace.
+/// Messages of one valid registration of a passkey and of one valid login with it, parts of which
+/// fuzz inputs replace.
 struct ValidPasskeyMessages {
     party: RelyingParty,
     registration_state: Vec<u8>,
@@ -167,7 +172,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
     let json = VALID.registration.to_string();
     let registration = RegistrationResponse::parse(&json).expect("a valid response");
     let es256 = registration.authenticator_data;
-    // The COSE key follows the RP ID hash, the flags, the counter, the AAGUID and the credential id with its length.
+    // The COSE key follows the RP ID hash, the flags, the counter, the AAGUID and the credential id
+    // with its length.
     let head = &es256[..32 + 1 + 4 + 16 + 2 + registration.id.len()];
     // {1: 1, 3: -8, -1: 6, -2: x}
     let ed25519 = [head, b"\xa4\x01\x01\x03\x27\x20\x06\x21\x58\x20", &[9; 32]].concat();
@@ -209,8 +215,8 @@ mod tests {
         quorid_corpus::replay("passkey_responses", check, seeds);
     }
 
-    /// A simple fuzzer for ordinary test runs: cuts each seed off at each position, and changes each byte. libFuzzer is
-    /// more thorough, but only `make fuzz` runs it.
+    /// A simple fuzzer for ordinary test runs: cuts each seed off at each position, and changes
+    /// each byte. libFuzzer is more thorough, but only `make fuzz` runs it.
     #[test]
     fn changed_responses_cause_no_panic() {
         for seed in seeds() {

@@ -14,7 +14,8 @@ pub(super) struct WebOrigin {
 }
 
 impl WebOrigin {
-    /// Parses an origin at which browsers allow passkeys: HTTPS with a host name, or HTTP with `localhost`.
+    /// Parses an origin at which browsers allow passkeys: HTTPS with a host name, or HTTP with
+    /// `localhost`.
     pub(super) fn parse(text: &str) -> Result<Self, PasskeyError> {
         let (scheme, default_port, authority) = match text.split_once("://") {
             Some(("https", authority)) => ("https", 443, authority),
@@ -48,8 +49,8 @@ impl WebOrigin {
         &self.host
     }
 
-    /// Returns true if the origin that a browser reports is this one. For `localhost` the port may differ, because the
-    /// servers of a cluster on one machine have different ports.
+    /// Returns true if the origin that a browser reports is this one. For `localhost` the port may
+    /// differ, because the servers of a cluster on one machine have different ports.
     pub(super) fn accepts(&self, reported: &str) -> bool {
         if self.host == "localhost" {
             Self::parse(reported)
@@ -67,7 +68,8 @@ impl fmt::Display for WebOrigin {
     }
 }
 
-/// Returns true if browsers read a host as an IPv4 address (WHATWG URL, "ends in a number checker").
+/// Returns true if browsers read a host as an IPv4 address (WHATWG URL, "ends in a number
+/// checker").
 fn ends_in_number(host: &str) -> bool {
     let label = host.rsplit('.').next().unwrap_or(host);
     match label.strip_prefix("0x") {

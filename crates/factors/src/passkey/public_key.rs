@@ -27,7 +27,8 @@ const Y: &Value = &Value::Integer(-3);
 const MODULUS: &Value = &Value::Integer(-1);
 const EXPONENT: &Value = &Value::Integer(-2);
 
-/// COSE algorithms that a registration offers, in order of preference. Some versions of Windows Hello have only RS256.
+/// COSE algorithms that a registration offers, in order of preference. Some versions of Windows
+/// Hello have only RS256.
 pub(super) const ALGORITHMS: [i128; 3] = [ES256, EDDSA, RS256];
 
 /// Public key of a passkey.
@@ -43,7 +44,8 @@ pub(super) enum PasskeyPublicKey {
 }
 
 impl PasskeyPublicKey {
-    /// Reads a COSE key (RFC 9052, section 7). Returns `None` if it is invalid or its algorithm is not offered.
+    /// Reads a COSE key (RFC 9052, section 7). Returns `None` if it is invalid or its algorithm is
+    /// not offered.
     pub(super) fn from_cose(key: &CborMap) -> Option<Self> {
         match (key.integer(ALGORITHM)?, key.integer(KEY_TYPE)?) {
             (ES256, KEY_TYPE_EC2) if key.integer(CURVE)? == CURVE_P256 => {
@@ -57,7 +59,8 @@ impl PasskeyPublicKey {
         }
     }
 
-    /// Returns an ES256 key if the point is on the curve. `ring` would check this only at the first login.
+    /// Returns an ES256 key if the point is on the curve. `ring` would check this only at the first
+    /// login.
     fn es256(x: &[u8; 32], y: &[u8]) -> Option<Self> {
         let point = [[4].as_slice(), x, y].concat();
         p256::PublicKey::from_sec1_bytes(&point).ok()?;
@@ -80,7 +83,8 @@ impl PasskeyPublicKey {
         is_valid.then_some(Self::Rs256 { modulus, exponent })
     }
 
-    /// Returns true if the private key signed the message. Signature formats are those of WebAuthn, section 6.5.5.
+    /// Returns true if the private key signed the message. Signature formats are those of WebAuthn,
+    /// section 6.5.5.
     pub(super) fn verifies(&self, message: &[u8], signature: &[u8]) -> bool {
         let result = match self {
             Self::Es256(point) => {

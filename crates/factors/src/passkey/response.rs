@@ -1,4 +1,5 @@
-//! Responses of the browser, in the JSON form of `PublicKeyCredential.toJSON()` (WebAuthn, section 5.1).
+//! Responses of the browser, in the JSON form of `PublicKeyCredential.toJSON()` (WebAuthn, section
+//! 5.1).
 
 use base64::{
     Engine as _, alphabet,
@@ -14,7 +15,8 @@ const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 const TRANSPORTS_MAX: usize = 8;
 const TRANSPORT_BYTES_MAX: usize = 32;
 
-/// Base64url with optional padding, for scripts and browser extensions that build the JSON themselves.
+/// Base64url with optional padding, for scripts and browser extensions that build the JSON
+/// themselves.
 const BASE64URL: GeneralPurpose = GeneralPurpose::new(
     &alphabet::URL_SAFE,
     NO_PAD.with_decode_padding_mode(DecodePaddingMode::Indifferent),
@@ -86,7 +88,8 @@ impl RegistrationResponse {
     }
 }
 
-/// Unknown transports are kept, because browsers add new ones. The limits bound the size of the stored record.
+/// Unknown transports are kept, because browsers add new ones. The limits bound the size of the
+/// stored record.
 pub(super) fn storable_transports(mut transports: Vec<String>) -> Vec<String> {
     transports.retain(|name| {
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-';

@@ -12,8 +12,8 @@ pub(super) enum PasskeyCeremonyKind {
     SecondFactorLogin,
 }
 
-/// Decoded form of [`PasskeyChallenge::state`](super::PasskeyChallenge::state). A server of another version may read
-/// it during an upgrade, so a new layout needs a new first byte.
+/// Decoded form of [`PasskeyChallenge::state`](super::PasskeyChallenge::state). A server of another
+/// version may read it during an upgrade, so a new layout needs a new first byte.
 pub(super) struct PasskeyCeremonyState {
     pub(super) ceremony: PasskeyCeremonyKind,
     pub(super) challenge: [u8; 32],

@@ -1,5 +1,5 @@
-//! The stored record of a passkey. Records are kept for years, so a new layout needs a new version byte, and every
-//! earlier layout must stay readable.
+//! The stored record of a passkey. Records are kept for years, so a new layout needs a new version
+//! byte, and every earlier layout must stay readable.
 //!
 //! A *field* is a length as a big-endian `u16`, followed by that many bytes.
 //!
@@ -14,8 +14,8 @@
 //! | field | ES256: uncompressed SEC 1 point. Ed25519: public key. RS256: big-endian modulus |
 //! | field | RS256 only: big-endian exponent |
 //!
-//! Version 2 is for imported passkeys. Its user handle is a field. The byte after it is 3, or 4 if the passkey is only a
-//! second factor: other servers do not export the backup eligibility.
+//! Version 2 is for imported passkeys. Its user handle is a field. The byte after it is 3, or 4 if
+//! the passkey is only a second factor: other servers do not export the backup eligibility.
 
 use super::{public_key::PasskeyPublicKey, read_array, read_field};
 

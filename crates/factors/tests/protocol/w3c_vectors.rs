@@ -1,4 +1,5 @@
-//! The test vectors of W3C Web Authentication Level 3. `w3c_vectors.json` names their source and licence.
+//! The test vectors of W3C Web Authentication Level 3. `w3c_vectors.json` names their source and
+//! licence.
 
 use quorid_factors::{PasskeyError, RegisteredPasskey};
 use serde_json::{Value, json};
@@ -111,7 +112,8 @@ fn other_algorithms_and_frames_do_not_register() {
 #[test]
 fn a_login_in_a_frame_is_refused() {
     for name in ["none-es256-crossOrigin", "none-es256-topOrigin"] {
-        // A registration without attestation has no signature, so the test can remove the frame from it.
+        // A registration without attestation has no signature, so the test can remove the frame
+        // from it.
         let vector = W3cTestVector::named(name);
         let registration = edit(&vector.registration(), "clientDataJSON", |bytes| {
             let mut data: Value = serde_json::from_slice(bytes).unwrap();
@@ -150,7 +152,8 @@ fn no_damage_to_a_registration_causes_a_panic() {
         for at in 0..vector.bytes("registration", "attestationObject").len() {
             let short = edit(&response, "attestationObject", |bytes| bytes.truncate(at));
             assert!(vector.register(&short).is_err(), "{name}, {at} bytes");
-            // In CBOR these begin a zero, a string and a map with 64-bit lengths, and an array without a length.
+            // In CBOR these begin a zero, a string and a map with 64-bit lengths, and an array
+            // without a length.
             for byte in [0x00, 0x5b, 0xbb, 0x9f] {
                 let _ = vector.register(&edit(&response, "attestationObject", |bytes| {
                     bytes[at] = byte

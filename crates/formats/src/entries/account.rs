@@ -74,9 +74,9 @@ impl<'s> LdifImportConverter<'s> {
         let all = said.values.iter();
         let all = all.map(|(name, values)| (name.as_str(), values.clone()));
         let mut attributes: Vec<_> = own.chain(all).collect();
-        // In LDIF accounts, `displayName` is read first, because only the first value becomes the full name. For the
-        // same reason `sAMAccountName` is read after `uid`, and `unixHomeDirectory` before
-        // `homeDirectory`.
+        // In LDIF accounts, `displayName` is read first, because only the first value becomes the
+        // full name. For the same reason `sAMAccountName` is read after `uid`, and
+        // `unixHomeDirectory` before `homeDirectory`.
         attributes.sort_by_key(|(name, _)| {
             let is_preferred = ["displayname", "unixhomedirectory"].contains(name);
             (!is_preferred, *name == "samaccountname")
@@ -168,8 +168,8 @@ impl<'s> LdifImportConverter<'s> {
             }
             ImportTarget::Dropped => self.passed_over.value(name),
             ImportTarget::Unknown => self.unknown(name),
-            // The LDAP attribute `cn` of a service account is ignored without a message, because the object class
-            // requires one.
+            // The LDAP attribute `cn` of a service account is ignored without a message, because
+            // the object class requires one.
             ImportTarget::OfAnotherKind if name != "cn" => {
                 self.passed_over.value(format!("{name} of services"));
             }
@@ -212,8 +212,8 @@ fn is_optional(field: &AccountField<'_>) -> bool {
 }
 
 impl<'s> AccountBuilder<'s> {
-    /// Adds values to an account field. Returns false if the field can have only one value and a different second value
-    /// was ignored.
+    /// Adds values to an account field. Returns false if the field can have only one value and a
+    /// different second value was ignored.
     fn put(&mut self, field: AccountField<'s>, texts: &[&str]) -> Result<bool, String> {
         let texts = texts.iter().filter(|text| !text.is_empty());
         let mut values = texts.map(|text| {
@@ -236,11 +236,12 @@ impl<'s> AccountBuilder<'s> {
         Ok(values.all(|value| there.is_some_and(|there| there.eq_ignore_ascii_case(&value))))
     }
 
-    /// Adds a value of the LDAP attribute `userPassword`: a clear-text password, or a hash with its scheme, such as
-    /// `{SSHA}`.
+    /// Adds a value of the LDAP attribute `userPassword`: a clear-text password, or a hash with its
+    /// scheme, such as `{SSHA}`.
     fn password(&mut self, text: &str) {
         let scheme = text.strip_prefix('{').and_then(|text| text.split_once('}'));
-        // In password hashes from `/etc/shadow`, these values mean that the account has no password.
+        // In password hashes from `/etc/shadow`, these values mean that the account has no
+        // password.
         let is_none = |hash: &str| ["", "x"].contains(&hash) || hash.starts_with(['*', '!']);
         match scheme {
             Some((scheme, hash)) if scheme.eq_ignore_ascii_case("crypt") && is_none(hash) => {}
@@ -254,8 +255,8 @@ impl<'s> AccountBuilder<'s> {
 
     fn lock(&mut self, name: &str, value: &str) {
         match (name, value.parse::<u64>()) {
-            // Administrators set the LDAP attribute `shadowExpire` to 0 or 1, the first days of 1970, to disable an
-            // account.
+            // Administrators set the LDAP attribute `shadowExpire` to 0 or 1, the first days of
+            // 1970, to disable an account.
             ("shadowexpire", Ok(0 | 1)) => self.disabled = true,
             ("shadowexpire", Ok(day)) => {
                 self.expires = Some(Time(day.saturating_mul(DAY_MS)).to_string());
@@ -270,8 +271,8 @@ impl<'s> AccountBuilder<'s> {
 
     fn finish(self) -> ParsedAccount {
         let mut line = self.line;
-        // LDIF exports of Quorid contain both Quorid's own attributes and the equivalent ones of other LDAP servers.
-        // Quorid's attributes take precedence.
+        // LDIF exports of Quorid contain both Quorid's own attributes and the equivalent ones of
+        // other LDAP servers. Quorid's attributes take precedence.
         if self.has_own_lock {
             return line;
         }

@@ -1,5 +1,5 @@
-//! The accounts of an LDIF file while they wait for the file's end, at which references can be resolved. They are
-//! compressed in blocks, and the caller decides where the blocks are stored.
+//! The accounts of an LDIF file while they wait for the file's end, at which references can be
+//! resolved. They are compressed in blocks, and the caller decides where the blocks are stored.
 
 use std::io;
 
@@ -16,8 +16,8 @@ const BLOCK_LINES: usize = 250;
 
 const OWN_DATA: &str = "a storage returns a block unchanged, and the same code encoded it";
 
-/// Storage for the accounts of an LDIF import, in numbered blocks. The blocks contain passwords, so they must not reach
-/// a disk unencrypted.
+/// Storage for the accounts of an LDIF import, in numbered blocks. The blocks contain passwords, so
+/// they must not reach a disk unencrypted.
 pub trait ImportBlockStorage: Send {
     /// Stores a block under the next number. The first number is 0.
     fn append(&mut self, block: Vec<u8>);
@@ -99,7 +99,8 @@ impl CompressedImportLines {
     }
 }
 
-/// An import line with types that `serde` knows: its number, its end in bytes, and its account or its error.
+/// An import line with types that `serde` knows: its number, its end in bytes, and its account or
+/// its error.
 #[derive(Serialize, Deserialize)]
 struct EncodedLine(u64, u64, Result<EncodedAccount, (String, String, String)>);
 

@@ -1,7 +1,7 @@
 //! Index of the accounts and groups of an LDIF file by name and by DN.
 //!
-//! The index grows with the file. Most LDAP servers name an account `uid=LOGIN_NAME,UNIT`, so for such an account it
-//! keeps only a digest of the name and the number of the unit.
+//! The index grows with the file. Most LDAP servers name an account `uid=LOGIN_NAME,UNIT`, so for
+//! such an account it keeps only a digest of the name and the number of the unit.
 
 use std::collections::HashMap;
 
@@ -20,8 +20,8 @@ pub(super) enum ObjectNamedByDn {
 /// The accounts and groups of an LDIF file, by name and by DN.
 #[derive(Default)]
 pub(super) struct LdifDnIndex {
-    /// The entry that has each name, as an index into `dns`. Entries in different units may have the same name, but
-    /// they are different people or groups.
+    /// The entry that has each name, as an index into `dns`. Entries in different units may have
+    /// the same name, but they are different people or groups.
     owners: HashMap<NameDigest, u32>,
     dns: Vec<StoredDn>,
     /// Index into `dns` for each unit that has accounts with the usual DN.
@@ -32,14 +32,16 @@ pub(super) struct LdifDnIndex {
 
 /// The DN of an entry, or the part of it that follows the name.
 enum StoredDn {
-    /// DN of the parent entry, such as `ou=people,dc=org`, of accounts whose DN is `uid=LOGIN_NAME,PARENT`.
+    /// DN of the parent entry, such as `ou=people,dc=org`, of accounts whose DN is
+    /// `uid=LOGIN_NAME,PARENT`.
     Unit(Box<str>),
     /// DN of a group, or of an account without the usual DN.
     Entry(Box<str>),
 }
 
 impl LdifDnIndex {
-    /// Records the name of an entry's account or group. Fails if an earlier entry with another DN has the name.
+    /// Records the name of an entry's account or group. Fails if an earlier entry with another DN
+    /// has the name.
     pub(super) fn claim(&mut self, dn: &str, named: ObjectNamedByDn) -> Result<(), String> {
         let unit = if named_by_uid(dn).as_ref() == Some(&named) {
             dn.strip_prefix(&named.usual_rdn())
@@ -79,8 +81,8 @@ impl LdifDnIndex {
         }
     }
 
-    /// Returns the account or group to which a DN in an LDIF file refers. The DN of an account can contain the username,
-    /// so the account need not be in the file.
+    /// Returns the account or group to which a DN in an LDIF file refers. The DN of an account can
+    /// contain the username, so the account need not be in the file.
     pub(super) fn resolve(&self, dn: &str) -> Option<ObjectNamedByDn> {
         let normal = compared(dn);
         if let Some(named) = self.by_dn.get(&digest(&normal)) {
@@ -95,7 +97,8 @@ impl LdifDnIndex {
         }
     }
 
-    /// DN of the first LDIF entry with this username or group name. `None` if no entry has the name.
+    /// DN of the first LDIF entry with this username or group name. `None` if no entry has the
+    /// name.
     fn dn_of(&self, named: &ObjectNamedByDn) -> Option<String> {
         let stored = *self.owners.get(&named.key())?;
         Some(match &self.dns[stored as usize] {
@@ -137,7 +140,8 @@ fn compared(dn: &str) -> String {
         .to_lowercase()
 }
 
-/// The first half of the SHA-256 of a name or a DN. As a key it takes much less memory than the text.
+/// The first half of the SHA-256 of a name or a DN. As a key it takes much less memory than the
+/// text.
 pub(super) type NameDigest = [u8; 16];
 
 pub(super) fn digest(text: &str) -> NameDigest {

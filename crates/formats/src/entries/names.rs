@@ -120,7 +120,8 @@ pub(super) enum ImportTarget<'s> {
     Unknown,
 }
 
-/// Mapping from LDAP attribute names to account fields, with the import options `--map` and `--ignore`.
+/// Mapping from LDAP attribute names to account fields, with the import options `--map` and
+/// `--ignore`.
 pub(super) struct AttributeMapping<'s> {
     pub(super) schema: &'s Schema,
     pub(super) origin: Origin,
@@ -166,7 +167,8 @@ impl<'s> AttributeMapping<'s> {
         match name {
             "useraccountcontrol" => ImportTarget::Fields(vec![AccountField::UserAccountControl]),
             "accountexpires" => ImportTarget::Fields(vec![AccountField::AccountExpires]),
-            // An attribute of the site comes before the meaning that its name has in Active Directory.
+            // An attribute of the site comes before the meaning that its name has in Active
+            // Directory.
             "samaccountname" | "userprincipalname" | "department"
                 if self.attribute(name, kind).is_ok() =>
             {
@@ -199,7 +201,8 @@ impl<'s> AttributeMapping<'s> {
             Ok(row) if row.is_read_only() => ImportTarget::ReadOnly,
             Ok(row) => {
                 let field = AccountField::Attribute(row);
-                // If the import option `--map` names another source for an attribute of one value, only that is read.
+                // If the import option `--map` names another source for an attribute of one value,
+                // only that is read.
                 if field.has_one_column() && self.columns.maps_to(field) {
                     ImportTarget::Nothing
                 } else {
@@ -210,8 +213,8 @@ impl<'s> AttributeMapping<'s> {
         }
     }
 
-    /// Whether the import knows the LDAP attribute for accounts, by its name or by `--map`. It is then no error in a
-    /// group either.
+    /// Whether the import knows the LDAP attribute for accounts, by its name or by `--map`. It is
+    /// then no error in a group either.
     pub(super) fn is_of_accounts(&self, name: &str) -> bool {
         self.meaning(name, ObjectKind::User) != ImportTarget::Unknown
     }
@@ -220,13 +223,15 @@ impl<'s> AttributeMapping<'s> {
         self.columns.ignores_unknown(name)
     }
 
-    /// Whether the import ignores the LDAP attribute, because of the option `--ignore` or because servers maintain it.
+    /// Whether the import ignores the LDAP attribute, because of the option `--ignore` or because
+    /// servers maintain it.
     pub(super) fn is_ignored(&self, name: &str) -> bool {
         self.columns.ignores(name)
             || OF_SERVERS.contains(&name) && self.schema.by_ldap_name(name).next().is_none()
     }
 
-    /// Returns the attribute of Quorid's schema with this LDAP name. The error is `OfAnotherKind` or `Unknown`.
+    /// Returns the attribute of Quorid's schema with this LDAP name. The error is `OfAnotherKind`
+    /// or `Unknown`.
     pub(super) fn attribute(
         &self,
         name: &str,
@@ -241,8 +246,8 @@ impl<'s> AttributeMapping<'s> {
     }
 }
 
-/// Converts an LDAP attribute value to Quorid's format. Invalid values are returned unchanged, and the server refuses
-/// them.
+/// Converts an LDAP attribute value to Quorid's format. Invalid values are returned unchanged, and
+/// the server refuses them.
 pub(super) fn value(row: &SchemaAttribute, text: &str) -> String {
     let time = match LdapValueFormat::for_syntax(row.syntax) {
         LdapValueFormat::Time => parse_time(text),

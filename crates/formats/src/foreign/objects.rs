@@ -23,8 +23,8 @@ pub(crate) fn is_realm(ahead: &[u8]) -> bool {
     text.contains("\"realm\"") && text.contains("\"accessTokenLifespan\"")
 }
 
-/// Gives the object of another server the usual keys, unless the options name them. Returns the beginning of a message
-/// about unknown keys.
+/// Gives the object of another server the usual keys, unless the options name them. Returns the
+/// beginning of a message about unknown keys.
 pub(crate) fn rewrite(
     JsonObjectMembers(members): &mut JsonObjectMembers,
     columns: &ImportColumnRules<'_>,
@@ -146,7 +146,8 @@ fn from_okta(user: &mut Map<String, Value>, _: &mut ParsedAccount) -> Vec<(Strin
     ]
 }
 
-/// Takes only the password. A user with a second factor gets none, because it would then work alone.
+/// Takes only the password. A user with a second factor gets none, because it would then work
+/// alone.
 fn from_keycloak(
     members: &mut Vec<(String, Value)>,
     columns: &ImportColumnRules<'_>,

@@ -1,4 +1,5 @@
-//! Clients of a realm. Each becomes a service account, which is an app once it has an exact redirect URI.
+//! Clients of a realm. Each becomes a service account, which is an app once it has an exact
+//! redirect URI.
 
 mod addresses;
 mod mappers;
@@ -50,7 +51,8 @@ pub struct Client {
     pub is_disabled: bool,
     /// The restrictions that are not translated. Each new one disables it.
     pub restrictions: Vec<String>,
-    /// A digest of the flows and policies behind the restrictions. If it changes, they count as new.
+    /// A digest of the flows and policies behind the restrictions. If it changes, they count as
+    /// new.
     pub rules: String,
     /// Whether users log in to it.
     pub has_logins: bool,
@@ -255,7 +257,8 @@ impl Client {
             && record.values(REDIRECT_PATTERN).is_empty()
             && self.is_machine
         {
-            // Nobody can log in, so the flow must not close the service account. An admin's redirect URI opens no login.
+            // Nobody can log in, so the flow must not close the service account. An admin's
+            // redirect URI opens no login.
             let logins = [
                 Flow::AuthorizationCode,
                 Flow::DeviceCode,

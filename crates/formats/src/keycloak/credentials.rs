@@ -20,7 +20,8 @@ pub enum Password {
     Clear(String),
 }
 
-/// One credential. Since Keycloak 8, its data is JSON within the texts `secretData` and `credentialData`.
+/// One credential. Since Keycloak 8, its data is JSON within the texts `secretData` and
+/// `credentialData`.
 #[derive(Deserialize)]
 #[serde(from = "Map<String, Value>")]
 pub(super) struct Credential(Map<String, Value>);
@@ -95,7 +96,8 @@ impl Credential {
                     "pbkdf2-sha512" => ("sha512", 64),
                     _ => return Err(format!("its algorithm `{name}` is not supported")),
                 };
-                // Keycloak has derived 64 bytes with every function. Each further block repeats the work, and proves nothing more.
+                // Keycloak has derived 64 bytes with every function. Each further block repeats the
+                // work, and proves nothing more.
                 hash.truncate(bytes);
                 format!("$pbkdf2-{function}$i={rounds},l={}", hash.len())
             }

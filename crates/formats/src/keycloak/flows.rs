@@ -161,7 +161,8 @@ pub(super) fn demand(realm: &Realm, client: &realm::Client) -> Demand {
     }
 }
 
-/// The level of authentication that a client asks for by itself. A name without a level counts as the highest.
+/// The level of authentication that a client asks for by itself. A name without a level counts as
+/// the highest.
 fn level(realm: &Realm, client: &realm::Client) -> u64 {
     let maps = level_maps(realm, client);
     let names = ["minimum.acr.value", "default.acr.values"].map(|key| client.attribute(key));
@@ -193,7 +194,8 @@ fn level_maps(realm: &Realm, client: &realm::Client) -> [Value; 2] {
     maps.map(|map| serde_json::from_str(map).unwrap_or_default())
 }
 
-/// Collects the steps of a flow, and of those within it. Fails with a flow that is missing or occurs again.
+/// Collects the steps of a flow, and of those within it. Fails with a flow that is missing or
+/// occurs again.
 fn flatten<'a>(realm: &'a Realm, flow: &'a Value, all: &mut Vec<&'a Value>) -> Result<(), &'a str> {
     for step in steps(flow) {
         let alias = step["flowAlias"].as_str();
@@ -284,7 +286,8 @@ impl Login<'_> {
             Some(flow) => self.passes(flow),
             None => {
                 let name = authenticator(step);
-                // An unknown step closes the app. Here it must not hide what the other steps demand.
+                // An unknown step closes the app. Here it must not hide what the other steps
+                // demand.
                 self.proof.passes(name) || !is_known(name) && step["requirement"] == "REQUIRED"
             }
         }

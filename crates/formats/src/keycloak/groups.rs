@@ -1,4 +1,5 @@
-//! Groups and roles of a realm. A role becomes a group with that `shared_role`, and whoever has the role becomes a member.
+//! Groups and roles of a realm. A role becomes a group with that `shared_role`, and whoever has the
+//! role becomes a member.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -282,7 +283,8 @@ fn collect_roles(groups: &[realm::Group], roles: &mut Vec<Role>) {
     }
 }
 
-/// The clients that see a role in their claim `roles`, as far as a value of `grants` can have its name.
+/// The clients that see a role in their claim `roles`, as far as a value of `grants` can have its
+/// name.
 fn grants(role: &Role, roles: &Roles<'_>, clients: &[Client]) -> Vec<(usize, String)> {
     let learns = |client: &Client| {
         let id = &client.record.source_name;

@@ -4,7 +4,8 @@
 
 use serde_json::{Map, Value};
 
-/// Members of a realm that are translated, that are reported where they matter, or that decide nobody's access.
+/// Members of a realm that are translated, that are reported where they matter, or that decide
+/// nobody's access.
 pub(super) const REALM: &str = "id displayName displayNameHtml keycloakVersion enabled notBefore sslRequired attributes \
     accessTokenLifespan accessTokenLifespanForImplicitFlow accessCodeLifespan* actionTokenGeneratedBy* ssoSession* \
     offlineSession* clientSession* clientOfflineSession* oauth2Device* refreshTokenMaxReuse defaultSignatureAlgorithm \
@@ -76,7 +77,8 @@ pub(super) const CLIENT_LOSSES: [(&str, &str); 3] = [
     ("authorizationServicesEnabled", "its authorization services"),
 ];
 
-/// The same as [`REALM`] for the `attributes` of a client. Old versions write those of SAML into every client.
+/// The same as [`REALM`] for the `attributes` of a client. Old versions write those of SAML into
+/// every client.
 pub(super) const CLIENT_ATTRIBUTES: &str = "pkce.code.challenge.method require.pushed.authorization.requests \
     dpop.bound.access.tokens minimum.acr.value default.acr.values acr.loa.map use.refresh.tokens access.token.lifespan \
     client.session.* client.offline.session.* client.secret.* oauth2.device.* post.logout.redirect.uris \

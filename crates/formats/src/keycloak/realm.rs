@@ -1,4 +1,5 @@
-//! The parts of Keycloak's JSON that a migration reads. They have no `Debug`, because they hold secrets.
+//! The parts of Keycloak's JSON that a migration reads. They have no `Debug`, because they hold
+//! secrets.
 
 use std::collections::BTreeMap;
 
@@ -58,7 +59,8 @@ impl Realm {
         self.rest.is_empty() && self.clients.is_empty() && self.groups.is_empty()
     }
 
-    /// The RP ID of security keys or of passkeys; `None` if it was the host of Keycloak, which the export lacks.
+    /// The RP ID of security keys or of passkeys; `None` if it was the host of Keycloak, which the
+    /// export lacks.
     pub fn relying_party(&self, is_passwordless: bool) -> Option<&str> {
         let key = if is_passwordless {
             "webAuthnPolicyPasswordlessRpId"
@@ -81,7 +83,8 @@ impl Realm {
         matches!((numbers.next(), numbers.next()), (Some(Ok(major)), Some(Ok(minor))) if (major, minor) < (4, 6))
     }
 
-    /// The id of a record. One without an id, as in files that were written by hand, is known by its kind and name.
+    /// The id of a record. One without an id, as in files that were written by hand, is known by
+    /// its kind and name.
     pub(super) fn source_id(&self, id: Option<&str>, kind: &str, name: &str) -> String {
         match id.filter(|id| {
             (1..=128).contains(&id.len()) && id.bytes().all(|byte| byte.is_ascii_graphic())
@@ -112,7 +115,8 @@ pub(super) fn text<'a>(map: &'a Map<String, Value>, key: &str) -> &'a str {
     map.get(key).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// Whether a text only stands for a secret: asterisks, or a variable that Keycloak replaces when it imports the file.
+/// Whether a text only stands for a secret: asterisks, or a variable that Keycloak replaces when it
+/// imports the file.
 pub(super) fn is_placeholder(secret: &str) -> bool {
     secret == "**********" || secret.starts_with("${") && secret.ends_with('}')
 }
@@ -216,7 +220,8 @@ impl Client {
         }
     }
 
-    /// An attribute as Keycloak reads it, which turns numbers and booleans into texts. Empty if it is absent.
+    /// An attribute as Keycloak reads it, which turns numbers and booleans into texts. Empty if it
+    /// is absent.
     pub(super) fn attribute(&self, key: &str) -> String {
         match self.attributes.get(key) {
             Some(Value::String(text)) => text.trim().to_owned(),

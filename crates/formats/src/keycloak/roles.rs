@@ -18,7 +18,8 @@ pub(super) struct Roles<'a> {
     realm: &'a Realm,
     /// Each role, with its definition unless only a user names it.
     all: BTreeMap<Role, Option<&'a realm::Role>>,
-    /// Keycloak's own roles that every user has. They need no group, which would cost a membership for each user.
+    /// Keycloak's own roles that every user has. They need no group, which would cost a membership
+    /// for each user.
     pub(super) common: BTreeSet<Role>,
 }
 
@@ -114,7 +115,8 @@ impl<'a> Roles<'a> {
         }
     }
 
-    /// The expanded roles of the scope mappings whose member `key`, `client` or `clientScope`, has this name.
+    /// The expanded roles of the scope mappings whose member `key`, `client` or `clientScope`, has
+    /// this name.
     pub(super) fn mapped_to(&self, key: &str, name: &str) -> BTreeSet<Role> {
         let of_realm = [(None, self.realm.rest.get("scopeMappings"))];
         let owners = self

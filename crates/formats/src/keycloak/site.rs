@@ -27,7 +27,8 @@ pub struct Site {
     pub providers: Vec<Provider>,
     /// A sentence for each part of the realm itself that is left out.
     pub notes: Vec<String>,
-    /// The attributes of users that claims need, each with the name of the attribute that is added for it.
+    /// The attributes of users that claims need, each with the name of the attribute that is added
+    /// for it.
     pub claimed_attributes: BTreeMap<String, String>,
     /// Longest time of a session without a request, and longest time in all, in seconds.
     pub session_limits_s: [Option<u64>; 2],
@@ -154,7 +155,8 @@ impl Site {
         &self.groups.all
     }
 
-    /// Index of the group of those who have lost their second factors. They add one at their next login.
+    /// Index of the group of those who have lost their second factors. They add one at their next
+    /// login.
     #[must_use]
     pub fn factor_group(&self) -> usize {
         self.groups.all.len() - 1

@@ -46,7 +46,8 @@ pub struct UserRules {
     pub trusts_addresses: bool,
     /// The hosts of security keys and of passkeys without a password, unless they are the issuer's.
     pub other_passkey_hosts: [Option<String>; 2],
-    /// The attributes of users that claims need, with their names here. A dry run lacks those that it would add.
+    /// The attributes of users that claims need, with their names here. A dry run lacks those that
+    /// it would add.
     pub claimed_attributes: BTreeMap<String, String>,
     /// Names of the providers that exist here, by their aliases.
     pub providers: BTreeMap<String, String>,
@@ -185,7 +186,8 @@ impl UserRules {
                 .map(str::to_owned)
                 .collect();
             let mut fields = self.columns.mapped(name);
-            // Users edit their attributes in Keycloak, so only `--map` lets one decide anything here.
+            // Users edit their attributes in Keycloak, so only `--map` lets one decide anything
+            // here.
             let row = schema
                 .by_name(if name == "phoneNumber" { "phone" } else { name })
                 .ok();
@@ -334,7 +336,8 @@ fn put_claimed(name: &str, texts: Vec<String>, account: &mut ParsedAccount) {
         }));
 }
 
-/// The given and the family name, without the characters that join emojis. It is the username if they are no full name.
+/// The given and the family name, without the characters that join emojis. It is the username if
+/// they are no full name.
 fn full_name(account: &mut ParsedAccount) -> String {
     let stated = account.new_full_name();
     let plain = stated.replace(['\u{200d}', '\u{fe0f}'], "");
@@ -381,9 +384,10 @@ impl TranslatedUser {
         self.account.left_out.push(message);
     }
 
-    /// Value of `migrated_state`: short digests of the names and attributes, of `enabled`, of the password, and of the
-    /// other credentials. A password in clear text is not in it, because the digest would help to guess it. A fifth part has a
-    /// letter for each of the names and the address that the user lacks.
+    /// Value of `migrated_state`: short digests of the names and attributes, of `enabled`, of the
+    /// password, and of the other credentials. A password in clear text is not in it, because the
+    /// digest would help to guess it. A fifth part has a letter for each of the names and the
+    /// address that the user lacks.
     pub fn state(&self) -> String {
         let (account, credentials) = (&self.account, &self.credentials);
         let mut passkeys: Vec<_> = credentials
@@ -421,8 +425,9 @@ impl TranslatedUser {
             .to_owned()
     }
 
-    /// The line that creates the account, or that brings an existing one up to date. `stored` is that one's
-    /// `migrated_state`. A part that has not changed in Keycloak stays as it is, also if it was changed here.
+    /// The line that creates the account, or that brings an existing one up to date. `stored` is
+    /// that one's `migrated_state`. A part that has not changed in Keycloak stays as it is, also if
+    /// it was changed here.
     pub fn into_line(self, rules: &UserRules, stored: Option<&str>) -> ParsedAccount {
         let state = self.state();
         let (mut line, mut credentials) = (self.account, self.credentials);

@@ -14,8 +14,8 @@ const SECOND_NAMES: [(&str, &str); 8] = [
     ("userid", "uid"),
 ];
 
-/// Returns the usual name of an LDAP attribute that is given by a second name or by its OID, or with options such as
-/// `;binary`. Other names keep their spelling.
+/// Returns the usual name of an LDAP attribute that is given by a second name or by its OID, or
+/// with options such as `;binary`. Other names keep their spelling.
 pub fn usual_attribute_name(name: &str) -> &str {
     static BY_OID: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
         ATTRIBUTES

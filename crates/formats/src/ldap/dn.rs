@@ -24,7 +24,8 @@ pub enum InvalidDistinguishedName {
     /// An escape sequence after `\` in the DN is invalid.
     #[error("after `\\` there must be a special character or two hexadecimal digits")]
     Escape,
-    /// A component of the DN has several values. The DNs of this server's entries have only one in each component.
+    /// A component of the DN has several values. The DNs of this server's entries have only one in
+    /// each component.
     #[error("one of its components has multiple values, joined by `+`")]
     SeveralValues,
 }
@@ -59,8 +60,8 @@ impl Dn {
         Self(self.0.iter().skip(1).cloned().collect())
     }
 
-    /// Components of this DN that are below the DN `base`. Empty if the two DNs are equal, and `None` if this DN is not
-    /// below `base`.
+    /// Components of this DN that are below the DN `base`. Empty if the two DNs are equal, and
+    /// `None` if this DN is not below `base`.
     pub fn below(&self, base: &Self) -> Option<&[RelativeDistinguishedName]> {
         let (below, end) = self
             .0
@@ -98,13 +99,13 @@ pub fn same_dn(a: &str, b: &str) -> bool {
     }
 }
 
-/// Parses the attribute value at the beginning of `text`, which is a part of a DN. Also returns the text after the next
-/// comma, if there is one.
+/// Parses the attribute value at the beginning of `text`, which is a part of a DN. Also returns the
+/// text after the next comma, if there is one.
 fn value(text: &str) -> Result<(String, Option<&str>), InvalidDistinguishedName> {
     let text = text.trim_start();
     let mut value = Vec::new();
-    // Length of the decoded value in the DN without trailing spaces. Such spaces belong to the value only if they are
-    // escaped.
+    // Length of the decoded value in the DN without trailing spaces. Such spaces belong to the
+    // value only if they are escaped.
     let mut end = 0;
     let mut characters = text.char_indices();
     let mut rest = None;
@@ -193,8 +194,8 @@ impl fmt::Display for EscapedDnValue<'_> {
             if at_an_end || "\"+,;<>\\".contains(c) {
                 f.write_char('\\')?;
             }
-            // Control characters, and white space other than the plain space, are escaped too, because some LDAP
-            // programs trim them.
+            // Control characters, and white space other than the plain space, are escaped too,
+            // because some LDAP programs trim them.
             if c != ' ' && (c.is_control() || c.is_whitespace()) {
                 for byte in c.encode_utf8(&mut [0; 4]).bytes() {
                     write!(f, "\\{byte:02x}")?;

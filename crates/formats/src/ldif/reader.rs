@@ -9,8 +9,8 @@ use crate::{
     encoding::UNDECODABLE, ldap::LOCKED_FOR_GOOD, may_limit_logins, text::CARRIAGE_RETURNS,
 };
 
-/// Maximum length in bytes of an LDIF line with its continuation lines. The limit is high because entries may contain
-/// pictures.
+/// Maximum length in bytes of an LDIF line with its continuation lines. The limit is high because
+/// entries may contain pictures.
 const LINE_BYTES_MAX: usize = 16 << 20;
 
 /// Record of an LDIF file: the lines between two empty lines.
@@ -46,7 +46,8 @@ pub struct LdifReader<R> {
     input: R,
     /// Number of lines of the LDIF file that were read.
     line: u64,
-    /// Line that was read too early, with its number: an empty one after a folded line, or the first of the next record.
+    /// Line that was read too early, with its number: an empty one after a folded line, or the
+    /// first of the next record.
     ahead: Option<(u64, Vec<u8>)>,
     unterminated: Option<u64>,
 }
@@ -67,7 +68,8 @@ impl<R: BufRead> LdifReader<R> {
         &self.input
     }
 
-    /// Number of the last line, if it was read, has text, and no line end. Its value may be cut off.
+    /// Number of the last line, if it was read, has text, and no line end. Its value may be cut
+    /// off.
     pub fn unterminated(&self) -> Option<u64> {
         self.unterminated
     }
@@ -93,7 +95,8 @@ impl<R: BufRead> LdifReader<R> {
                     None => record = Some(PartialLdifRecord::new(number, &line)),
                 },
                 end => match record.take() {
-                    // The program `ldapsearch` ends its output with the search result, which is not an LDIF entry.
+                    // The program `ldapsearch` ends its output with the search result, which is not
+                    // an LDIF entry.
                     Some(record) if record.is_result => {}
                     Some(record) => return Ok(Some(record.finish())),
                     None if end.is_none() => return Ok(None),
@@ -103,11 +106,12 @@ impl<R: BufRead> LdifReader<R> {
         }
     }
 
-    /// Returns the next line of the LDIF file, joined with its continuation lines. `None` at the end of the file.
+    /// Returns the next line of the LDIF file, joined with its continuation lines. `None` at the
+    /// end of the file.
     fn next_line(&mut self) -> Result<Option<Vec<u8>>, LdifReadError> {
         let mut line = Vec::new();
-        // Editors leave white space in lines that look empty. Such a line is skipped, because a record also ends where
-        // the next `dn:` begins.
+        // Editors leave white space in lines that look empty. Such a line is skipped, because a
+        // record also ends where the next `dn:` begins.
         while line.trim_ascii().is_empty() {
             line.clear();
             if !self.read_on(&mut line)? {
@@ -136,7 +140,8 @@ impl<R: BufRead> LdifReader<R> {
         Ok(Some(line))
     }
 
-    /// Appends the rest of the current LDIF line to `line`, without the line end. Returns false at the end of the file.
+    /// Appends the rest of the current LDIF line to `line`, without the line end. Returns false at
+    /// the end of the file.
     fn read_on(&mut self, line: &mut Vec<u8>) -> Result<bool, LdifReadError> {
         let number = self.line + 1;
         let before = line.len();
@@ -166,7 +171,8 @@ impl<R: BufRead> LdifReader<R> {
         Ok(true)
     }
 
-    /// Whether the next line of the LDIF file begins with a space and so continues the current line.
+    /// Whether the next line of the LDIF file begins with a space and so continues the current
+    /// line.
     fn is_continued(&mut self) -> Result<bool, LdifReadError> {
         loop {
             match self.input.fill_buf() {
@@ -192,7 +198,8 @@ fn is_incomplete(line: &[u8]) -> bool {
     let Ok((name, value)) = attribute(line) else {
         return true;
     };
-    // `nsAccountLock: tr` would not disable the account. A lone `0` is a whole value of other attributes.
+    // `nsAccountLock: tr` would not disable the account. A lone `0` is a whole value of other
+    // attributes.
     let is_part_of = |whole: &&str| {
         let part = whole.as_bytes().get(..value.len());
         value.len() < whole.len() && part.is_some_and(|part| part.eq_ignore_ascii_case(&value))
@@ -210,7 +217,8 @@ fn says_nothing(line: &[u8]) -> bool {
     line.starts_with(b"#") || begins(line, "version:").is_some()
 }
 
-/// Returns the rest of an LDIF line after a prefix, ignoring case. `None` if the line does not begin with the prefix.
+/// Returns the rest of an LDIF line after a prefix, ignoring case. `None` if the line does not
+/// begin with the prefix.
 fn begins<'l>(line: &'l [u8], begin: &str) -> Option<&'l [u8]> {
     let (first, rest) = line.split_at_checked(begin.len())?;
     first.eq_ignore_ascii_case(begin.as_bytes()).then_some(rest)
@@ -338,7 +346,8 @@ fn attribute(line: &[u8]) -> Result<(String, Vec<u8>), String> {
             .map_err(|_| format!("the value of {name} is not valid base64"))?,
         Some(_) | None => {
             let spaces = rest.iter().take_while(|byte| **byte == b' ').count();
-            // A value that really ends with a space is written in base64 (RFC 2849, note 8). A password keeps it anyway.
+            // A value that really ends with a space is written in base64 (RFC 2849, note 8). A
+            // password keeps it anyway.
             if name.eq_ignore_ascii_case("userPassword") || rest.ends_with(b"\\ ") {
                 rest[spaces..].to_vec()
             } else {
@@ -355,8 +364,8 @@ mod tests {
 
     type LdifRecordContent = (u64, Result<LdifEntry, String>);
 
-    /// Reads an LDIF text. Returns the line number and content of each record, and the error that ended the reading, if
-    /// any.
+    /// Reads an LDIF text. Returns the line number and content of each record, and the error that
+    /// ended the reading, if any.
     fn read(text: &[u8]) -> (Vec<LdifRecordContent>, Option<String>) {
         let mut reader = LdifReader::new(text);
         let mut records = Vec::new();

@@ -12,8 +12,8 @@ const LINE_BYTES: usize = 76;
 pub struct LdifWriter(String);
 
 impl LdifWriter {
-    /// Starts an LDIF file with comments that explain the prefixes `HAS` and `LACKS`. The line `version: 1` is left
-    /// out, because OpenLDAP's `slapadd` refuses it.
+    /// Starts an LDIF file with comments that explain the prefixes `HAS` and `LACKS`. The line
+    /// `version: 1` is left out, because OpenLDAP's `slapadd` refuses it.
     pub fn file() -> Self {
         Self(
             "# Other servers pass comments over. `quorid import` reads two kinds of them:\n\
@@ -44,13 +44,14 @@ impl LdifWriter {
         self.0.push('\n');
     }
 
-    /// Writes an attribute that other LDAP servers do not know, as a comment that `quorid import` reads.
+    /// Writes an attribute that other LDAP servers do not know, as a comment that `quorid import`
+    /// reads.
     pub fn own(&mut self, name: &str, value: &str) {
         self.0 += &format!("{HAS}{}\n", line(name, value));
     }
 
-    /// Writes an LDIF attribute that other LDAP servers require and the entry lacks. A comment makes `quorid import`
-    /// ignore the attribute.
+    /// Writes an LDIF attribute that other LDAP servers require and the entry lacks. A comment
+    /// makes `quorid import` ignore the attribute.
     pub fn filled_in(&mut self, name: &str, value: &str) {
         self.attribute(name, value);
         self.0 += &format!("{LACKS}{name}\n");
@@ -67,8 +68,8 @@ impl LdifWriter {
     }
 }
 
-/// Formats an LDIF line with the name and value of an attribute. Values that are not plain ASCII are encoded as base64,
-/// so that the line can be folded at any byte.
+/// Formats an LDIF line with the name and value of an attribute. Values that are not plain ASCII
+/// are encoded as base64, so that the line can be folded at any byte.
 fn line(name: &str, value: &str) -> String {
     let is_safe = value
         .bytes()

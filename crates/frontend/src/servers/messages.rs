@@ -1,4 +1,5 @@
-//! Status of a server and members of the cluster as messages of the API, in which servers also report to each other.
+//! Status of a server and members of the cluster as messages of the API, in which servers also
+//! report to each other.
 
 use std::sync::Arc;
 
@@ -20,8 +21,8 @@ impl Frontend {
             .servers
             .iter()
             .find(|server| server.id == cluster.this);
-        // A server that waits to be added to the Raft cluster is not a member yet and has no id, so only its name is
-        // known.
+        // A server that waits to be added to the Raft cluster is not a member yet and has no id, so
+        // only its name is known.
         let server = own.map_or_else(
             || Server {
                 id: cluster.this,
@@ -31,8 +32,8 @@ impl Frontend {
             server,
         );
         let (digest, row_sum, applied_index) = match report.digest {
-            // The status has the Raft index at which the digest of the server's state was computed, because the server
-            // may have applied more commands since.
+            // The status has the Raft index at which the digest of the server's state was computed,
+            // because the server may have applied more commands since.
             Some(ServerStateChecksums {
                 digest,
                 row_sum,

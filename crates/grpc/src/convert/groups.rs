@@ -53,8 +53,8 @@ pub(crate) fn group_change(
     })
 }
 
-/// Converts a gRPC request to add and remove group members. Fails if the request has no members, or the same object in
-/// both lists.
+/// Converts a gRPC request to add and remove group members. Fails if the request has no members, or
+/// the same object in both lists.
 pub(crate) fn members(add: &[String], remove: &[String]) -> Result<GroupMemberEdits, RequestError> {
     if add.is_empty() && remove.is_empty() {
         return Err(RequestError::FieldMask(

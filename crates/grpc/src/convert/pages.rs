@@ -23,7 +23,8 @@ pub(crate) fn page_size(asked: i32) -> Result<usize, RequestError> {
 
 /// Format of the page tokens of one list, whose positions have the type `Cursor`.
 pub(crate) struct PageTokenFormat<Cursor> {
-    /// First byte of the list's tokens. A token for another list is refused. A new token format needs a new value.
+    /// First byte of the list's tokens. A token for another list is refused. A new token format
+    /// needs a new value.
     list: u8,
     encode: fn(&Cursor) -> Vec<u8>,
     decode: fn(&[u8]) -> Option<Cursor>,
@@ -136,10 +137,11 @@ pub(crate) const LOGINS: PageTokenFormat<Time> = PageTokenFormat {
 };
 
 impl<Cursor> PageTokenFormat<Cursor> {
-    /// Creates the token for the page after the position `next`; an empty text if there is no such page.
+    /// Creates the token for the page after the position `next`; an empty text if there is no such
+    /// page.
     ///
-    /// A token is base64url without padding: number of the list (1 byte), position in the list, CRC-32 of both (4
-    /// bytes, big-endian).
+    /// A token is base64url without padding: number of the list (1 byte), position in the list,
+    /// CRC-32 of both (4 bytes, big-endian).
     pub(crate) fn token(&self, next: Option<Cursor>) -> String {
         let Some(next) = next else {
             return String::new();

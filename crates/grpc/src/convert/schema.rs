@@ -12,7 +12,8 @@ use super::{RequestError, shown};
 const ACCOUNT: &str = "account";
 const GROUP: &str = "group";
 
-/// Converts the definition of a new attribute. By default, everyone may read the attribute and managers may change it.
+/// Converts the definition of a new attribute. By default, everyone may read the attribute and
+/// managers may change it.
 pub(crate) fn definition(asked: AttributeDefinition) -> Result<Definition, RequestError> {
     let has = |word: &str| asked.kinds.iter().any(|kind| kind == word);
     let other = |kind: &&String| ![ACCOUNT, GROUP].contains(&kind.as_str());

@@ -1,4 +1,5 @@
-//! Conversion of the configuration of single sign-on between gRPC messages and types of the directory.
+//! Conversion of the configuration of single sign-on between gRPC messages and types of the
+//! directory.
 
 use quorid_api::proto;
 use quorid_directory::{SiteText, SsoSigningKey};

@@ -76,7 +76,8 @@ fn token_purpose(text: &str, allowed: &[TokenPurpose]) -> Result<TokenPurpose, R
     })
 }
 
-/// Converts a gRPC request for a link with which a user sets a new password. The link is valid for a week at most.
+/// Converts a gRPC request for a link with which a user sets a new password. The link is valid for
+/// a week at most.
 pub(crate) fn new_password_link(
     mut request: CreatePasswordLinkRequest,
 ) -> Result<TokenCreationRequest, RequestError> {

@@ -1,8 +1,9 @@
-//! Client for etcd: the two gRPC calls of etcd's API version 3 that a load test with accounts needs.
+//! Client for etcd: the two gRPC calls of etcd's API version 3 that a load test with accounts
+//! needs.
 //!
-//! An account has a key for each index that Quorid has of it. `name/<login name>` contains the record. `id/<id>`,
-//! `mail/<address>` and `department/<department>/<id>` contain the username. A transaction creates all keys if the
-//! first three, which are unique, do not exist.
+//! An account has a key for each index that Quorid has of it. `name/<login name>` contains the
+//! record. `id/<id>`, `mail/<address>` and `department/<department>/<id>` contain the username. A
+//! transaction creates all keys if the first three, which are unique, do not exist.
 
 use anyhow::Context as _;
 use prost::Message;
@@ -32,8 +33,8 @@ pub(crate) struct EtcdClient {
     channel: Channel,
 }
 
-/// Opens the connections to etcd, each to the next server in turn, and distributes the test clients over them. Returns
-/// each client with the thread that runs its connection.
+/// Opens the connections to etcd, each to the next server in turn, and distributes the test clients
+/// over them. Returns each client with the thread that runs its connection.
 pub(crate) async fn sessions(
     options: &EtcdOrLdapLoadTestArgs,
     threads: &LoadTestThreads,
@@ -140,7 +141,8 @@ impl LoadTestClient for EtcdClient {
     }
 }
 
-/// Encodes an account with what Quorid adds to it: its id, and when and by whom it was created and changed.
+/// Encodes an account with what Quorid adds to it: its id, and when and by whom it was created and
+/// changed.
 fn record(id: &str, account: &BenchAccount) -> String {
     let now = "2026-01-01T00:00:00.000000Z";
     let client = "127.0.0.1:40000";
@@ -227,8 +229,8 @@ struct EtcdTransactionRequest {
     success: Vec<EtcdTransactionOperation>,
 }
 
-/// Condition of an etcd transaction on the version of a key. The fields `result` and `target` are left out, because
-/// EQUAL and VERSION are 0.
+/// Condition of an etcd transaction on the version of a key. The fields `result` and `target` are
+/// left out, because EQUAL and VERSION are 0.
 #[derive(Clone, PartialEq, Message)]
 struct EtcdKeyCondition {
     #[prost(bytes = "vec", tag = "3")]

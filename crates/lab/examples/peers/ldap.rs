@@ -1,4 +1,5 @@
-//! LDAP client for load tests: bind, add and search requests, encoded by hand. Each client has its own connection.
+//! LDAP client for load tests: bind, add and search requests, encoded by hand. Each client has its
+//! own connection.
 
 use std::{io, path::Path, sync::Arc};
 

@@ -1,6 +1,6 @@
-//! Runs the load test of `quorid bench` on etcd and LDAP servers, for tools/benchmarks/compare.sh. Clients, usernames,
-//! records and measurements are the same as in `quorid bench`, and so is the output, that of `quorid bench
-//! --output json`.
+//! Runs the load test of `quorid bench` on etcd and LDAP servers, for tools/benchmarks/compare.sh.
+//! Clients, usernames, records and measurements are the same as in `quorid bench`, and so is the
+//! output, that of `quorid bench --output json`.
 
 mod etcd;
 mod ldap;

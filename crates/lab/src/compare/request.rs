@@ -15,7 +15,8 @@ use crate::{
 
 /// A request that a comparison measures, or that prepares its test data.
 pub(super) enum BenchmarkedRequest {
-    /// Creates the account with this number. It is built when it is sent, because millions of requests may wait.
+    /// Creates the account with this number. It is built when it is sent, because millions of
+    /// requests may wait.
     Create {
         accounts: Arc<AccountSeries>,
         number: u64,

@@ -32,7 +32,8 @@ pub(super) struct ComparisonBenchmarkData {
     /// Name of the test group to which the measured requests add members.
     group: String,
     accounts: Arc<AccountSeries>,
-    /// Usernames of the accounts that the measured requests change or look up, by their numbers in `accounts`.
+    /// Usernames of the accounts that the measured requests change or look up, by their numbers in
+    /// `accounts`.
     names: Vec<String>,
     /// Description of the test data, such as `a group of 100000 members`.
     pub(super) setting: String,
@@ -99,7 +100,8 @@ impl ComparisonBenchmarkData {
     pub(super) fn requests(&self, side: usize, round: u32) -> Vec<BenchmarkedRequest> {
         let mut random = rand::rng();
         let requests = (0..self.requests).map(|number| {
-            // In a round of the comparison, each account is added to the large group or changed only once.
+            // In a round of the comparison, each account is added to the large group or changed
+            // only once.
             let index = if self.pair == ComparisonKind::Member {
                 number
             } else {
@@ -146,7 +148,8 @@ impl ComparisonBenchmarkData {
         accounts.map(|account| account.login_name).collect()
     }
 
-    /// Returns requests that create the test accounts, with titles if the comparison searches for them.
+    /// Returns requests that create the test accounts, with titles if the comparison searches for
+    /// them.
     fn new_accounts(&self) -> Vec<BenchmarkedRequest> {
         let numbered = self.names.iter().zip(0..);
         let new = numbered.map(|(name, number)| BenchmarkedRequest::Create {

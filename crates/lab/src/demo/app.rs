@@ -1,7 +1,7 @@
 //! A small web application for `quorid demo`, which logs users in by single sign-on.
 //!
-//! The issuer's address is a port that forwards each connection to a server that accepts it, as a load balancer does. So
-//! logins go on after a server was killed.
+//! The issuer's address is a port that forwards each connection to a server that accepts it, as a
+//! load balancer does. So logins go on after a server was killed.
 
 use std::{
     collections::HashMap,

@@ -15,13 +15,14 @@ use crate::error::{IoErrorContextExt as _, LabResult};
 
 /// Runs `quorid` client commands against the cluster of the demonstration.
 pub(super) struct DemoCliRunner {
-    /// Program and first arguments of every command: this program, or a command that runs `quorid` on another host or
-    /// in a container.
+    /// Program and first arguments of every command: this program, or a command that runs `quorid`
+    /// on another host or in a container.
     command: Vec<OsString>,
-    /// Environment variables for `quorid` commands. Empty if they run on another host or in a container, where the
-    /// variables are already set.
+    /// Environment variables for `quorid` commands. Empty if they run on another host or in a
+    /// container, where the variables are already set.
     variables: Vec<(&'static str, String)>,
-    /// Home directory for `quorid` commands, so that they do not use the user's configuration and cache.
+    /// Home directory for `quorid` commands, so that they do not use the user's configuration and
+    /// cache.
     home: PathBuf,
 }
 

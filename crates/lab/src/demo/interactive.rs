@@ -58,7 +58,8 @@ pub(super) async fn run(
     kept: bool,
     out: Printer,
 ) -> LabResult {
-    // One signal listener is used for the whole demonstration, because a signal between two listeners would be lost.
+    // One signal listener is used for the whole demonstration, because a signal between two
+    // listeners would be lost.
     let mut interrupted = pin!(interrupted());
     let mut cluster = tokio::select! {
         started = builder.default_setting("ldap.base", LDAP_BASE).start() => started?,
@@ -253,8 +254,8 @@ fn print_exit_notice(cluster: &Testbed, kept: bool, out: Printer) -> LabResult {
     ))
 }
 
-/// Directory of this program, which the user has to add to `PATH`. None if a shell already finds the program by its
-/// name.
+/// Directory of this program, which the user has to add to `PATH`. None if a shell already finds
+/// the program by its name.
 fn dir_to_add(program: &Path) -> Option<PathBuf> {
     let dir = program.parent()?.to_owned();
     let name = program.file_name()?;

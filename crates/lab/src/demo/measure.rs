@@ -138,7 +138,8 @@ enum Victim {
 struct Kills {
     /// The longest time without an acknowledged create.
     gaps_ms: Vec<f64>,
-    /// The number of terms until the end of the load. More than one means a failed or a needless election.
+    /// The number of terms until the end of the load. More than one means a failed or a needless
+    /// election.
     terms: Vec<u64>,
 }
 

@@ -27,8 +27,8 @@ impl ClockReading {
         })
     }
 
-    /// Time in ms from the start of the time line until `at`, which is a time of the system clock, as in the server
-    /// logs.
+    /// Time in ms from the start of the time line until `at`, which is a time of the system clock,
+    /// as in the server logs.
     pub(super) fn millis_until_wall(self, at: SystemTime) -> f64 {
         let before = || self.wall.duration_since(at).unwrap_or_default();
         millis(at.duration_since(self.wall).ok(), before)
@@ -39,7 +39,8 @@ impl ClockReading {
         self.millis_until(at) as i64
     }
 
-    /// Time in whole ms from the start of the time line until `at`, which is a time of the system clock.
+    /// Time in whole ms from the start of the time line until `at`, which is a time of the system
+    /// clock.
     pub(super) fn ms_until_wall(self, at: SystemTime) -> i64 {
         self.millis_until_wall(at) as i64
     }

@@ -150,7 +150,8 @@ impl DemoTourState<'_> {
         Ok(said)
     }
 
-    /// Starts test clients that create accounts, and waits until they have created `creates` of them.
+    /// Starts test clients that create accounts, and waits until they have created `creates` of
+    /// them.
     async fn start_writers(
         &self,
         prefix: &str,

@@ -1,5 +1,5 @@
-//! Measures the steps of one account creation and of one failover, with their times, for the pictures in
-//! `docs/figures`.
+//! Measures the steps of one account creation and of one failover, with their times, for the
+//! pictures in `docs/figures`.
 
 use std::{
     collections::HashSet,
@@ -27,7 +27,8 @@ use crate::{
 
 /// Number of accounts that are created before the measurement, to open connections and fill caches.
 const WARM_UP: usize = 200;
-/// Number of account creations that are measured one after the other. The trace shows the one with the median duration.
+/// Number of account creations that are measured one after the other. The trace shows the one with
+/// the median duration.
 const CREATES: usize = 501;
 /// Number of clients that create accounts while the leader is killed.
 const WRITERS: usize = 8;
@@ -136,9 +137,9 @@ async fn write(cluster: &mut Testbed) -> LabResult<Value> {
     }))
 }
 
-/// For each account creation and follower, the time between the acknowledgement and the moment when the follower had
-/// applied the change, in µs, sorted. A stale read at that follower could miss the account for this time. 0 if the
-/// follower was faster.
+/// For each account creation and follower, the time between the acknowledgement and the moment when
+/// the follower had applied the change, in µs, sorted. A stale read at that follower could miss the
+/// account for this time. 0 if the follower was faster.
 fn follower_lag(
     leader: usize,
     creates: &[DemoAccountCreationTimes],
@@ -160,7 +161,8 @@ fn follower_lag(
     lag
 }
 
-/// Whether a server's log event is about the Raft log entry with this revision. An event can be about several entries.
+/// Whether a server's log event is about the Raft log entry with this revision. An event can be
+/// about several entries.
 fn covers(event: &ParsedServerLogLine, revision: u64) -> bool {
     let number = |field| event.number(field);
     number("first").is_some_and(|first| first <= revision)
@@ -190,8 +192,8 @@ async fn create(client: &Client, username: &str) -> LabResult<DemoAccountCreatio
     Ok(DemoAccountCreationTimes {
         sent,
         acknowledged: SystemTime::now(),
-        // No other client writes, so the highest revision that this client has seen is that of the account that it
-        // created.
+        // No other client writes, so the highest revision that this client has seen is that of the
+        // account that it created.
         revision: client.session_revision(),
     })
 }

@@ -1,11 +1,13 @@
-//! Accounts that benchmarks create: about 250 bytes each, with usernames and email addresses in random order.
+//! Accounts that benchmarks create: about 250 bytes each, with usernames and email addresses in
+//! random order.
 //!
 //! Ascending names would be the best case of a B-tree, because all new rows share its last page.
 //! tools/benchmarks/accounts.py and postgres.sh make the same accounts.
 
 use quorid_api::{Attribute, NewAccount};
 
-/// Size of the key in a username: ten hexadecimal digits. More would not fit beside a prefix of 53 characters.
+/// Size of the key in a username: ten hexadecimal digits. More would not fit beside a prefix of 53
+/// characters.
 const KEY_BITS: u32 = 40;
 const DEPARTMENTS: u64 = 200;
 const DESCRIPTION: &str = "Created by a benchmark. This text gives the account the size of one in the directory of an organisation.";
@@ -14,13 +16,14 @@ const DESCRIPTION: &str = "Created by a benchmark. This text gives the account t
 #[derive(Clone, Debug)]
 pub struct AccountSeries {
     prefix: String,
-    /// Random offset of the numbers. A name of the run in the prefix would keep its accounts together in an index.
+    /// Random offset of the numbers. A name of the run in the prefix would keep its accounts
+    /// together in an index.
     first: u64,
 }
 
 impl AccountSeries {
-    /// Starts a series whose usernames are `<prefix>-<key>`. Two series of a million accounts share a name with a
-    /// probability of 2 in a million.
+    /// Starts a series whose usernames are `<prefix>-<key>`. Two series of a million accounts share
+    /// a name with a probability of 2 in a million.
     pub fn new(prefix: &str) -> Self {
         Self {
             prefix: prefix.to_owned(),
@@ -89,8 +92,8 @@ impl BenchAccount {
     }
 }
 
-/// Permutes the numbers of `KEY_BITS` bits: each step can be undone. The factors are odd, and small enough for the
-/// signed 64-bit arithmetic of pgbench.
+/// Permutes the numbers of `KEY_BITS` bits: each step can be undone. The factors are odd, and small
+/// enough for the signed 64-bit arithmetic of pgbench.
 fn scramble(number: u64) -> u64 {
     let mask = (1 << KEY_BITS) - 1;
     [0x5b_d1e9, 0x6c_8e95, 0x4f_1bbd]

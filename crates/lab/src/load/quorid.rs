@@ -20,7 +20,8 @@ use crate::error::LabResult;
 pub struct LoadTestLookupOptions {
     /// Read consistency of the lookups in a load test.
     pub read: Read,
-    /// Maximum number of existing accounts that a load test reads. Its lookups choose from these accounts.
+    /// Maximum number of existing accounts that a load test reads. Its lookups choose from these
+    /// accounts.
     pub names_max: usize,
     /// Function that returns the name under which an error is counted.
     pub name_error: fn(&Error) -> String,
@@ -30,7 +31,8 @@ pub struct LoadTestLookupOptions {
 /// above the limit have to retry.
 const OPENED_AT_ONCE: usize = 256;
 
-/// Network connections to a cluster. The clients of a load test share them, and each connection runs on one thread.
+/// Network connections to a cluster. The clients of a load test share them, and each connection
+/// runs on one thread.
 pub struct LoadTestConnections {
     clients: Vec<(Client, Handle)>,
     threads: LoadTestThreads,
@@ -38,8 +40,8 @@ pub struct LoadTestConnections {
 }
 
 impl LoadTestConnections {
-    /// Assigns the connection of each client to a thread. The clients must not share connections or have made a request
-    /// before.
+    /// Assigns the connection of each client to a thread. The clients must not share connections or
+    /// have made a request before.
     pub fn new(clients: Vec<Client>) -> LabResult<Self> {
         let threads = LoadTestThreads::start(clients.len())?;
         let clients = clients.into_iter().map(|client| (client, threads.next()));
@@ -50,7 +52,8 @@ impl LoadTestConnections {
         })
     }
 
-    /// Whether a load test has created accounts without attributes, because its clients may not set them.
+    /// Whether a load test has created accounts without attributes, because its clients may not set
+    /// them.
     pub fn created_names_only(&self) -> bool {
         self.names_only.load(Ordering::Relaxed)
     }
@@ -68,8 +71,8 @@ impl LoadTestConnections {
         Ok(())
     }
 
-    /// Creates new client sessions and distributes them over the connections. Returns each with the thread of its
-    /// connection.
+    /// Creates new client sessions and distributes them over the connections. Returns each with the
+    /// thread of its connection.
     pub(crate) fn sessions(&self, count: u32) -> Vec<(Client, Handle)> {
         let connections = self.clients.iter().cycle().take(count as usize);
         let sessions =
@@ -82,13 +85,14 @@ impl LoadTestConnections {
 pub struct QuoridLoadTestClient {
     client: Client,
     reading: LoadTestLookupOptions,
-    /// Whether the cluster permits only accounts without attributes. All clients of a load test share it.
+    /// Whether the cluster permits only accounts without attributes. All clients of a load test
+    /// share it.
     names_only: Arc<AtomicBool>,
 }
 
 impl PreparedLoadTest<QuoridLoadTestClient> {
-    /// Opens the connections to the cluster, and lists the accounts from which lookups choose. `lister` is the client
-    /// that lists them.
+    /// Opens the connections to the cluster, and lists the accounts from which lookups choose.
+    /// `lister` is the client that lists them.
     pub async fn prepare(
         options: LoadTestOptions,
         reading: LoadTestLookupOptions,
@@ -123,7 +127,8 @@ impl LoadTestClient for QuoridLoadTestClient {
     async fn create(&self, account: &BenchAccount) -> Result<(), FailedLoadTestRequest> {
         if !self.names_only.load(Ordering::Relaxed) {
             match self.client.create_account(account.to_request()).await {
-                // In an open directory anyone creates accounts, but only user managers set email addresses.
+                // In an open directory anyone creates accounts, but only user managers set email
+                // addresses.
                 Err(Error::Rejected(rejected)) if rejected.code == Code::PermissionDenied => {}
                 created => return self.counted(created),
             }

@@ -7,8 +7,9 @@ use tokio::runtime::Handle;
 
 use crate::error::{IoErrorContextExt as _, LabResult};
 
-/// Threads for the clients of a load test. Each connection stays on one thread, because moving tasks between threads
-/// would affect the measurements. The threads end when the last clone of this value is dropped.
+/// Threads for the clients of a load test. Each connection stays on one thread, because moving
+/// tasks between threads would affect the measurements. The threads end when the last clone of this
+/// value is dropped.
 #[derive(Clone, Debug)]
 pub struct LoadTestThreads(Arc<SystemThreadExecutor>);
 
@@ -21,7 +22,8 @@ impl LoadTestThreads {
         Ok(Self(Arc::new(threads)))
     }
 
-    /// Returns the thread for a new connection. The connections are distributed evenly over all threads.
+    /// Returns the thread for a new connection. The connections are distributed evenly over all
+    /// threads.
     pub fn next(&self) -> Handle {
         self.0.connection_runtime()
     }

@@ -43,8 +43,9 @@ impl TestbedBuilder {
         self
     }
 
-    /// Sets the directory for configuration, certificates, logs and data of the servers. Default: a temporary
-    /// directory. If the directory contains a cluster from an earlier run, that cluster is started again.
+    /// Sets the directory for configuration, certificates, logs and data of the servers. Default: a
+    /// temporary directory. If the directory contains a cluster from an earlier run, that cluster
+    /// is started again.
     pub fn directory(mut self, directory: impl Into<PathBuf>) -> Self {
         self.directory = Some(directory.into());
         self
@@ -70,13 +71,15 @@ impl TestbedBuilder {
         self.setting("timing", name.get_name())
     }
 
-    /// Like [`setting`](Self::setting), but a value that the configuration files of an earlier run have stays.
+    /// Like [`setting`](Self::setting), but a value that the configuration files of an earlier run
+    /// have stays.
     pub fn default_setting(mut self, key: &str, value: impl Into<toml::Value>) -> Self {
         merge(&mut self.defaults, table_of(key, value.into()));
         self
     }
 
-    /// Sets whether [`start`](Self::start) rebuilds the cluster from one server, with the revisions of a restore.
+    /// Sets whether [`start`](Self::start) rebuilds the cluster from one server, with the revisions
+    /// of a restore.
     pub fn restored(mut self, is_restored: bool) -> Self {
         self.is_restored = is_restored;
         self

@@ -100,7 +100,8 @@ impl TestbedFolderLayout {
         CertPaths::named(&self.certs(), ADMIN_NAME)
     }
 
-    /// Assigns new addresses to all servers, and removes their data and logs. Returns the reserved ports.
+    /// Assigns new addresses to all servers, and removes their data and logs. Returns the reserved
+    /// ports.
     pub(super) fn give_addresses(&mut self) -> TestbedResult<ReservedLoopbackPorts> {
         let ports = ReservedLoopbackPorts::reserve(PORTS * self.places.len())
             .or_cannot("find free ports for", &self.path)?;
@@ -203,8 +204,9 @@ impl TestbedFolderLayout {
         Ok(())
     }
 
-    /// Writes the configuration of each server. The file of an earlier run keeps the settings that users have added, and
-    /// is not written at all if nothing else differs, so that their comments stay too.
+    /// Writes the configuration of each server. The file of an earlier run keeps the settings that
+    /// users have added, and is not written at all if nothing else differs, so that their comments
+    /// stay too.
     fn write_configs(&self) -> TestbedResult {
         for place in &self.places {
             let config = self.config(&place.server.name);
@@ -307,7 +309,8 @@ pub(super) fn wipe(data_dir: &Path) -> TestbedResult {
         .or_cannot("remove what is in", data_dir)
 }
 
-/// Creates a directory for the files of a test cluster, which is removed when the result is dropped.
+/// Creates a directory for the files of a test cluster, which is removed when the result is
+/// dropped.
 pub(super) fn temporary_directory() -> TestbedResult<TempDir> {
     let made = tempfile::Builder::new().prefix("quorid-").tempdir();
     made.or_cannot("make a directory in", std::env::temp_dir())

@@ -15,15 +15,15 @@ struct NoLeader {
 }
 
 impl Testbed {
-    /// Waits until all reachable servers follow one leader and the leader answers linearizable reads. Returns the
-    /// leader's index.
+    /// Waits until all reachable servers follow one leader and the leader answers linearizable
+    /// reads. Returns the leader's index.
     pub async fn wait_ready(&mut self, patience: Duration) -> TestbedResult<usize> {
         let all = self.reachable().count();
         self.wait_led(all, patience).await
     }
 
-    /// Waits until a majority of all servers follows one leader and the leader answers linearizable reads. Returns the
-    /// leader's index.
+    /// Waits until a majority of all servers follows one leader and the leader answers linearizable
+    /// reads. Returns the leader's index.
     pub async fn leader(&mut self, patience: Duration) -> TestbedResult<usize> {
         let majority = self.len() / 2 + 1;
         self.wait_led(majority, patience).await
@@ -52,7 +52,8 @@ impl Testbed {
         let statuses = self.statuses().await;
         let leader = statuses
             .iter()
-            // In its status, a leader without a majority names no leader, and neither does a server that knows none.
+            // In its status, a leader without a majority names no leader, and neither does a server
+            // that knows none.
             .filter(|(_, status)| status.role() == ServerRole::Leader && status.leader_id != 0)
             .max_by_key(|(_, status)| status.term);
         if let Some((leader, theirs)) = leader {

@@ -1,10 +1,11 @@
 //! Selection of free TCP ports for the servers of a testbed.
 //!
-//! The system's ephemeral ports, which it assigns for port 0, are not suitable. It also assigns them to outgoing
-//! connections, so a client could take the port of a stopped server. The ports chosen here are below that range.
+//! The system's ephemeral ports, which it assigns for port 0, are not suitable. It also assigns
+//! them to outgoing connections, so a client could take the port of a stopped server. The ports
+//! chosen here are below that range.
 //!
-//! Another testbed could take the port of a stopped server too. So a testbed claims each of its ports for as long as it
-//! exists, by a UDP socket with the same number.
+//! Another testbed could take the port of a stopped server too. So a testbed claims each of its
+//! ports for as long as it exists, by a UDP socket with the same number.
 
 use std::{
     fs, io,
@@ -17,7 +18,8 @@ const LOWEST: u16 = 10_000;
 const USUAL_END: u16 = 32_768;
 const TRIES: usize = 1_000;
 
-/// Distinct TCP ports on the loopback address, which no other testbed gets until this value is dropped.
+/// Distinct TCP ports on the loopback address, which no other testbed gets until this value is
+/// dropped.
 pub(super) struct ReservedLoopbackPorts {
     claims: Vec<UdpSocket>,
     /// Listeners that keep all other programs from the ports too, until [`release`](Self::release).

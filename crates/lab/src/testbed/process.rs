@@ -16,15 +16,16 @@ const POLL: Duration = Duration::from_millis(2);
 
 /// A running server process. Dropping this value kills the process and waits until it has ended.
 ///
-/// The server's standard input is a pipe to which nothing is written. If the process of the testbed is killed, the pipe
-/// is closed and the server ends.
+/// The server's standard input is a pipe to which nothing is written. If the process of the testbed
+/// is killed, the pipe is closed and the server ends.
 #[derive(Debug)]
 pub(super) struct TestbedServerProcess {
     pub(super) child: Child,
 }
 
 impl TestbedServerProcess {
-    /// Starts `quorid serve` with a configuration file. The output of the server is appended to `log`.
+    /// Starts `quorid serve` with a configuration file. The output of the server is appended to
+    /// `log`.
     pub(super) fn start(
         program: &Path,
         config: &Path,
@@ -41,7 +42,8 @@ impl TestbedServerProcess {
             .stdin(Stdio::piped())
             .stdout(log.try_clone()?)
             .stderr(log)
-            // The server gets its own process group, so that Ctrl-C in the terminal reaches only this program.
+            // The server gets its own process group, so that Ctrl-C in the terminal reaches only
+            // this program.
             .process_group(0);
         for (name, _) in std::env::vars_os() {
             let ours = name.to_string_lossy();
@@ -60,7 +62,8 @@ impl TestbedServerProcess {
         Ok(kill_process(Pid::from_child(&self.child), signal)?)
     }
 
-    /// Waits until the server process has ended. Returns its exit status, or `None` if it still runs after `patience`.
+    /// Waits until the server process has ended. Returns its exit status, or `None` if it still
+    /// runs after `patience`.
     pub(super) async fn wait(&mut self, patience: Duration) -> io::Result<Option<ExitStatus>> {
         let deadline = Instant::now() + patience;
         loop {

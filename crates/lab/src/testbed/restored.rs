@@ -1,4 +1,5 @@
-//! A cluster as it is after the loss of its majority: with a new id, and revisions beyond those of any first request id.
+//! A cluster as it is after the loss of its majority: with a new id, and revisions beyond those of
+//! any first request id.
 
 use std::fs;
 
@@ -11,7 +12,8 @@ use super::{
 };
 
 impl Testbed {
-    /// Makes a new cluster from the data of the last server, which then leads. The others join it with empty disks.
+    /// Makes a new cluster from the data of the last server, which then leads. The others join it
+    /// with empty disks.
     pub(super) async fn rebuild(&mut self) -> TestbedResult {
         let survivor = self.len() - 1;
         self.wait_applied(survivor, 1, START_TIMEOUT).await?;
@@ -43,7 +45,8 @@ impl Testbed {
         self.wait_ready(START_TIMEOUT).await.map(drop)
     }
 
-    /// Empties the disk of a stopped server, and configures it to join a cluster. Returns its addresses.
+    /// Empties the disk of a stopped server, and configures it to join a cluster. Returns its
+    /// addresses.
     pub fn prepare_to_join(&self, server: usize) -> TestbedResult<NamedServer> {
         let Placement::Here(here) = &self.machines else {
             return Err(TestbedError::ProgramOfStage);

@@ -9,8 +9,8 @@ use quorid_net::named_server::NamedServer;
 pub(super) struct TestbedServerDescription {
     /// Name and addresses of the server, as in the configuration of all servers.
     pub(super) server: NamedServer,
-    /// Address that clients in this process must use instead of the server's configured address for clients, if there
-    /// is one.
+    /// Address that clients in this process must use instead of the server's configured address for
+    /// clients, if there is one.
     pub(super) reach: Option<String>,
     /// Address of the server for LDAP, if the testbed has chosen one.
     pub(super) ldap: Option<String>,

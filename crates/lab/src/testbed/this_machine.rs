@@ -17,7 +17,8 @@ use super::{
 pub(super) struct LocalTestbedServers {
     /// Path of the `quorid` program that each server runs.
     pub(super) programs: Vec<PathBuf>,
-    // The field `processes` is before `layout`, so that the servers end before their files are removed.
+    // The field `processes` is before `layout`, so that the servers end before their files are
+    // removed.
     processes: Vec<Option<TestbedServerProcess>>,
     /// Ports of the servers. `None` if an earlier run has chosen them.
     ports: Option<ReservedLoopbackPorts>,
@@ -50,8 +51,8 @@ impl LocalTestbedServers {
         self.processes[server].is_some()
     }
 
-    /// Whether the servers' ports are reserved for the first start. Another program could take a port after its
-    /// release.
+    /// Whether the servers' ports are reserved for the first start. Another program could take a
+    /// port after its release.
     pub(super) fn holds_ports(&self) -> bool {
         self.ports.as_ref().is_some_and(|ports| ports.is_held())
     }

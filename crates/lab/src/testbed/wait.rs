@@ -30,7 +30,8 @@ impl ConditionWait {
         self.patience.saturating_sub(self.began.elapsed())
     }
 
-    /// Pauses before the next check, or fails if the time is over. `last` is the state that the last check found.
+    /// Pauses before the next check, or fails if the time is over. `last` is the state that the
+    /// last check found.
     pub(super) async fn pause(&self, last: String) -> TestbedResult {
         if self.time_left().is_zero() {
             let (what, waited) = (self.condition.clone(), self.patience);

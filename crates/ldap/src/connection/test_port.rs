@@ -16,7 +16,8 @@ use tokio::{
     time::Instant,
 };
 
-/// Measures how long the server keeps a connection open on which a client sends these bytes and then nothing.
+/// Measures how long the server keeps a connection open on which a client sends these bytes and
+/// then nothing.
 pub(super) async fn lifetime(protocol: PortProtocolConfig, sent: &[u8]) -> Duration {
     let (mut client, server) = tokio::io::duplex(1 << 16);
     #[expect(deprecated, reason = "the other provider takes much longer to build")]

@@ -50,16 +50,17 @@ const STREAMS_MAX: u32 = 100;
 /// Maximum number of requests that a connection without a client certificate may start before other
 /// connections are served.
 const AT_ONCE: usize = 8;
-/// HTTP/2 flow-control window of a connection without a client certificate, in bytes. Two requests that the server does
-/// not read yet leave room for the others.
+/// HTTP/2 flow-control window of a connection without a client certificate, in bytes. Two requests
+/// that the server does not read yet leave room for the others.
 const UNREAD_BYTES_MAX: u32 = 2 * UNREAD_OF_ONE_BYTES_MAX + 16 * 1024;
 /// HTTP/2 flow-control window of a connection with a client certificate, in bytes.
 const UNREAD_BYTES_MAX_KNOWN: u32 = 1024 * 1024;
-/// HTTP/2 flow-control window of one request without a client certificate, in bytes. It is the window that HTTP/2 begins
-/// with: after a smaller one was announced, a client that has sent more has a negative window, and some fail then.
+/// HTTP/2 flow-control window of one request without a client certificate, in bytes. It is the
+/// window that HTTP/2 begins with: after a smaller one was announced, a client that has sent more
+/// has a negative window, and some fail then.
 const UNREAD_OF_ONE_BYTES_MAX: u32 = 65_535;
-/// Maximum size of the headers of one HTTP request, in bytes. For forward authentication, a proxy sends all cookies of
-/// an application, and its address up to three times.
+/// Maximum size of the headers of one HTTP request, in bytes. For forward authentication, a proxy
+/// sends all cookies of an application, and its address up to three times.
 const HEADERS_BYTES_MAX: u32 = 64 * 1024;
 /// Size of the read buffer for an HTTP/1.1 connection, in bytes. It also limits the size of the
 /// headers.
@@ -174,8 +175,9 @@ async fn serve(
         .keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE);
     if has_certificate {
-        // By default, 20 requests that are cancelled before the server has read them end the connection. That protects
-        // against floods, but would fail the other calls of a known client whose requests time out together.
+        // By default, 20 requests that are cancelled before the server has read them end the
+        // connection. That protects against floods, but would fail the other calls of a known
+        // client whose requests time out together.
         builder
             .http2()
             .max_pending_accept_reset_streams(STREAMS_MAX as usize);

@@ -121,7 +121,8 @@ impl Remote {
         self.begin_of(&self.load.requests, Urgency::Normal)
     }
 
-    /// Counts a running login, which gets in even if other requests of its address have taken the whole share.
+    /// Counts a running login, which gets in even if other requests of its address have taken the
+    /// whole share.
     pub fn begin_urgent(&self) -> Option<ClientRequestPermit> {
         self.begin_of(&self.load.requests, Urgency::Urgent)
     }

@@ -233,7 +233,8 @@ async fn a_connection_without_requests_is_closed() {
     assert!(began.elapsed() >= IDLE);
 }
 
-/// Reverse proxies must close their idle connections sooner, so docs/operations/reverse-proxy.md names this time.
+/// Reverse proxies must close their idle connections sooner, so docs/operations/reverse-proxy.md
+/// names this time.
 #[tokio::test(start_paused = true)]
 async fn an_idle_http1_connection_is_closed_after_20_seconds() {
     let (mut client, served) = shaken(&port()).await;

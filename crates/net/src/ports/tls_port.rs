@@ -442,8 +442,8 @@ impl ListeningPortSharedState {
     }
 }
 
-/// Whether a connection resumes the TLS session of a client certificate that has expired since. `rustls` verifies a
-/// certificate only in a full handshake.
+/// Whether a connection resumes the TLS session of a client certificate that has expired since.
+/// `rustls` verifies a certificate only in a full handshake.
 fn resumes_after_expiry(connection: &ServerConnection, config: &ServerConfig) -> bool {
     let certificate = connection.peer_certificates().and_then(<[_]>::first);
     connection.handshake_kind() == Some(HandshakeKind::Resumed)

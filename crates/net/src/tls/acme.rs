@@ -1,4 +1,5 @@
-//! TLS for ACME: keys and requests for public certificates, and the TLS-ALPN-01 challenge (RFC 8737).
+//! TLS for ACME: keys and requests for public certificates, and the TLS-ALPN-01 challenge (RFC
+//! 8737).
 
 use std::sync::Arc;
 

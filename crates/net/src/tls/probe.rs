@@ -1,4 +1,5 @@
-//! A TLS client for `quorid doctor`, which checks a certificate's name and dates but not its issuer.
+//! A TLS client for `quorid doctor`, which checks a certificate's name and dates but not its
+//! issuer.
 //!
 //! Servers need not trust the CA that browsers trust. Never send a secret over such a connection.
 

@@ -24,14 +24,14 @@ use crate::{
     types::{RaftEngine, RaftMembership},
 };
 
-/// Maximum difference in ms between the clocks of two servers that agree with each other. NTP keeps clocks within a few
-/// ms.
+/// Maximum difference in ms between the clocks of two servers that agree with each other. NTP keeps
+/// clocks within a few ms.
 const DIFFERENCE_MAX_MS: i64 = 5000;
-/// Time-out for another server's answer with its time. It also limits the error of the measured difference to half of
-/// this time.
+/// Time-out for another server's answer with its time. It also limits the error of the measured
+/// difference to half of this time.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
-/// Pause after which a leader with a wrong clock asks the next server to take over leadership, if the previous server
-/// did not.
+/// Pause after which a leader with a wrong clock asks the next server to take over leadership, if
+/// the previous server did not.
 const AGAIN: Duration = Duration::from_secs(1);
 
 /// Result of the last comparison of this server's clock with the clocks of the other servers.
@@ -39,13 +39,14 @@ const AGAIN: Duration = Duration::from_secs(1);
 pub(crate) struct LatestClockSkewStatus {
     /// True if the clocks of a majority contradict this server's clock.
     is_wrong: AtomicBool,
-    /// Median difference between this server's clock and the clocks of the other voters that answered, in ms; positive
-    /// if this server's clock is ahead.
+    /// Median difference between this server's clock and the clocks of the other voters that
+    /// answered, in ms; positive if this server's clock is ahead.
     ahead_ms: Mutex<Option<i64>>,
 }
 
 impl LatestClockSkewStatus {
-    /// Returns true if the clocks of a majority of the voters agree with each other and contradict this server's clock.
+    /// Returns true if the clocks of a majority of the voters agree with each other and contradict
+    /// this server's clock.
     pub(crate) fn is_wrong(&self) -> bool {
         self.is_wrong.load(Ordering::Relaxed)
     }
@@ -74,8 +75,8 @@ pub(crate) async fn compare(
     peers: PeerClientFactory,
     own: Arc<LatestClockSkewStatus>,
 ) {
-    // Index of the next server that is asked to take over leadership. The servers with right clocks are asked in turn,
-    // because one of them may have an old log.
+    // Index of the next server that is asked to take over leadership. The servers with right clocks
+    // are asked in turn, because one of them may have an old log.
     let mut turn: usize = 0;
     loop {
         let (leads, members) = metrics.pick(|now| {
@@ -172,8 +173,8 @@ fn judge(voters: usize, others: &[(u64, i64)]) -> ClockSkewMeasurement {
     }
 }
 
-/// Asks the other voters for the time of their clocks, until a majority contradicts this server's clock or the time-out
-/// is over.
+/// Asks the other voters for the time of their clocks, until a majority contradicts this server's
+/// clock or the time-out is over.
 async fn ask_others(
     members: &RaftMembership,
     clock: &dyn Clock,

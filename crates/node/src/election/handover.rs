@@ -73,8 +73,8 @@ impl RaftNode {
         let this = self.state().this;
         let gone = cluster.wait_for(|state| state.leader.is_some_and(|leader| leader != this));
         let said = async {
-            // If the disk of the next leader is slow, its first election may time out. So the request to take over
-            // leadership is repeated.
+            // If the disk of the next leader is slow, its first election may time out. So the
+            // request to take over leadership is repeated.
             let again = Duration::from_millis(self.config().timing.election_min_ms);
             while self
                 .raft()

@@ -1,19 +1,21 @@
-//! Lets a follower detect that the leader's process has ended, without waiting for the end of its lease.
+//! Lets a follower detect that the leader's process has ended, without waiting for the end of its
+//! lease.
 //!
-//! When a process ends, its connections close and its port refuses new ones. So a follower whose connection from the
-//! leader closes tries to connect to the leader's peer port. Only a refused connection counts as death. If a proxy or
-//! NAT resets the connections of a living leader, its port stays open. If the network is cut, there is no answer, and
-//! the election time-outs apply.
+//! When a process ends, its connections close and its port refuses new ones. So a follower whose
+//! connection from the leader closes tries to connect to the leader's peer port. Only a refused
+//! connection counts as death. If a proxy or NAT resets the connections of a living leader, its
+//! port stays open. If the network is cut, there is no answer, and the election time-outs apply.
 //!
-//! A follower that detects the death ends its own lease and starts an election with the usual pre-vote, in the order
-//! that `succession` defines. A voter that has not detected the death keeps the leader's lease and refuses to vote for
-//! another server.
+//! A follower that detects the death ends its own lease and starts an election with the usual
+//! pre-vote, in the order that `succession` defines. A voter that has not detected the death keeps
+//! the leader's lease and refuses to vote for another server.
 //!
-//! The detection only affects how soon there is a new leader. Safety does not depend on it: a wrong detection causes a
-//! needless election at worst.
+//! The detection only affects how soon there is a new leader. Safety does not depend on it: a wrong
+//! detection causes a needless election at worst.
 //!
-//! **Invariant:** only two things end a follower's lease early: a planned handover, and a closed connection from the
-//! leader followed by *connection refused* at its port. Resetting a leader's connections does not unseat it.
+//! **Invariant:** only two things end a follower's lease early: a planned handover, and a closed
+//! connection from the leader followed by *connection refused* at its port. Resetting a leader's
+//! connections does not unseat it.
 
 use std::{
     collections::BTreeSet,
@@ -48,8 +50,8 @@ use crate::{
 /// process that ends may close its connections before its port, so one attempt is not enough.
 const PAUSES_MS: [u64; 7] = [0, 1, 2, 4, 8, 16, 32];
 
-/// Time-out of a connection attempt that tests whether the leader's process has ended, beyond the measured round trip.
-/// If only the process has ended, its machine refuses the connection at once.
+/// Time-out of a connection attempt that tests whether the leader's process has ended, beyond the
+/// measured round trip. If only the process has ended, its machine refuses the connection at once.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Closed connections from other servers, and counters of detected deaths of the leader.
@@ -136,13 +138,13 @@ pub(crate) async fn watch_for_deaths(
         // To end the dead leader's lease early, the local Raft engine is told that the leader
         // transfers leadership to itself. The message has no other effect.
         let hand_over = TransferLeaderRequest::new(leader.vote, leader.id, None);
-        // The running Raft engine accepts every message that hands over leadership, so an error means that the engine
-        // has stopped.
+        // The running Raft engine accepts every message that hands over leadership, so an error
+        // means that the engine has stopped.
         if raft.handle_transfer_leader(hand_over).await.is_err() {
             return;
         }
-        // Messages of the leader that arrive later do not stop the election, because the leader may have sent them
-        // before it died.
+        // Messages of the leader that arrive later do not stop the election, because the leader may
+        // have sent them before it died.
         let turn = election_delay(&round_trips, leader.id);
         if succession
             .run_elections(&raft, &leader, &own_clock, tracker.lag(), turn)

@@ -1,7 +1,8 @@
 //! Starts an election as soon as the lease of a silent leader is over.
 //!
-//! The Raft engine would wait for another random time-out, so that two servers do not become candidates at the same
-//! time. Followers of the same leader do not need this, because they start elections in a fixed order.
+//! The Raft engine would wait for another random time-out, so that two servers do not become
+//! candidates at the same time. Followers of the same leader do not need this, because they start
+//! elections in a fixed order.
 
 use std::{sync::Arc, time::Duration};
 
@@ -34,7 +35,8 @@ pub(crate) async fn watch_for_silence(
             continue;
         }
         let leader = raft.server_metrics().pick(FollowedLeader::followed);
-        // Long heartbeat intervals stand for machines or disks that stall, so they lengthen the delay too.
+        // Long heartbeat intervals stand for machines or disks that stall, so they lengthen the
+        // delay too.
         if let Some(leader) = leader
             && let turn = election_delay(&round_trips, leader.id).max(heartbeat / 4)
             && succession

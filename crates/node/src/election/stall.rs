@@ -1,5 +1,5 @@
-//! Hands leadership over when this server's disk has stopped answering. Heartbeats do not wait for the disk, so the
-//! followers would never notice it. A disk that is only slow keeps its leader.
+//! Hands leadership over when this server's disk has stopped answering. Heartbeats do not wait for
+//! the disk, so the followers would never notice it. A disk that is only slow keeps its leader.
 
 use std::{sync::atomic::Ordering, time::Duration};
 
@@ -14,7 +14,8 @@ const LOOK: Duration = Duration::from_secs(1);
 pub(crate) async fn watch(node: WeakRaftNodeHandle) {
     let mut progress = 0;
     let mut rows_read = 0;
-    // An empty task for the threads of client connections. If they wait for the disk, nothing is proposed any more.
+    // An empty task for the threads of client connections. If they wait for the disk, nothing is
+    // proposed any more.
     let mut probe = None::<JoinHandle<()>>;
     // A sum of looks, so that the suspension of the whole process does not count.
     let mut waited = Duration::ZERO;
@@ -63,7 +64,8 @@ fn update(count: &mut u64, new: u64) -> bool {
 }
 
 impl RaftNode {
-    /// Whether committed entries or requests have waited for seconds without any progress of the state.
+    /// Whether committed entries or requests have waited for seconds without any progress of the
+    /// state.
     #[must_use]
     pub fn is_stalled(&self) -> bool {
         self.inner.is_stalled.load(Ordering::Relaxed)

@@ -6,15 +6,17 @@
 //! follows after a short delay. The engine's random time-outs still apply if these elections
 //! produce no leader.
 //!
-//! A busy machine can miss its turn by far more than that delay, so three rules keep two elections apart:
+//! A busy machine can miss its turn by far more than that delay, so three rules keep two elections
+//! apart:
 //!
-//! - A voter that seeks to succeed the leader refuses the pre-vote of a later one with the same log. So of two pre-votes
-//!   that cross, only one succeeds.
+//! - A voter that seeks to succeed the leader refuses the pre-vote of a later one with the same
+//!   log. So of two pre-votes that cross, only one succeeds.
 //! - A voter that has granted a pre-vote skips its turns for a while.
 //! - A voter that has voted asks for no pre-vote until the candidate has had time for its fsyncs.
 //!
-//! A new leader answers nobody until it has applied its log. So a voter that is not current, as after a restart,
-//! lets the others go first. If it wins anyway because its log is the longest, see `handover`.
+//! A new leader answers nobody until it has applied its log. So a voter that is not current, as
+//! after a restart, lets the others go first. If it wins anyway because its log is the longest, see
+//! `handover`.
 //!
 //! Safety does not depend on this order, because votes follow the rules of Raft.
 
@@ -44,8 +46,8 @@ const ELECTION_DELAY_MIN: Duration = Duration::from_millis(15);
 /// Time that a voter which is not current leaves to the others.
 const BACKLOG_DELAY: Duration = Duration::from_millis(100);
 
-/// Delay between the elections of two followers. The first one's pre-vote and its request for votes must arrive within
-/// it, or both become candidates.
+/// Delay between the elections of two followers. The first one's pre-vote and its request for votes
+/// must arrive within it, or both become candidates.
 pub(crate) fn election_delay(round_trips: &RoundTrips, lost_leader: u64) -> Duration {
     let round_trip = round_trips.longest_to(|server| server != lost_leader);
     ELECTION_DELAY_MIN + 2 * round_trip.unwrap_or_default()
@@ -93,7 +95,8 @@ pub(crate) struct Succession {
     timing: Timing,
     given: Arc<LastRaftVoteToPersist>,
     turns: Mutex<Turns>,
-    /// Signal that a voter with a weaker claim has lost the leader too, so that this one need not wait for its turn.
+    /// Signal that a voter with a weaker claim has lost the leader too, so that this one need not
+    /// wait for its turn.
     outranked: Notify,
 }
 
@@ -117,9 +120,10 @@ impl Succession {
         }
     }
 
-    /// Starts elections at this server's turns, until there is a new leader or the length of a lease has passed. Several
-    /// attempts may be needed, because voters refuse while they still hold the old leader's lease. While this server holds
-    /// that lease, the Raft engine starts no election. A server with a wrong clock starts none either.
+    /// Starts elections at this server's turns, until there is a new leader or the length of a
+    /// lease has passed. Several attempts may be needed, because voters refuse while they still
+    /// hold the old leader's lease. While this server holds that lease, the Raft engine starts no
+    /// election. A server with a wrong clock starts none either.
     pub(crate) async fn run_elections(
         &self,
         raft: &RaftEngine,
@@ -148,8 +152,8 @@ impl Succession {
         }
     }
 
-    /// Begins to seek the succession until `end`. Returns the delay of this server's turns. `round` is the time in which all
-    /// voters have had a turn.
+    /// Begins to seek the succession until `end`. Returns the delay of this server's turns. `round`
+    /// is the time in which all voters have had a turn.
     fn claim(&self, end: Instant, is_current: bool, round: Duration) -> Duration {
         let delay = if is_current {
             Duration::ZERO
@@ -162,7 +166,8 @@ impl Succession {
         delay
     }
 
-    /// Applies the order to the engine's answer to a pre-vote. `is_later`: the candidate's turn follows this server's.
+    /// Applies the order to the engine's answer to a pre-vote. `is_later`: the candidate's turn
+    /// follows this server's.
     pub(crate) fn judge_pre_vote(
         &self,
         is_later: bool,
@@ -186,8 +191,8 @@ impl Succession {
         self.turns.lock().yields_until > Some(Instant::now())
     }
 
-    /// Whether the election in which this server last voted may still succeed. Two fsyncs follow that of a candidate's own
-    /// vote: that of a voter, and that of the result.
+    /// Whether the election in which this server last voted may still succeed. Two fsyncs follow
+    /// that of a candidate's own vote: that of a voter, and that of the result.
     pub(crate) fn awaits_result(&self) -> bool {
         let fsync_max = Duration::from_millis(self.timing.election_max_ms);
         self.given
@@ -195,7 +200,8 @@ impl Succession {
             .is_some_and(|(age, fsync)| age < self.election_time() + 2 * fsync.min(fsync_max))
     }
 
-    /// Time that an election gets, apart from its fsyncs. The engine's own time-outs are no shorter.
+    /// Time that an election gets, apart from its fsyncs. The engine's own time-outs are no
+    /// shorter.
     fn election_time(&self) -> Duration {
         Duration::from_millis(self.timing.election_min_ms)
     }

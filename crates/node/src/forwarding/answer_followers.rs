@@ -1,8 +1,10 @@
-//! Requests that followers send to the leader for their own clients. The leader trusts a follower's statement about the
-//! identity of the client: a malicious member could also be elected and write anything.
+//! Requests that followers send to the leader for their own clients. The leader trusts a follower's
+//! statement about the identity of the client: a malicious member could also be elected and write
+//! anything.
 //!
-//! **Invariant:** the leader does three things for clients of other servers: it proposes a command, it names the
-//! revision for a linearizable read or a lease, and it counts wrong passwords. It passes none of these requests on.
+//! **Invariant:** the leader does three things for clients of other servers: it proposes a command,
+//! it names the revision for a linearizable read or a lease, and it counts wrong passwords. It
+//! passes none of these requests on.
 
 use std::{
     sync::{Arc, Weak},
@@ -28,8 +30,8 @@ use crate::{
     reads::{read_barrier::Witness, read_lease::Renewal},
 };
 
-/// Function that counts wrong passwords which other servers report to the leader. Returns `None` while the server is
-/// shutting down.
+/// Function that counts wrong passwords which other servers report to the leader. Returns `None`
+/// while the server is shutting down.
 pub(crate) type PasswordAttemptCallback =
     Box<dyn Fn(PasswordAttemptAtFollower) -> Option<ThrottleDecision> + Send + Sync>;
 
@@ -68,8 +70,8 @@ impl RaftNode {
             self.await_holders().await;
         }
         Ok(ReadIndexRevisions {
-            // The revision is read from the state itself, because the Raft engine updates its metrics only after
-            // clients have received their responses.
+            // The revision is read from the state itself, because the Raft engine updates its
+            // metrics only after clients have received their responses.
             acknowledged: self.written(),
             last: Revision(last.unwrap_or(0)),
         })

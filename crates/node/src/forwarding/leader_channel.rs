@@ -41,7 +41,8 @@ pub struct ForwardedRequestCounts {
 /// Revisions that a server must have applied before it answers a read.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ReadIndexRevisions {
-    /// Revision that has every change that was acknowledged before the request. A linearizable read needs it.
+    /// Revision that has every change that was acknowledged before the request. A linearizable read
+    /// needs it.
     pub(crate) acknowledged: Revision,
     /// Index of the last entry in the leader's log at the time of the request. A server that has
     /// applied this entry knows the outcome of every earlier command.
@@ -270,7 +271,8 @@ impl RequestToLeaderForwarder {
         })
     }
 
-    /// Waits for the leader's answer to a request, until the deadline or until another leader is known.
+    /// Waits for the leader's answer to a request, until the deadline or until another leader is
+    /// known.
     async fn answer<A>(
         &self,
         node: &RaftNode,
@@ -295,7 +297,8 @@ impl RequestToLeaderForwarder {
         answered.map(Response::into_inner)
     }
 
-    /// Waits for the answer to a client's request, and counts it. `lost` is the error if there is no answer.
+    /// Waits for the answer to a client's request, and counts it. `lost` is the error if there is
+    /// no answer.
     async fn ask<A>(
         &self,
         node: &RaftNode,

@@ -1,9 +1,11 @@
-//! Operations that only the leader can do, for clients of any server: proposing commands and linearizable reads.
+//! Operations that only the leader can do, for clients of any server: proposing commands and
+//! linearizable reads.
 //!
-//! A follower authenticates its client, checks its permissions and answers from its own state. It asks the leader only to
-//! append a command to the log, and for the revision that a linearizable read needs (`leader_channel`). If the leader
-//! is lost meanwhile, the follower asks the next leader. A command has a request id, so it is executed only once. A
-//! server never forwards the request of another server.
+//! A follower authenticates its client, checks its permissions and answers from its own state. It
+//! asks the leader only to append a command to the log, and for the revision that a linearizable
+//! read needs (`leader_channel`). If the leader is lost meanwhile, the follower asks the next
+//! leader. A command has a request id, so it is executed only once. A server never forwards the
+//! request of another server.
 
 use std::sync::Arc;
 
@@ -39,8 +41,8 @@ pub enum IfNotLeader {
     Refuse,
 }
 
-// Futures that send a request to another server are boxed, so that requests at the leader itself use no memory for
-// them, and other crates do not compile them again.
+// Futures that send a request to another server are boxed, so that requests at the leader itself
+// use no memory for them, and other crates do not compile them again.
 impl RaftNode {
     /// Reports a password attempt to the leader. Returns `None` if this server leads or no leader
     /// answers.
@@ -80,8 +82,8 @@ impl RaftNode {
         }
     }
 
-    /// Appends a command to the replicated log at the current leader, as [`RaftNode::propose`] does at this
-    /// server, and waits until [`RaftNode::read`] shows its effect.
+    /// Appends a command to the replicated log at the current leader, as [`RaftNode::propose`] does
+    /// at this server, and waits until [`RaftNode::read`] shows its effect.
     pub fn propose_anywhere(
         &self,
         command: Command,
@@ -105,7 +107,8 @@ impl RaftNode {
         })
     }
 
-    /// Waits until [`RaftNode::read`] shows the changes that any server had acknowledged before this call.
+    /// Waits until [`RaftNode::read`] shows the changes that any server had acknowledged before
+    /// this call.
     pub async fn read_barrier_anywhere(
         &self,
         policy: IfNotLeader,
@@ -136,8 +139,8 @@ impl RaftNode {
         Ok(())
     }
 
-    /// Waits until [`RaftNode::read`] shows the effect of every entry that the leader's log had at the
-    /// time of the call.
+    /// Waits until [`RaftNode::read`] shows the effect of every entry that the leader's log had at
+    /// the time of the call.
     pub async fn settle(&self, policy: IfNotLeader) -> Result<(), ServerUnavailable> {
         match self.wait_log_applied().await {
             Err(why) if policy == IfNotLeader::Forward => {
@@ -156,8 +159,8 @@ impl RaftNode {
         let channel = &self.inner.leader;
         let propose = |extended| channel.propose(self, leader, command, until.max(extended));
         let reply = self.timed_write(propose).await?;
-        // The client will read the result of its command from this server's state, so the follower waits until it has
-        // applied the command.
+        // The client will read the result of its command from this server's state, so the follower
+        // waits until it has applied the command.
         match self.wait_applied(reply.outcome.revision).await {
             Ok(()) => Ok(reply),
             Err(_) => Err(ForwardedRequestError::Final(
@@ -204,8 +207,8 @@ impl RaftNode {
     }
 }
 
-/// Finds the leader for a client's request, and the next leader after a failure, until the time for the request is
-/// over.
+/// Finds the leader for a client's request, and the next leader after a failure, until the time for
+/// the request is over.
 struct LeaderDiscoveryRetryLoop<'n> {
     node: &'n RaftNode,
     cluster: watch::Receiver<Arc<ObservedCluster>>,
@@ -280,8 +283,8 @@ impl<'n> LeaderDiscoveryRetryLoop<'n> {
         }
     }
 
-    /// Returns the final error of a request to the leader. If an earlier attempt may have executed the command, the
-    /// error is that its outcome is unknown.
+    /// Returns the final error of a request to the leader. If an earlier attempt may have executed
+    /// the command, the error is that its outcome is unknown.
     fn end(&self, why: ServerUnavailable) -> ServerUnavailable {
         match self.failed {
             Some(ServerUnavailable::OutcomeUnknown) => ServerUnavailable::OutcomeUnknown,

@@ -110,7 +110,8 @@ fn decode(kind: u8, bytes: &[u8]) -> Result<(), DecodeError> {
     Ok(())
 }
 
-/// Checks that a command that a follower forwarded can be applied after the leader has set its time.
+/// Checks that a command that a follower forwarded can be applied after the leader has set its
+/// time.
 fn forwarded(command: Bytes) {
     let now = Time(1_700_000_000_000);
     if let Ok(stamped) = answer_followers::stamp_command(command, FeatureLevel::SUPPORTED, now) {
@@ -183,8 +184,8 @@ fn assert_sound(membership: &RaftMembership) {
     }
 }
 
-/// Checks an answer of another server to a greeting: this server forms a new cluster only with a server that has the
-/// same list of initial servers and belongs to no cluster.
+/// Checks an answer of another server to a greeting: this server forms a new cluster only with a
+/// server that has the same list of initial servers and belongs to no cluster.
 fn hello(answer: &proto::HelloResponse) {
     let config = config();
     match bootstrap::check(&config, &config.initial_servers[1], answer) {

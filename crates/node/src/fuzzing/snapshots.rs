@@ -1,5 +1,5 @@
-//! Fuzz target for snapshots that another server sends. The input is a byte of flags and the parts of a snapshot, each
-//! with its length before it.
+//! Fuzz target for snapshots that another server sends. The input is a byte of flags and the parts
+//! of a snapshot, each with its length before it.
 
 use std::{cell::Cell, sync::Arc};
 
@@ -34,8 +34,9 @@ use crate::{
     types::{RaftSnapshot, StoredMembership},
 };
 
-/// Flag in the first byte of a fuzz input: the fuzz target corrects the checksums of the snapshot. Without this, it
-/// would test few invalid rows, which a malicious server could send with correct checksums.
+/// Flag in the first byte of a fuzz input: the fuzz target corrects the checksums of the snapshot.
+/// Without this, it would test few invalid rows, which a malicious server could send with correct
+/// checksums.
 const MEND: u8 = 1;
 /// Highest request id of the commands in the initial fuzz inputs. Commands that run after a
 /// snapshot was loaded use higher ids.
@@ -68,8 +69,8 @@ pub fn check(data: &[u8]) {
 }
 
 thread_local! {
-    /// The server that received the snapshot of the previous fuzz input. It is used again if that input did not change
-    /// its state.
+    /// The server that received the snapshot of the previous fuzz input. It is used again if that
+    /// input did not change its state.
     static RECEIVER: Cell<Option<FuzzedSnapshotReceiver>> = const { Cell::new(None) };
 }
 
@@ -149,7 +150,8 @@ fn mend(parts: &mut [Part]) {
     }
 }
 
-/// Installs a snapshot as the Raft engine does, and checks that the new state can be read, changed and sent.
+/// Installs a snapshot as the Raft engine does, and checks that the new state can be read, changed
+/// and sent.
 fn install(store: &Arc<DirectoryStore>, snapshot: RaftSnapshot) {
     let flushed = LastSyncedRaftLogIndex::default();
     flushed.note(Some(u64::MAX));

@@ -81,7 +81,8 @@ pub enum MembershipError {
     /// The chosen server has not become the leader, for this reason.
     #[error("cannot transfer leadership: {0}")]
     NotTransferred(String),
-    /// The new server is a learner and has not caught up with the log yet. The same request continues the change.
+    /// The new server is a learner and has not caught up with the log yet. The same request
+    /// continues the change.
     #[error(
         "cannot add {name}: it is a learner now and still catching up; run the same command again to continue"
     )]
@@ -426,8 +427,8 @@ impl RaftNode {
         Ok(hello)
     }
 
-    /// Gives a new server its cluster id and server id, makes it a learner, and waits until it has caught up with the
-    /// log. Returns its server id.
+    /// Gives a new server its cluster id and server id, makes it a learner, and waits until it has
+    /// caught up with the log. Returns its server id.
     async fn add_learner(&self, new: &NamedServer) -> Result<u64, MembershipError> {
         let not_ready = |why: String| not_ready(&new.name, why);
         let hello = self.greet(new).await?;
@@ -488,8 +489,9 @@ impl RaftNode {
         Ok(id)
     }
 
-    /// Makes the Raft engine send a snapshot to a new server if the log is long, because loading rows is faster than
-    /// applying entries. The engine does so only if the log lacks its first entry, so this purges that entry.
+    /// Makes the Raft engine send a snapshot to a new server if the log is long, because loading
+    /// rows is faster than applying entries. The engine does so only if the log lacks its first
+    /// entry, so this purges that entry.
     async fn prefer_snapshot(&self) -> Result<(), Fatal<TypeConfig>> {
         let mut metrics = self.raft().metrics();
         let entries = metrics.pick(|now| now.last_log_index).unwrap_or(0);
@@ -505,8 +507,8 @@ impl RaftNode {
         self.raft().trigger().purge_log(0).await
     }
 
-    /// Confirms that this server leads and that no other change of members is incomplete. No other change begins until
-    /// the returned guard is dropped.
+    /// Confirms that this server leads and that no other change of members is incomplete. No other
+    /// change begins until the returned guard is dropped.
     pub(super) async fn begin_change(&self) -> Result<MutexGuard<'_, ()>, MembershipError> {
         let locked = self.inner.changing.try_lock();
         let locked = locked.map_err(|_| MembershipError::InProgress)?;

@@ -26,8 +26,8 @@ pub(crate) fn is_joint(raft: &RaftEngine) -> bool {
     current_members(raft).membership().get_joint_config().len() > 1
 }
 
-/// Ends joint consensus whenever this server leads and no request is about to end it. A request that changes the
-/// members holds the lock `changing`.
+/// Ends joint consensus whenever this server leads and no request is about to end it. A request
+/// that changes the members holds the lock `changing`.
 pub(crate) async fn complete_changes(
     raft: RaftEngine,
     mut metrics: RoleWatch,
@@ -42,7 +42,8 @@ pub(crate) async fn complete_changes(
             }
         }
         if let Ok(_locked) = changing.try_lock() {
-            // The same entry removes the voters that leave: no command turns a voter into a learner that stays.
+            // The same entry removes the voters that leave: no command turns a voter into a learner
+            // that stays.
             let second_step =
                 raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), false);
             match timeout(CHANGE_TIMEOUT, second_step).await {

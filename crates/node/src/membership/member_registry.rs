@@ -1,12 +1,15 @@
-//! List of the cluster's members, with the log entries and votes that each is known to have acknowledged.
+//! List of the cluster's members, with the log entries and votes that each is known to have
+//! acknowledged.
 //!
-//! With this list, a server refuses messages of unknown servers, and of members that run with an older copy of their
-//! data directory. It also notices when it runs with such a copy itself. The server knows the members from its own log
-//! and from other members. Each message of a member states how far its log and votes are on disk.
+//! With this list, a server refuses messages of unknown servers, and of members that run with an
+//! older copy of their data directory. It also notices when it runs with such a copy itself. The
+//! server knows the members from its own log and from other members. Each message of a member
+//! states how far its log and votes are on disk.
 //!
-//! **Invariant:** a message of another server reaches the engine only after this module has admitted the sender: it is
-//! a member, and it has everything that it is known to have acknowledged. A vote must be the sender's own, and an entry
-//! must be decodable before it is stored. Revoked certificates open no connection. See docs/decisions/consensus.md.
+//! **Invariant:** a message of another server reaches the engine only after this module has
+//! admitted the sender: it is a member, and it has everything that it is known to have
+//! acknowledged. A vote must be the sender's own, and an entry must be decodable before it is
+//! stored. Revoked certificates open no connection. See docs/decisions/consensus.md.
 
 mod acknowledged;
 mod peer_refusal;
@@ -78,8 +81,8 @@ pub(crate) struct ClusterMemberRegistry {
 }
 
 impl ClusterMemberRegistry {
-    /// Creates the registry from the members that are stored in this server's identity file. `mark` is the random
-    /// number that identifies this run of the server.
+    /// Creates the registry from the members that are stored in this server's identity file. `mark`
+    /// is the random number that identifies this run of the server.
     pub(crate) fn new(mark: u64, identity: Option<&ServerIdentity>) -> Self {
         let mut facts = ClusterMemberRegistryData::default();
         if let Some(identity) = identity {
@@ -194,7 +197,8 @@ impl ClusterMemberRegistry {
         };
         for member in roll.members {
             let acknowledged = acknowledged_from(member.acknowledged.as_ref());
-            // A report from before a term in which the member has answered this server would be taken for that term's.
+            // A report from before a term in which the member has answered this server would be
+            // taken for that term's.
             let known = ExpectedProgress {
                 term: self.known_of(&facts, member.server_id).term,
                 ..facts.heard_of(member.server_id)
@@ -202,7 +206,8 @@ impl ClusterMemberRegistry {
             if member.server_id == self.id() {
                 self.compare_own(&acknowledged);
             } else if !is_behind(&acknowledged, &known) {
-                // An older copy answers greetings too. Its start must not count, or the original would be refused.
+                // An older copy answers greetings too. Its start must not count, or the original
+                // would be refused.
                 self.note_acknowledged(&mut facts, member.server_id, acknowledged);
             }
             let server = wire::initial_server_from(&member.server.unwrap_or_default());
@@ -241,8 +246,8 @@ impl ClusterMemberRegistry {
             .collect()
     }
 
-    /// Returns true if this server knows from a committed membership that it is a member. Only then does it refuse
-    /// messages of unknown servers.
+    /// Returns true if this server knows from a committed membership that it is a member. Only then
+    /// does it refuse messages of unknown servers.
     #[cfg(test)]
     pub(crate) fn is_member(&self) -> bool {
         self.facts.lock().member_as_of.is_some()
@@ -409,8 +414,8 @@ impl ClusterMemberRegistry {
             }
         }
         let known = facts.heard_of(who.from);
-        // Messages that a server sent in the same run may arrive in another order, so they do not show lost data. A
-        // server can only lose data between two runs.
+        // Messages that a server sent in the same run may arrive in another order, so they do not
+        // show lost data. A server can only lose data between two runs.
         let goes_on = said.starts == known.starts && said.mark == known.mark;
         if !goes_on && let Some(what) = missing_data(&known, &said, who.last_index) {
             return Err(PeerMessageRefusalReason::PeerLostData(what));

@@ -78,8 +78,8 @@ impl PeerDialer {
         self.channel_where(&server.name, KEEP_ALIVE, move || address.clone())
     }
 
-    /// A gRPC channel to a server whose address may change. The function `address` returns the current address for each
-    /// new connection.
+    /// A gRPC channel to a server whose address may change. The function `address` returns the
+    /// current address for each new connection.
     pub(crate) fn channel_where(
         &self,
         name: &str,
@@ -101,8 +101,8 @@ impl PeerDialer {
             .connect_with_connector_lazy(connector)
     }
 
-    /// Tests whether clients can connect to this client address of a server. The certificate there must be valid for
-    /// the host name in the address.
+    /// Tests whether clients can connect to this client address of a server. The certificate there
+    /// must be valid for the host name in the address.
     pub(crate) async fn try_as_client(&self, address: &str) -> io::Result<()> {
         let server = check_address(address).map_err(io::Error::other)?;
         let host = ServerName::try_from(server.host().to_owned()).map_err(io::Error::other)?;

@@ -1,6 +1,7 @@
-//! Greeting messages that the members of a cluster send each other once a second. They keep the standing connections
-//! open and exchange the list of members, and measure round trips. They also detect a server that was removed from the cluster, or that has lost
-//! data which it had acknowledged.
+//! Greeting messages that the members of a cluster send each other once a second. They keep the
+//! standing connections open and exchange the list of members, and measure round trips. They also
+//! detect a server that was removed from the cluster, or that has lost data which it had
+//! acknowledged.
 
 use std::{sync::Arc, time::Duration};
 
@@ -49,7 +50,8 @@ pub(crate) async fn greet(
     }
 }
 
-/// Sends a greeting message to another member. If it answers, opens the connections that a new leader needs.
+/// Sends a greeting message to another member. If it answers, opens the connections that a new
+/// leader needs.
 async fn greet_one(
     peers: &PeerClientFactory,
     config: &ClusterNodeConfig,

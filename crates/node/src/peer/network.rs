@@ -1,6 +1,6 @@
-//! Sends the messages of the Raft engine to other servers, by gRPC over mutual TLS. Replication, heartbeats, snapshots
-//! and votes each use a separate connection, so that none delays another. Read barriers also have a separate connection
-//! (`ask_voters`).
+//! Sends the messages of the Raft engine to other servers, by gRPC over mutual TLS. Replication,
+//! heartbeats, snapshots and votes each use a separate connection, so that none delays another.
+//! Read barriers also have a separate connection (`ask_voters`).
 
 mod answers;
 
@@ -66,7 +66,8 @@ use crate::{
     },
 };
 
-/// Maximum size of a message between servers, in bytes. The largest batch of log entries is much smaller.
+/// Maximum size of a message between servers, in bytes. The largest batch of log entries is much
+/// smaller.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
 /// The longest timeout of a transfer. It lets a message of 1 MiB cross a link of 70 kbit/s.
@@ -129,8 +130,9 @@ impl AnnouncedCommit {
 }
 
 impl PeerClientFactory {
-    /// `patience` is the time after which a follower with an unanswered request counts as unreachable. It is longer
-    /// than the Raft engine's time-out for heartbeats, because the follower's disk may be slow.
+    /// `patience` is the time after which a follower with an unanswered request counts as
+    /// unreachable. It is longer than the Raft engine's time-out for heartbeats, because the
+    /// follower's disk may be slow.
     pub(crate) fn new(
         dialer: PeerDialer,
         threads: Arc<dyn Executor>,

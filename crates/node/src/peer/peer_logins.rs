@@ -21,8 +21,8 @@ impl RaftNode {
         assert!(set.is_ok(), "a node has one service");
     }
 
-    /// Asks all other members for their logins. Returns the name of each with its answer, which is `None` if the server
-    /// is silent or too old.
+    /// Asks all other members for their logins. Returns the name of each with its answer, which is
+    /// `None` if the server is silent or too old.
     pub async fn logins_of_others(
         &self,
         request: &RecentLoginsRequest,

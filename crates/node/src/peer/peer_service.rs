@@ -67,8 +67,8 @@ struct PeerServiceInner {
     roll: Arc<ClusterMemberRegistry>,
     room: Arc<FreeDiskSpaceMonitor>,
     running: OnceLock<RunningRaftEngine>,
-    /// The running node, which executes requests that followers forward for their own clients. Set once the node is
-    /// complete.
+    /// The running node, which executes requests that followers forward for their own clients. Set
+    /// once the node is complete.
     node: OnceLock<WeakRaftNodeHandle>,
 }
 

@@ -7,8 +7,8 @@ use std::{
 
 use parking_lot::Mutex;
 
-/// Number of measurements that are kept for each member. The shortest counts, because lost packets, new connections and
-/// busy machines only add time.
+/// Number of measurements that are kept for each member. The shortest counts, because lost packets,
+/// new connections and busy machines only add time.
 const KEPT: usize = 10;
 /// Number of measurements that a member needs before it counts.
 const NEEDED: usize = 5;

@@ -1,5 +1,5 @@
-//! Connections to the other members that are kept open, so that neither an election nor the first messages of a new leader
-//! wait for TLS handshakes.
+//! Connections to the other members that are kept open, so that neither an election nor the first
+//! messages of a new leader wait for TLS handshakes.
 
 use std::{
     collections::{BTreeMap, btree_map::Entry},
@@ -99,10 +99,10 @@ impl StandingChannels {
         }
     }
 
-    /// Records that a voter did not answer in time on its connection for votes. A connection over a cut network path
-    /// may stay silent long after the path works again. So the connection is dropped if it was silent for longer than
-    /// opening a new one takes; the next use opens a new one. With a shorter limit, a connection to a busy server would
-    /// never be completed.
+    /// Records that a voter did not answer in time on its connection for votes. A connection over a
+    /// cut network path may stay silent long after the path works again. So the connection is
+    /// dropped if it was silent for longer than opening a new one takes; the next use opens a new
+    /// one. With a shorter limit, a connection to a busy server would never be completed.
     pub(crate) fn record_time_out(&self, server: &NamedServer) {
         let patience = self.dialer.connects_within();
         let mut open = self.open.lock();

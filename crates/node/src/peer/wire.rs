@@ -178,8 +178,8 @@ pub(crate) fn encode_stored_membership(membership: &StoredMembership) -> Vec<u8>
     stored_membership_message(membership).encode_to_vec()
 }
 
-/// Decodes a cluster membership that [`encode_stored_membership`] encoded. Empty input gives a membership without
-/// servers.
+/// Decodes a cluster membership that [`encode_stored_membership`] encoded. Empty input gives a
+/// membership without servers.
 pub(crate) fn decode_stored_membership(
     bytes: &[u8],
 ) -> Result<StoredMembership, MalformedPeerMessage> {

@@ -92,8 +92,8 @@ impl LeadershipCheckStreams {
     /// Updates the list of voters to this cluster membership, without the server `this`. Existing
     /// streams to voters that remain are kept.
     pub(crate) fn follow(&mut self, members: &Arc<StoredMembership>, this: u64) {
-        // If the task of a voter's stream has panicked, the panic is passed on to the caller. Tasks that ended without
-        // a panic belong to removed voters.
+        // If the task of a voter's stream has panicked, the panic is passed on to the caller. Tasks
+        // that ended without a panic belong to removed voters.
         while let Some(ended) = self.conversations.try_join_next() {
             if let Some(panic) = ended.err().and_then(|error| error.try_into_panic().ok()) {
                 std::panic::resume_unwind(panic);
@@ -183,8 +183,8 @@ struct LeadershipCheckTask {
 /// Reason why the leader opens a new gRPC stream to a voter.
 enum StreamError {
     Broken(Status),
-    /// The voter has not answered a question in time. Without this check, a stream over a cut network path could stay
-    /// open for long.
+    /// The voter has not answered a question in time. Without this check, a stream over a cut
+    /// network path could stay open for long.
     Silent,
 }
 

@@ -10,10 +10,12 @@ use tokio::time::Instant;
 
 use crate::types::RaftVote;
 
-/// The last Raft vote that [`RaftLogStore`](crate::replication::log_store::RaftLogStore) was asked to save.
+/// The last Raft vote that [`RaftLogStore`](crate::replication::log_store::RaftLogStore) was asked
+/// to save.
 ///
-/// The engine gives a vote, or follows a leader, only after the log has saved the vote. `LastRaftVoteToPersist` records it before it
-/// is saved. So when this server confirms a vote to a leader, no newer vote of this server can have counted yet.
+/// The engine gives a vote, or follows a leader, only after the log has saved the vote.
+/// `LastRaftVoteToPersist` records it before it is saved. So when this server confirms a vote to a
+/// leader, no newer vote of this server can have counted yet.
 #[derive(Debug, Default)]
 pub(crate) struct LastRaftVoteToPersist {
     last: Mutex<Option<RaftVote>>,
@@ -45,7 +47,8 @@ impl LastRaftVoteToPersist {
         self.kept.load(Ordering::Relaxed)
     }
 
-    /// If the last vote is for a candidate that has not won yet: its age, and the time that its fsync took.
+    /// If the last vote is for a candidate that has not won yet: its age, and the time that its
+    /// fsync took.
     pub(crate) fn undecided(&self) -> Option<(Duration, Duration)> {
         self.last.lock().filter(|vote| !vote.committed)?;
         self.saved.lock().map(|(time, took)| (time.elapsed(), took))

@@ -1,15 +1,18 @@
-//! Barriers for linearizable reads. The leader asks a majority of voters once for all readers that wait.
+//! Barriers for linearizable reads. The leader asks a majority of voters once for all readers that
+//! wait.
 //!
-//! The leader asks the other voters whether the vote that elected it is still the last one that they gave. Once a
-//! majority has confirmed this, no other server was leader when the round began: a new leader needs the votes of a
-//! majority, which includes one of the voters that were asked.
+//! The leader asks the other voters whether the vote that elected it is still the last one that
+//! they gave. Once a majority has confirmed this, no other server was leader when the round began:
+//! a new leader needs the votes of a majority, which includes one of the voters that were asked.
 //!
-//! Every change that was acknowledged before the round was applied by this leader, or is in its log before the first
-//! entry of its own term. The barrier waits until that entry is applied. It also waits for every entry that the leader
-//! has reported to other servers as committed, so that a client which saw a change there also sees it here. The barrier
-//! uses no clock, and causes no work for the Raft engine.
+//! Every change that was acknowledged before the round was applied by this leader, or is in its log
+//! before the first entry of its own term. The barrier waits until that entry is applied. It also
+//! waits for every entry that the leader has reported to other servers as committed, so that a
+//! client which saw a change there also sees it here. The barrier uses no clock, and causes no work
+//! for the Raft engine.
 //!
-//! A follower sends its last vote with its request. If it and the leader are a majority, nobody else is asked.
+//! A follower sends its last vote with its request. If it and the leader are a majority, nobody
+//! else is asked.
 
 use std::{future::Future, sync::Arc, time::Duration};
 
@@ -31,7 +34,8 @@ use crate::{
     unavailable::ServerUnavailable,
 };
 
-/// Capacity of the queue of readers that wait for the next read barrier. Further readers wait until the queue has room.
+/// Capacity of the queue of readers that wait for the next read barrier. Further readers wait until
+/// the queue has room.
 const WAITING_MAX: usize = 16_384;
 
 /// Time after which a read barrier asks all voters. At first, the leader asks only as many voters
@@ -56,8 +60,8 @@ pub(crate) struct Witness {
     pub(crate) vote: RaftVote,
 }
 
-/// Barrier for linearizable reads: asks a majority of the voters whether this server still leads, once for many
-/// readers.
+/// Barrier for linearizable reads: asks a majority of the voters whether this server still leads,
+/// once for many readers.
 #[derive(Clone)]
 pub(crate) struct ReadBarrier {
     waiting: mpsc::Sender<ReadBarrierResultSender>,
@@ -123,7 +127,8 @@ impl ReadBarrier {
         self.pass().await
     }
 
-    /// Waits until a read transaction of this server shows every change that was acknowledged before this call.
+    /// Waits until a read transaction of this server shows every change that was acknowledged
+    /// before this call.
     pub(crate) async fn pass(&self) -> Result<(), ReadBarrierError> {
         let (tell, told) = oneshot::channel();
         self.waiting
@@ -144,8 +149,8 @@ struct ReadBarrierTask {
 }
 
 impl ReadBarrierTask {
-    /// Asks the voters once for all readers in the queue, and repeats this for the readers that arrive meanwhile.
-    /// `patience` is the time-out of a round.
+    /// Asks the voters once for all readers in the queue, and repeats this for the readers that
+    /// arrive meanwhile. `patience` is the time-out of a round.
     async fn run(mut self, mut queue: mpsc::Receiver<ReadBarrierResultSender>, patience: Duration) {
         let mut readers = Vec::new();
         while queue.recv_many(&mut readers, WAITING_MAX).await > 0 {
@@ -173,8 +178,8 @@ impl ReadBarrierTask {
         let members = members.membership();
         let mut first = vec![this];
         for id in self.voters.ids() {
-            // The first read barrier of a Raft term asks all voters, so that the streams to them are open when later
-            // barriers need them.
+            // The first read barrier of a Raft term asks all voters, so that the streams to them
+            // are open when later barriers need them.
             if begins || !is_majority(members, &first) {
                 first.push(id);
             }

@@ -1,10 +1,12 @@
 //! Read leases: a server answers from its own state, and still sees every acknowledged change.
 //!
-//! A *holder* notes its time and asks the leader, which passes a read barrier, records it, and names a revision. That is the
-//! holder's *floor*: it answers only from a state that has it. The leader acknowledges a change once each holder has raised its
-//! floor to it, or that lease has run out. `docs/decisions/consensus.md` has the argument.
+//! A *holder* notes its time and asks the leader, which passes a read barrier, records it, and
+//! names a revision. That is the holder's *floor*: it answers only from a state that has it. The
+//! leader acknowledges a change once each holder has raised its floor to it, or that lease has run
+//! out. `docs/decisions/consensus.md` has the argument.
 //!
-//! `holder` and `leader` are the two ends. `ledger` decides what the leader waits for, and `suspensions` who gets no lease.
+//! `holder` and `leader` are the two ends. `ledger` decides what the leader waits for, and
+//! `suspensions` who gets no lease.
 
 mod holder;
 mod leader;
@@ -27,7 +29,8 @@ use crate::ClusterMember;
 /// The changes that a read must see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Freshness {
-    /// All acknowledged ones but [logins](Impact::Login). A server with a lease sends no message for that.
+    /// All acknowledged ones but [logins](Impact::Login). A server with a lease sends no message
+    /// for that.
     Leased,
     /// All that were acknowledged or shown anywhere.
     Committed,
@@ -53,7 +56,8 @@ pub(crate) struct Lease {
     pub(crate) floor: Revision,
 }
 
-/// The lease that this server holds, and those that it has given. None of them outlives its process.
+/// The lease that this server holds, and those that it has given. None of them outlives its
+/// process.
 pub(crate) struct Leases {
     clock: Arc<dyn Clock>,
     ledger: Mutex<Ledger>,
@@ -74,7 +78,8 @@ impl Leases {
         })
     }
 
-    /// Takes note of a state whose entries this process has not applied itself: at a start, and from a snapshot.
+    /// Takes note of a state whose entries this process has not applied itself: at a start, and
+    /// from a snapshot.
     pub(crate) fn opened(&self, store: &DirectoryStore) -> Result<(), Fault> {
         let view = store.read()?;
         if let Some(length) = view.read_lease()? {
@@ -129,7 +134,8 @@ impl Leases {
     }
 }
 
-/// The time by which a holder shortens a lease, and the leader lengthens it. So each clock may run 9 % fast or slow.
+/// The time by which a holder shortens a lease, and the leader lengthens it. So each clock may run
+/// 9 % fast or slow.
 fn margin(length: Duration) -> Duration {
     length / 10
 }

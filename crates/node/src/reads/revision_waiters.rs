@@ -37,8 +37,8 @@ pub(crate) struct RevisionWaiter<'w> {
 }
 
 impl SharedRevisionWaiterQueue {
-    /// Adds a reader to the queue for a revision. Returns `None` if too many readers wait, or if the revision is too
-    /// far ahead to exist.
+    /// Adds a reader to the queue for a revision. Returns `None` if too many readers wait, or if
+    /// the revision is too far ahead to exist.
     pub(crate) fn join(&self, wanted: Revision, applied: Revision) -> Option<RevisionWaiter<'_>> {
         let mut queue = self.0.lock();
         if queue.readers.len() == READERS_MAX || wanted.0.saturating_sub(applied.0) > AHEAD_MAX {

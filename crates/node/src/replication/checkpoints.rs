@@ -94,8 +94,9 @@ impl CheckpointWriter {
 
     /// Writes a checkpoint of the state with all changes so far.
     ///
-    /// A server may apply an entry that a majority has synced before its own log is synced that far. The checkpoint
-    /// waits for this log. So a log that ends before the checkpoint has certainly lost entries.
+    /// A server may apply an entry that a majority has synced before its own log is synced that
+    /// far. The checkpoint waits for this log. So a log that ends before the checkpoint has
+    /// certainly lost entries.
     pub(crate) async fn write(&self) -> Result<StatePosition, Fault> {
         // The checkpoint waits twice for the log to be synced: first without the state's write
         // lock, while entries are still applied, and then briefly with the lock.
@@ -111,7 +112,8 @@ impl CheckpointWriter {
         let Self { store, threads, .. } = self.clone();
         // A begun checkpoint must be finished, also if the caller is aborted.
         let task = tokio::spawn(async move {
-            // This step fills the cache of pages, which takes less memory if one thread allocates it.
+            // This step fills the cache of pages, which takes less memory if one thread allocates
+            // it.
             let pending = threads.apply(begin).await??;
             let finish = move || {
                 let _checkpoint_guard = checkpoint_guard;

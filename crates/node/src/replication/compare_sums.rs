@@ -1,5 +1,6 @@
-//! Regular comparison of the servers' states, by a checksum over all rows after the same log entry. A server whose
-//! state differs from that of a majority stops, keeps that state in another file, and rebuilds it at its next start.
+//! Regular comparison of the servers' states, by a checksum over all rows after the same log entry.
+//! A server whose state differs from that of a majority stops, keeps that state in another file,
+//! and rebuilds it at its next start.
 
 use std::{
     sync::{
@@ -134,7 +135,8 @@ pub(crate) async fn compare(
                         let end = Fault::new("comparing the state with the other servers", why);
                         fault.send_replace(Some(end));
                     }
-                    // Either the server's own log leads to the other state, or nobody has looked at the earlier one.
+                    // Either the server's own log leads to the other state, or nobody has looked at
+                    // the earlier one.
                     Ok(false) => {
                         let what = format!(
                             "{why}, and {DIFFERING_STATE} already holds a state from an earlier \
@@ -151,8 +153,8 @@ pub(crate) async fn compare(
     }
 }
 
-/// Whether this server has applied an entry of its present leader. Until then its log may be another one than the
-/// leader's, which `divergence` detects without setting the state aside.
+/// Whether this server has applied an entry of its present leader. Until then its log may be
+/// another one than the leader's, which `divergence` detects without setting the state aside.
 fn follows_current_log(raft: &RaftEngine) -> bool {
     raft.metrics().pick(|metrics| {
         let applied_term = metrics.last_applied.map(|last| last.leader_id.term);

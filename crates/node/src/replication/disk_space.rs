@@ -1,6 +1,6 @@
-//! Free disk space of all servers. While less than a majority of the servers has enough space, the cluster refuses
-//! commands that make the directory larger. Otherwise servers with equal disks would all run out of space and stop at
-//! the same time.
+//! Free disk space of all servers. While less than a majority of the servers has enough space, the
+//! cluster refuses commands that make the directory larger. Otherwise servers with equal disks
+//! would all run out of space and stop at the same time.
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
@@ -36,14 +36,16 @@ pub struct FreeDiskSpaceStatus {
     pub data_dir: String,
     /// Number of free bytes on the disk of the data directory.
     pub free_bytes: u64,
-    /// Number of bytes that should stay free on the disk, so that deletions and the cluster's own work remain possible.
+    /// Number of bytes that should stay free on the disk, so that deletions and the cluster's own
+    /// work remain possible.
     pub reserve_bytes: u64,
     /// True if the disk is low on space. Becomes true when the free space falls below the reserve,
     /// and false again when it is a quarter more than the reserve.
     pub is_low: bool,
 }
 
-/// Formats the free and the needed disk space, as in `12 MiB free in /var/lib/quorid, but needs 320 MiB`.
+/// Formats the free and the needed disk space, as in `12 MiB free in /var/lib/quorid, but needs 320
+/// MiB`.
 impl fmt::Display for FreeDiskSpaceStatus {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mebibytes = |bytes: u64| bytes >> 20;
@@ -236,7 +238,8 @@ pub(crate) async fn watch_room(
         for (id, answer) in answers {
             match answer {
                 Some(known) => drop(heard.insert(id, (now, known))),
-                // A voter that never answered counts as having free disk space until it was silent for too long.
+                // A voter that never answered counts as having free disk space until it was silent
+                // for too long.
                 None => drop(heard.entry(id).or_insert((now, VoterDiskSpaceStatus::Room))),
             }
         }

@@ -1,11 +1,13 @@
-//! Stops a server whose leader lacks entries that the server knows to be committed, before its log or state is replaced.
+//! Stops a server whose leader lacks entries that the server knows to be committed, before its log
+//! or state is replaced.
 //!
-//! Raft rules this out while every disk keeps what it acknowledged. It happens when a server returns with an older copy
-//! of its data directory and helps to elect a leader while all who could tell are down. The server that was down may
-//! then have the only copy of acknowledged changes.
+//! Raft rules this out while every disk keeps what it acknowledged. It happens when a server
+//! returns with an older copy of its data directory and helps to elect a leader while all who could
+//! tell are down. The server that was down may then have the only copy of acknowledged changes.
 //!
-//! **Invariant:** neither a leader's entries nor its snapshot replace what a server knows to be committed. The server
-//! stops instead, and `salvage` reads its changes. See docs/decisions/consensus.md.
+//! **Invariant:** neither a leader's entries nor its snapshot replace what a server knows to be
+//! committed. The server stops instead, and `salvage` reads its changes. See
+//! docs/decisions/consensus.md.
 
 use std::sync::Arc;
 
@@ -34,7 +36,8 @@ impl DivergenceDetector {
     pub(crate) fn check_append(&self, request: &RaftAppendRequest) -> Result<(), Status> {
         let checkpoint = self.store.durable();
         let log = self.log.state();
-        // A state that was fetched from another member may be newer than every leader that this server knows.
+        // A state that was fetched from another member may be newer than every leader that this
+        // server knows.
         let committed = log.committed.max(checkpoint.applied);
         let Some(committed) = committed.filter(|at| Some(*at) > checkpoint.received) else {
             return Ok(());
@@ -67,8 +70,8 @@ impl DivergenceDetector {
         }
     }
 
-    /// Fails if a received snapshot lacks the last change of this server's state. Log positions cannot show this,
-    /// because a snapshot has only its last one.
+    /// Fails if a received snapshot lacks the last change of this server's state. Log positions
+    /// cannot show this, because a snapshot has only its last one.
     pub(crate) fn check_snapshot(&self, snapshot: &RaftSnapshot) -> Result<(), Status> {
         let RaftSnapshotData::Incoming(loaded) = &snapshot.snapshot else {
             return Ok(());

@@ -1,7 +1,8 @@
 //! Looks for damage in the log of a running server, and removes it.
 //!
-//! The server has its vote in memory, and the effect of applied entries in its state. So it needs no damaged file: it
-//! writes a checkpoint and purges the log beyond that file. A follower that lacks these entries gets a snapshot.
+//! The server has its vote in memory, and the effect of applied entries in its state. So it needs
+//! no damaged file: it writes a checkpoint and purges the log beyond that file. A follower that
+//! lacks these entries gets a snapshot.
 
 use std::{
     sync::{
@@ -19,7 +20,8 @@ use tracing::{error, info};
 
 use crate::types::{RaftEngine, TypeConfig};
 
-/// Reads one file of the log after each pause of `every`, and counts the damaged ones in `damaged_files`.
+/// Reads one file of the log after each pause of `every`, and counts the damaged ones in
+/// `damaged_files`.
 pub(crate) async fn run(
     every: Duration,
     raft: RaftEngine,
@@ -67,7 +69,8 @@ pub(crate) async fn run(
 /// Asks the engine to purge the log up to this index, or as far as it is applied.
 async fn purge(raft: &RaftEngine, index: u64, patience: Duration) -> Result<(), Fatal<TypeConfig>> {
     raft.trigger().snapshot().await?;
-    // The engine purges only what its last snapshot, a checkpoint, has. After a time-out, the next round does the rest.
+    // The engine purges only what its last snapshot, a checkpoint, has. After a time-out, the next
+    // round does the rest.
     let _ = raft
         .wait(Some(patience))
         .metrics(

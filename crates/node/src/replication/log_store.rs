@@ -1,7 +1,8 @@
 //! The log storage of `openraft`, on top of a [`DurableRaftLog`].
 //!
-//! **Invariant:** the engine grants a vote, and follows a leader, only through the log's `save_vote`. That records the
-//! vote in memory, for the read barriers of others, before it writes it to disk.
+//! **Invariant:** the engine grants a vote, and follows a leader, only through the log's
+//! `save_vote`. That records the vote in memory, for the read barriers of others, before it writes
+//! it to disk.
 
 use std::{
     fmt::Debug,
@@ -30,10 +31,11 @@ use crate::{
     types::{RaftEntry, RaftLogId, RaftVote, TypeConfig},
 };
 
-/// Maximum size of the entries that wait in memory for the disk, in bytes. Above it, the Raft engine waits too.
+/// Maximum size of the entries that wait in memory for the disk, in bytes. Above it, the Raft
+/// engine waits too.
 const UNSYNCED_BYTES_MAX: usize = 8 << 20;
-/// Size of the entries that are read at once for a message to a follower or for the state, in bytes. A larger entry is
-/// read alone.
+/// Size of the entries that are read at once for a message to a follower or for the state, in
+/// bytes. A larger entry is read alone.
 const READ_BYTES_MAX: u64 = 1 << 20;
 
 /// Size in bytes from which a committed command stays on disk until it is applied.
@@ -284,8 +286,8 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
         Ok(())
     }
 
-    /// Does not wait for the disk, because the engine sends no heartbeats meanwhile. A purge that a crash undoes leaves
-    /// only entries that a checkpoint has too.
+    /// Does not wait for the disk, because the engine sends no heartbeats meanwhile. A purge that a
+    /// crash undoes leaves only entries that a checkpoint has too.
     async fn purge(&mut self, log_id: RaftLogId) -> Result<(), io::Error> {
         let upto = wire::log_pos(&log_id);
         let fault = self.fault.clone();
@@ -298,7 +300,8 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
     }
 }
 
-/// Traces when Raft log entries are appended, synced and applied. Enabled by the log target `quorid::entries`.
+/// Traces when Raft log entries are appended, synced and applied. Enabled by the log target
+/// `quorid::entries`.
 pub(crate) fn tell_entries(event: &'static str, first: u64, last: u64) {
     tracing::trace!(
         target: "quorid::entries",

@@ -1,7 +1,8 @@
 //! The state machine of `openraft`: it applies committed log entries to the directory's state.
 //!
-//! **Invariant:** the log is sent and applied in pieces of bounded size, however far a server is behind. A batch also
-//! ends after 2,500 changed rows. At a start, `openraft` reads the log 64 entries at a time.
+//! **Invariant:** the log is sent and applied in pieces of bounded size, however far a server is
+//! behind. A batch also ends after 2,500 changed rows. At a start, `openraft` reads the log 64
+//! entries at a time.
 
 use std::{collections::VecDeque, io, sync::Arc};
 
@@ -40,7 +41,8 @@ use crate::{
 const BATCH_ENTRIES_MAX: usize = 256;
 /// Size of the commands at which a batch ends, in bytes.
 const BATCH_BYTES: usize = 64 << 10;
-/// Number of changed rows at which a batch ends. A command of a few bytes can change thousands of memberships.
+/// Number of changed rows at which a batch ends. A command of a few bytes can change thousands of
+/// memberships.
 const BATCH_ROWS: usize = 2_500;
 /// Size from which a command may name hundreds of objects, in bytes.
 const LARGE_COMMAND_BYTES: usize = 4 << 10;
@@ -117,7 +119,8 @@ impl DirectoryRaftStateMachine {
                     began,
                 });
             }
-            // A quick batch is done without a yield, and heartbeats must not wait for a series of them.
+            // A quick batch is done without a yield, and heartbeats must not wait for a series of
+            // them.
             yield_now().await;
         }
         Ok(())
@@ -158,7 +161,8 @@ impl Applier {
             .iter()
             .any(|(entry, _)| command_bytes(entry) >= LARGE_COMMAND_BYTES)
         {
-            // Readers share this view meanwhile. Without one, their threads would wait for the batch.
+            // Readers share this view meanwhile. Without one, their threads would wait for the
+            // batch.
             self.store.view()?;
         }
         let mut answers = Vec::new();

@@ -81,7 +81,8 @@ impl ClusterSecretStore {
         self.current.clone()
     }
 
-    /// Returns the secret with this fingerprint, if it is on this server's disk. Does not read the disk.
+    /// Returns the secret with this fingerprint, if it is on this server's disk. Does not read the
+    /// disk.
     pub(crate) fn get(&self, fingerprint: [u8; 16]) -> Option<Arc<ClusterSecret>> {
         let stored = self.stored.read();
         let mut stored = stored.iter();
@@ -106,7 +107,8 @@ impl ClusterSecretStore {
         self.threads.run_in_pool(work).await?
     }
 
-    /// Stores the secret with this fingerprint if a damaged or copied file in the data directory has it.
+    /// Stores the secret with this fingerprint if a damaged or copied file in the data directory
+    /// has it.
     pub(crate) async fn salvage(self: &Arc<Self>, fingerprint: [u8; 16]) -> Result<(), Fault> {
         let store = Arc::clone(self);
         let search = move || {

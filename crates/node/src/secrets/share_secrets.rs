@@ -1,5 +1,5 @@
-//! Distribution of the cluster secrets. The server that creates a secret sends it to all members, and a server that
-//! lacks the current one asks the others for it.
+//! Distribution of the cluster secrets. The server that creates a secret sends it to all members,
+//! and a server that lacks the current one asks the others for it.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -18,16 +18,19 @@ use crate::{
     types::{RaftEngine, RaftMembership, current_members},
 };
 
-/// Time-out for another server's answer with a cluster secret. The server is asked again in the next round.
+/// Time-out for another server's answer with a cluster secret. The server is asked again in the
+/// next round.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
-/// Pause between two rounds in which a server asks all other members for the current cluster secret.
+/// Pause between two rounds in which a server asks all other members for the current cluster
+/// secret.
 const ROUND: Duration = Duration::from_secs(1);
 /// Number of failed rounds of asking for the cluster secret after which the server logs a warning.
 /// Earlier failures are normal while other members start.
 const WARNING_ROUND: u64 = 5;
 
 impl RaftNode {
-    /// Returns the cluster secret with this fingerprint, if this server has it. Does not read the disk.
+    /// Returns the cluster secret with this fingerprint, if this server has it. Does not read the
+    /// disk.
     #[must_use]
     pub fn secret(&self, fingerprint: [u8; 16]) -> Option<Arc<ClusterSecret>> {
         self.inner.secrets.get(fingerprint)
@@ -47,8 +50,9 @@ impl RaftNode {
         .await
     }
 
-    /// Stores a new cluster secret on the disks of this server and of a majority of the voters. The other members get it
-    /// too, if they are reachable. Call this before a command names the secret in the directory's state.
+    /// Stores a new cluster secret on the disks of this server and of a majority of the voters. The
+    /// other members get it too, if they are reachable. Call this before a command names the secret
+    /// in the directory's state.
     pub async fn share_secret(&self, secret: ClusterSecret) -> Result<(), ServerUnavailable> {
         let bytes = secret.expose().to_vec();
         self.inner.secrets.add(secret).await?;
@@ -79,8 +83,8 @@ impl RaftNode {
     }
 }
 
-/// Returns true if these servers are a majority of the voters. During a change of the voters, they must be a majority of
-/// both the old and the new ones.
+/// Returns true if these servers are a majority of the voters. During a change of the voters, they
+/// must be a majority of both the old and the new ones.
 fn is_majority(members: &RaftMembership, servers: &BTreeSet<u64>) -> bool {
     let mut configurations = members.get_joint_config().iter();
     configurations.all(|voters| voters.intersection(servers).count() > voters.len() / 2)
@@ -160,7 +164,8 @@ pub(crate) async fn fetch_current(
     }
 }
 
-/// Returns a cluster secret from memory, or else stores it from a damaged file or from another member.
+/// Returns a cluster secret from memory, or else stores it from a damaged file or from another
+/// member.
 async fn obtain(
     raft: &RaftEngine,
     peers: &PeerClientFactory,
@@ -180,7 +185,8 @@ async fn obtain(
     Ok(secrets.get(fingerprint))
 }
 
-/// Asks the other members for a cluster secret, one after the other. Returns it with the name of the server that had it.
+/// Asks the other members for a cluster secret, one after the other. Returns it with the name of
+/// the server that had it.
 async fn ask_others(
     raft: &RaftEngine,
     peers: &PeerClientFactory,

@@ -65,7 +65,8 @@ pub enum BackupError {
 }
 
 impl RaftNode {
-    /// Begins a backup of the directory's current state. Only an encrypted backup may contain the cluster secret.
+    /// Begins a backup of the directory's current state. Only an encrypted backup may contain the
+    /// cluster secret.
     pub async fn backup(
         &self,
         time: Time,
@@ -118,7 +119,8 @@ impl RaftNode {
 }
 
 impl StateBackupReader {
-    /// Reads the next rows of the backup in the thread pool. Returns `None` after the last rows and after an error.
+    /// Reads the next rows of the backup in the thread pool. Returns `None` after the last rows and
+    /// after an error.
     pub async fn next(&mut self) -> Result<Option<SnapshotChunk>, Fault> {
         self.progress.fetch_add(1, Ordering::Relaxed);
         let Some(reader) = self.reader.take() else {

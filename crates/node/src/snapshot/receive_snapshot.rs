@@ -22,8 +22,8 @@ use crate::{
 /// Timeout for the next part of a snapshot. A part of 256 KiB needs this long at 70 kbit/s.
 const SNAPSHOT_PART_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Receives a snapshot and installs it, if `check` accepts it and the leader's vote. Only one snapshot is
-/// received at a time; further ones wait.
+/// Receives a snapshot and installs it, if `check` accepts it and the leader's vote. Only one
+/// snapshot is received at a time; further ones wait.
 pub(crate) async fn receive(
     raft: RaftEngine,
     check: impl FnOnce(&RaftVote, &RaftSnapshot) -> Result<(), Status> + Send + 'static,

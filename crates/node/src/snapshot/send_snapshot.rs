@@ -99,8 +99,9 @@ pub(crate) async fn read_on(
 /// Completes when the progress counter of a snapshot transfer did not change within the time-out
 /// for one chunk.
 ///
-/// Never completes after the last message. The receiver then checks the whole state, which takes longer the larger it
-/// is, and a time-out would restart the transfer for ever. Pings detect a receiver that is gone.
+/// Never completes after the last message. The receiver then checks the whole state, which takes
+/// longer the larger it is, and a time-out would restart the transfer for ever. Pings detect a
+/// receiver that is gone.
 pub(crate) async fn stalled(progress: Arc<AtomicU64>) {
     let mut before = progress.load(Ordering::Relaxed);
     loop {

@@ -58,7 +58,8 @@ pub(crate) struct Enlistment {
     pub(crate) initial_members: Option<BTreeMap<u64, RaftMember>>,
 }
 
-/// Determines the cluster id and server id of this server. In a new cluster, waits until all initial servers are ready.
+/// Determines the cluster id and server id of this server. In a new cluster, waits until all
+/// initial servers are ready.
 pub(crate) async fn find_cluster(
     own: &OwnServerIdentityStore,
     config: &ClusterNodeConfig,
@@ -156,9 +157,9 @@ fn log_formed(own: &NamedServer, formed: &FormedCluster) {
     }
 }
 
-/// Refuses to start with a copy of another server's data directory while the original server runs. If the configured
-/// peer address differs from the address that the cluster knows for this server id, the original server would answer at
-/// the known address.
+/// Refuses to start with a copy of another server's data directory while the original server runs.
+/// If the configured peer address differs from the address that the cluster knows for this server
+/// id, the original server would answer at the known address.
 pub(crate) async fn check_address(
     config: &ClusterNodeConfig,
     identity: &ServerIdentity,
@@ -177,8 +178,8 @@ pub(crate) async fn check_address(
     let hello = client.hello(hello_request(config, &server));
     let answer = match timeout(HELLO_TIMEOUT, hello).await {
         Ok(Ok(answer)) => answer.into_inner(),
-        // No server answers at the address that the cluster knows, so this server has moved. An admin has to change
-        // its address in the cluster.
+        // No server answers at the address that the cluster knows, so this server has moved. An
+        // admin has to change its address in the cluster.
         Ok(Err(_)) | Err(_) => return Ok(()),
     };
     let same = answer.server_id == id && answer.cluster_id == identity.cluster_id;
@@ -374,8 +375,8 @@ async fn form(
     })
 }
 
-/// Tells a server without data its cluster id and server id. Returns the highest feature level that the server
-/// supports.
+/// Tells a server without data its cluster id and server id. Returns the highest feature level that
+/// the server supports.
 pub(crate) async fn enlist(
     dialer: &PeerDialer,
     fresh: &NamedServer,

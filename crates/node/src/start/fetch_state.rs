@@ -122,11 +122,11 @@ pub(crate) async fn cut_off_replaced(
     write_durably(|done| log.truncate(applied.index, done)).await
 }
 
-/// Raises this server's vote to the term of a fetched snapshot. The Raft engine moves the log up to the snapshot, and a
-/// server whose vote is older than its log could follow a deposed leader.
+/// Raises this server's vote to the term of a fetched snapshot. The Raft engine moves the log up to
+/// the snapshot, and a server whose vote is older than its log could follow a deposed leader.
 ///
-/// The server votes for itself, like a candidate that has crashed: it supports nobody else in this term, and follows
-/// the term's leader.
+/// The server votes for itself, like a candidate that has crashed: it supports nobody else in this
+/// term, and follows the term's leader.
 pub(crate) async fn raise_vote(
     log: &dyn DurableRaftLog,
     store: &DirectoryStore,

@@ -61,7 +61,8 @@ fn apply_batch(
     })
 }
 
-/// The id and the addresses of the cluster's only member; `None` if the state knows no member or several.
+/// The id and the addresses of the cluster's only member; `None` if the state knows no member or
+/// several.
 pub fn sole_member(state: &DirectoryStore) -> Result<Option<(u64, NamedServer)>, Fault> {
     let stored = state.read()?.position()?.membership;
     let stored = wire::decode_stored_membership(&stored)?;

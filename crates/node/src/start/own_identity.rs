@@ -164,8 +164,8 @@ impl OwnServerIdentityStore {
         })
     }
 
-    /// Stores that this start begins to apply the log after this checkpoint. Returns how many starts before it
-    /// did the same.
+    /// Stores that this start begins to apply the log after this checkpoint. Returns how many
+    /// starts before it did the same.
     pub(crate) fn note_replay(&self, checkpoint: u64) -> Result<u32, Fault> {
         let mut earlier = 0;
         self.change(|identity| {
@@ -201,8 +201,8 @@ impl OwnServerIdentityStore {
         let mut changed = known.clone();
         change(&mut changed);
         if changed != known {
-            // If another directory has replaced this server's data directory, the changed identity is not written to
-            // that directory.
+            // If another directory has replaced this server's data directory, the changed identity
+            // is not written to that directory.
             let in_place = self.disk.check_not_replaced();
             in_place.or_fault("looking for the data directory")?;
             let saved = self.disk.save_identity(&changed);

@@ -1,7 +1,7 @@
 //! Reasons why a server refuses to start, with hints for its admin.
 //!
-//! **Invariant:** a server does not start if it has an identity but no log. Under its old id it could undo votes and
-//! changes that it acknowledged.
+//! **Invariant:** a server does not start if it has an identity but no log. Under its old id it
+//! could undo votes and changes that it acknowledged.
 
 use quorid_storage::{
     FormatVersionRange, LogCoverage, RaftLogSummary, ServerIdentity, StatePosition,
@@ -184,7 +184,8 @@ impl StartRefusal {
     pub(crate) const UPGRADE_STEP: &str =
         "take a backup, stop all servers, install this version on each, and start them again";
 
-    /// Fails if an earlier run of this server has stored in its identity that it must not start again.
+    /// Fails if an earlier run of this server has stored in its identity that it must not start
+    /// again.
     pub fn check_identity(identity: &ServerIdentity) -> Result<(), Self> {
         let ServerIdentity {
             cluster_id,
@@ -211,7 +212,8 @@ impl StartRefusal {
         }
     }
 
-    /// Fails if the log is gone or ends before the state. It has then lost what this server acknowledged.
+    /// Fails if the log is gone or ends before the state. It has then lost what this server
+    /// acknowledged.
     pub fn check_log(
         identity: &ServerIdentity,
         log: &RaftLogSummary,

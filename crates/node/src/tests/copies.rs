@@ -1,5 +1,5 @@
-//! Tests of servers that must not run as members: with an older copy of their data directory, beside a server with a
-//! copy, or after their removal.
+//! Tests of servers that must not run as members: with an older copy of their data directory,
+//! beside a server with a copy, or after their removal.
 
 use std::{
     fs,
@@ -44,7 +44,8 @@ async fn three() -> (TestCluster, usize) {
     (cluster, (number + 1) % 3)
 }
 
-/// Gives a stopped server a copy of another data directory. Returns the new path of the server's own directory.
+/// Gives a stopped server a copy of another data directory. Returns the new path of the server's
+/// own directory.
 async fn replace_directory(cluster: &TestCluster, number: usize, other: &Path) -> PathBuf {
     cluster.wait_for_disk(number).await;
     let own = directory(cluster, number);
@@ -69,8 +70,9 @@ async fn a_server_with_an_older_copy_of_its_data_directory_stops_whoever_leads()
         let revision = cluster.write(20..40).await;
         cluster.all_at(revision).await;
         let third = 3 - number - follower;
-        // The others learn of the follower's second start from its greetings. One that had not heard of it would admit
-        // the copy, and would then rightly refuse the original, which lacks whatever the copy has acknowledged.
+        // The others learn of the follower's second start from its greetings. One that had not
+        // heard of it would admit the copy, and would then rightly refuse the original, which lacks
+        // whatever the copy has acknowledged.
         for other in [number, third] {
             let knows = cluster.roll(other);
             wait("a greeting of the follower", || {

@@ -14,8 +14,8 @@ use tokio::time::timeout;
 use super::harness::{DEADLINE, TestCluster, create, wait};
 use crate::{ServerStartError, StartRefusal};
 
-/// Starts a cluster of three servers with accounts, whose logs are cut at each checkpoint. Also returns the number of a
-/// follower.
+/// Starts a cluster of three servers with accounts, whose logs are cut at each checkpoint. Also
+/// returns the number of a follower.
 async fn with_accounts() -> (TestCluster, usize) {
     let mut cluster = TestCluster::new(3).await;
     cluster.keep = 5;
@@ -57,8 +57,8 @@ async fn all_are_equal(cluster: &TestCluster, more: std::ops::Range<u64>) {
     assert_eq!(digests.len(), 3);
 }
 
-/// Kills a server, damages its data directory and starts the server again. Checks that its state then equals that of
-/// the other servers.
+/// Kills a server, damages its data directory and starts the server again. Checks that its state
+/// then equals that of the other servers.
 async fn is_equal_after(
     cluster: &mut TestCluster,
     server: usize,
@@ -214,7 +214,8 @@ async fn running_servers_replace_a_damaged_log_file_and_start_again_with_everyth
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn a_server_whose_log_ends_before_its_state_is_refused() {
     let mut cluster = TestCluster::new(3).await;
-    // No server cuts its log, so none sends a snapshot. An installed snapshot may be ahead of the log.
+    // No server cuts its log, so none sends a snapshot. An installed snapshot may be ahead of the
+    // log.
     cluster.keep = 100_000;
     cluster.start(&[0, 1, 2]).await;
     let follower = (cluster.leader().await.0 + 1) % 3;

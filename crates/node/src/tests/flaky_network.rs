@@ -1,4 +1,5 @@
-//! A TCP network for tests. The test can reset connections, drop sent bytes, and refuse connections to an address.
+//! A TCP network for tests. The test can reset connections, drop sent bytes, and refuse connections
+//! to an address.
 
 use std::{
     collections::BTreeSet,

@@ -7,8 +7,8 @@ use std::{sync::mpsc, time::Duration};
 use super::harness::{TestCluster, create, wait};
 use crate::{RaftNode, Timing};
 
-/// Time for which the next leader is unreachable in this test. The leader sends two requests to take over in this time.
-/// A handover may take 3 s.
+/// Time for which the next leader is unreachable in this test. The leader sends two requests to
+/// take over in this time. A handover may take 3 s.
 const AWAY: Duration = Duration::from_millis(900);
 
 /// Starts a cluster, and returns it with its leader and a follower.

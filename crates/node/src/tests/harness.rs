@@ -57,8 +57,8 @@ pub(super) struct TestCluster {
     pub(super) folder: TempDir,
     pub(super) servers: Vec<NamedServer>,
     pub(super) running: BTreeMap<usize, RunningTestNode>,
-    /// Highest feature level that each server supports, by the server's number. Servers that are not listed support all
-    /// levels.
+    /// Highest feature level that each server supports, by the server's number. Servers that are
+    /// not listed support all levels.
     supports: BTreeMap<usize, FeatureLevel>,
     /// Setting `raise_level_after` of the servers that have one, by the server's number.
     pub(super) holds: BTreeMap<usize, Duration>,
@@ -99,8 +99,8 @@ impl Clock for SkewableTestClock {
     }
 }
 
-/// A running server of the test cluster. It has its own tokio runtime, so that it can be killed with all its tasks and
-/// connections.
+/// A running server of the test cluster. It has its own tokio runtime, so that it can be killed
+/// with all its tasks and connections.
 pub(super) struct RunningTestNode {
     pub(super) node: RaftNode,
     _runtime: KillableTestRuntime,
@@ -160,8 +160,8 @@ fn certificates(folder: &TempDir, names: &[String]) {
     }
 }
 
-/// Returns a free port at a random loopback address. No other test uses that address, so the port also stays free while
-/// its server is stopped.
+/// Returns a free port at a random loopback address. No other test uses that address, so the port
+/// also stays free while its server is stopped.
 pub(super) async fn free_address() -> String {
     let [.., a, b, c] = Uuid::now_v7().into_bytes();
     let host = Ipv4Addr::new(127, a | 0x80, b, c.clamp(1, 254));
@@ -169,8 +169,8 @@ pub(super) async fn free_address() -> String {
     listener.local_addr().expect("its address").to_string()
 }
 
-/// Opens the data directory of a server as soon as it is unlocked. A server that was just killed may keep its locks for
-/// a moment.
+/// Opens the data directory of a server as soon as it is unlocked. A server that was just killed
+/// may keep its locks for a moment.
 async fn free(directory: &Path, log: &LogOptions) -> DataDirectory {
     wait("the data directory to be free", || {
         let disk = DataDirectory::open(directory).ok()?;
@@ -288,7 +288,8 @@ impl TestCluster {
         )
     }
 
-    /// Waits until a server that was killed has released its data directory. Until then, its threads may still write.
+    /// Waits until a server that was killed has released its data directory. Until then, its
+    /// threads may still write.
     pub(super) async fn wait_for_disk(&self, number: usize) {
         let directory = self.folder.path().join(&self.servers[number].name);
         drop(free(&directory, &self.config(number).log).await);
@@ -413,9 +414,9 @@ impl TestCluster {
         }
     }
 
-    /// Stops a server like `kill -9`: the server writes nothing and does not hand over leadership. Its port refuses
-    /// connections before the open connections close, as with a real process. Ending the server's runtime alone would
-    /// close them in any order.
+    /// Stops a server like `kill -9`: the server writes nothing and does not hand over leadership.
+    /// Its port refuses connections before the open connections close, as with a real process.
+    /// Ending the server's runtime alone would close them in any order.
     pub(super) fn kill(&mut self, number: usize) {
         self.set_refusing(&self.servers[number].peer_address, true);
         drop(self.running.remove(&number).expect("it runs"));

@@ -1,4 +1,5 @@
-//! Tests of heartbeats to a real server over TLS: the server's checks when a stream opens, and a stream that breaks.
+//! Tests of heartbeats to a real server over TLS: the server's checks when a stream opens, and a
+//! stream that breaks.
 
 use std::{sync::Arc, time::Duration};
 

@@ -5,7 +5,8 @@ use std::time::Duration;
 use super::harness::{DEADLINE, TestCluster, applies, create, wait};
 use crate::{NotReady, RaftNode};
 
-/// Returns three ready servers, and their numbers: the leader, then the followers in ascending order.
+/// Returns three ready servers, and their numbers: the leader, then the followers in ascending
+/// order.
 async fn cluster() -> (TestCluster, [usize; 3]) {
     let mut cluster = TestCluster::new(3).await;
     // Keeps the stall detection out of these tests.

@@ -64,7 +64,8 @@ async fn a_new_term_begins_before_the_lease_of_a_leader_whose_process_ends_is_ov
         };
         wait("a new term", has_begun).await;
         let took = killed.elapsed();
-        // On a busy machine, two followers may split the votes of this term. Then a random time-out elects the leader.
+        // On a busy machine, two followers may split the votes of this term. Then a random time-out
+        // elects the leader.
         let (_, second) = cluster.leader().await;
 
         assert!(term(&second) > before);

@@ -23,7 +23,8 @@ fn raise(to: FeatureLevel) -> Command {
     }
 }
 
-/// Raises the directory's feature level. Retries as an admin would, while the leader is busy or being elected.
+/// Raises the directory's feature level. Retries as an admin would, while the leader is busy or
+/// being elected.
 async fn raised(
     cluster: &TestCluster,
     to: Option<FeatureLevel>,
@@ -143,8 +144,8 @@ async fn a_server_stops_when_the_feature_level_exceeds_its_own() {
     let text = fault.to_string();
     let told = format!("feature level {}", FeatureLevel::SUPPORTED);
     assert!(text.contains(&told), "{text}");
-    // The server with the older version may have failed so that its state cannot be read. If the state can be read, it
-    // must not have the new feature level.
+    // The server with the older version may have failed so that its state cannot be read. If the
+    // state can be read, it must not have the new feature level.
     if let Ok(status) = older.status() {
         assert_eq!(
             status.level,

@@ -215,7 +215,8 @@ async fn an_emptied_server_does_not_form_alone_while_a_learner_calls_it() {
     assert!(!start.is_finished());
 }
 
-/// Starts three voters and the learner `s4`. The learner runs until the returned runtime is dropped.
+/// Starts three voters and the learner `s4`. The learner runs until the returned runtime is
+/// dropped.
 async fn with_a_learner() -> (TestCluster, RaftNode, KillableTestRuntime) {
     let mut cluster = TestCluster::new(4).await;
     let fourth = cluster.servers.pop().expect("four servers");
@@ -226,8 +227,8 @@ async fn with_a_learner() -> (TestCluster, RaftNode, KillableTestRuntime) {
     (cluster, started(start).await, runtime)
 }
 
-/// Makes only the first of the two steps that change the voters, as a cancelled request does. The leader does not make
-/// the second step until the returned guard is dropped.
+/// Makes only the first of the two steps that change the voters, as a cancelled request does. The
+/// leader does not make the second step until the returned guard is dropped.
 async fn interrupt_change(leader: &RaftNode, voters: BTreeSet<u64>) -> impl Drop + use<> {
     let locked = leader.inner.changing.clone().lock_owned().await;
     let members = current_members(leader.raft());

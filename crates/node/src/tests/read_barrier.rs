@@ -1,5 +1,5 @@
-//! Tests of read barriers, by which a leader asks voters before a linearizable read whether it still leads. Some voters
-//! do not answer.
+//! Tests of read barriers, by which a leader asks voters before a linearizable read whether it
+//! still leads. Some voters do not answer.
 
 use std::time::Duration;
 
@@ -16,8 +16,8 @@ use crate::{
 
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Sends read barrier requests from the follower to the leader of a cluster of two, on one stream, and returns the
-/// answers.
+/// Sends read barrier requests from the follower to the leader of a cluster of two, on one stream,
+/// and returns the answers.
 async fn answers(
     cluster: &TestCluster,
     questions: Vec<proto::BarrierRequest>,

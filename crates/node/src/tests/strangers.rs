@@ -1,5 +1,5 @@
-//! Tests of servers that have a certificate of the cluster but are no members, and of messages that members may not
-//! send.
+//! Tests of servers that have a certificate of the cluster but are no members, and of messages that
+//! members may not send.
 
 use std::{sync::Arc, time::Duration};
 

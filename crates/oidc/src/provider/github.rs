@@ -40,7 +40,8 @@ pub fn requests(settings: &Settings, tokens: &Tokens) -> Vec<Request> {
         .collect()
 }
 
-/// Makes claims of the answers to [`requests`]. The subject is the numeric id, because a username passes to others.
+/// Makes claims of the answers to [`requests`]. The subject is the numeric id, because a username
+/// passes to others.
 pub fn claims(settings: &Settings, answers: &[Vec<u8>]) -> Result<Claims, Error> {
     let [user, addresses, organisations @ ..] = answers else {
         return invalid("GitHub did not respond");

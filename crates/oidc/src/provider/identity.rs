@@ -28,7 +28,8 @@ impl Identity {
     /// Reads verified claims.
     pub fn new(settings: &Settings, claims: &Claims) -> Result<Self, Error> {
         let is_entra = settings.preset == Preset::Entra;
-        // The `sub` of Entra ID differs for each client, so a new registration would lose all links.
+        // The `sub` of Entra ID differs for each client, so a new registration would lose all
+        // links.
         let subject = text(claims, if is_entra { "oid" } else { "sub" });
         if subject.is_empty() || subject.len() > SUBJECT_BYTES_MAX {
             return invalid("the token has no subject, or its subject is longer than 255 bytes");
@@ -80,7 +81,8 @@ impl Identity {
         self.claims.get(claim).map(Vec::as_slice)
     }
 
-    /// Whether the provider has left out a claim because it is too long, as Entra ID does with many groups.
+    /// Whether the provider has left out a claim because it is too long, as Entra ID does with many
+    /// groups.
     pub fn withholds(&self, claim: &str) -> bool {
         self.values(&format!("_claim_names.{claim}")).is_some()
             || claim == "groups" && self.has("hasgroups", "true")
@@ -163,8 +165,9 @@ impl Identity {
             })
     }
 
-    /// Whether the user is a guest in a tenant of Entra ID. Guests have the tenant's `tid`. The optional claim `acct` states
-    /// their status; without it, `idp` shows that somebody else has authenticated them.
+    /// Whether the user is a guest in a tenant of Entra ID. Guests have the tenant's `tid`. The
+    /// optional claim `acct` states their status; without it, `idp` shows that somebody else has
+    /// authenticated them.
     pub fn is_guest(&self, settings: &Settings) -> bool {
         let tenant = self.text("tid");
         if !settings.is_entra() || tenant == CONSUMER_TENANT {
@@ -188,7 +191,8 @@ impl Identity {
     }
 }
 
-/// Adds the texts, numbers and booleans within a value. `null` is no value, and an empty list is one.
+/// Adds the texts, numbers and booleans within a value. `null` is no value, and an empty list is
+/// one.
 fn flatten(name: &str, value: &Value, flat: &mut BTreeMap<String, Vec<String>>) {
     let scalar = |value: &Value| match value {
         Value::String(text) => Some(text.clone()),

@@ -1,4 +1,5 @@
-//! The public keys of a provider or a client (RFC 7517). Unlike Quorid's own, they have ids of any form, and more algorithms.
+//! The public keys of a provider or a client (RFC 7517). Unlike Quorid's own, they have ids of any
+//! form, and more algorithms.
 
 use base64::{
     Engine as _,
@@ -138,7 +139,8 @@ impl Key {
         })
     }
 
-    /// The thumbprint by RFC 7638: the digest of the key's members, in alphabetical order and without spaces.
+    /// The thumbprint by RFC 7638: the digest of the key's members, in alphabetical order and
+    /// without spaces.
     pub(crate) fn thumbprint(&self) -> String {
         let encode = |bytes: &[u8]| BASE64_URL_SAFE_NO_PAD.encode(bytes);
         let of_point = |curve: &str, point: &[u8]| {

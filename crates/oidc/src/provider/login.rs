@@ -1,4 +1,5 @@
-//! The authorization code flow at a provider, with PKCE (OpenID Connect Core 1.0, section 3.1; RFC 9700).
+//! The authorization code flow at a provider, with PKCE (OpenID Connect Core 1.0, section 3.1; RFC
+//! 9700).
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
@@ -109,7 +110,8 @@ impl Login {
         format!("{}{separator}{}", metadata.authorization, query.finish())
     }
 
-    /// Reads the code in the query of the callback. The caller has found this attempt by the query's `state`.
+    /// Reads the code in the query of the callback. The caller has found this attempt by the
+    /// query's `state`.
     pub fn code(
         settings: &Settings,
         metadata: &Metadata,
@@ -259,7 +261,8 @@ impl Tokens {
         }
     }
 
-    /// The request for the claims that an ID token need not have; `None` if there is no endpoint for them.
+    /// The request for the claims that an ID token need not have; `None` if there is no endpoint
+    /// for them.
     pub fn userinfo_request(&self, metadata: &Metadata) -> Option<Request> {
         (!metadata.userinfo.is_empty()).then(|| self.request(metadata.userinfo.clone()))
     }
@@ -276,7 +279,8 @@ impl Tokens {
         } else if more.get("email") != claims.get("email") {
             more.remove("email_verified");
         }
-        // Some providers let users add claims to their profile. Only the ID token says how they have logged in.
+        // Some providers let users add claims to their profile. Only the ID token says how they
+        // have logged in.
         let is_nested = |name: &str| {
             name.split_once('.')
                 .is_some_and(|(outer, _)| claims.contains_key(outer))

@@ -32,7 +32,8 @@ pub enum Preset {
     Gitlab,
     /// GitHub and GitHub Enterprise Server.
     Github,
-    /// Active Directory Federation Services. Like the next two, it only fills in the settings of a plain provider.
+    /// Active Directory Federation Services. Like the next two, it only fills in the settings of a
+    /// plain provider.
     Adfs,
     /// The authorization server of an organisation at Okta.
     Okta,
@@ -148,8 +149,8 @@ impl Preset {
         }
     }
 
-    /// The value of `provider_admits` for a domain. Anybody can have a Google account with an address of any domain, so
-    /// only the claim `hd` counts there.
+    /// The value of `provider_admits` for a domain. Anybody can have a Google account with an
+    /// address of any domain, so only the claim `hd` counts there.
     pub fn domain(self, domain: &str) -> String {
         let claim = if self == Self::Google {
             "hd"
@@ -162,7 +163,8 @@ impl Preset {
         )
     }
 
-    /// The value of `provider_admits` for an organisation of GitHub, or for a group of another provider.
+    /// The value of `provider_admits` for an organisation of GitHub, or for a group of another
+    /// provider.
     pub fn organisation(self, name: &str) -> String {
         if self == Self::Github {
             format!("organisation={}", name.to_ascii_lowercase())
@@ -199,7 +201,8 @@ pub struct Settings {
     pub admits: Vec<String>,
     /// Whether an admitted user without an account gets one.
     pub creates: bool,
-    /// `CLAIM=CLIENT`: the claim equals the external id that this SCIM client has set. May be empty.
+    /// `CLAIM=CLIENT`: the claim equals the external id that this SCIM client has set. May be
+    /// empty.
     pub links_by: String,
     /// Values of `amr` that count as a second factor.
     pub trusted_amr: Vec<String>,
@@ -261,7 +264,8 @@ impl Settings {
         self.quirks.contains(&quirk)
     }
 
-    /// Replaces a preset that contradicts the issuer. Entra ID keeps a plain preset, because its links have other subjects.
+    /// Replaces a preset that contradicts the issuer. Entra ID keeps a plain preset, because its
+    /// links have other subjects.
     pub fn correct_preset(&mut self) {
         let known = Preset::for_issuer(&self.issuer);
         if known == Some(Preset::Google) && self.preset != Preset::Google {
@@ -282,7 +286,8 @@ impl Settings {
         self.preset == Preset::Entra || ENTRA_HOSTS.contains(&host(&self.issuer))
     }
 
-    /// Checks the settings against each other. Admins can also edit single attributes, so each use repeats this.
+    /// Checks the settings against each other. Admins can also edit single attributes, so each use
+    /// repeats this.
     pub fn check(&self) -> Result<(), Error> {
         if self.issuer.is_empty() && self.preset != Preset::Entra {
             return invalid("the identity provider's issuer is missing");

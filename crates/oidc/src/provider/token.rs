@@ -10,11 +10,12 @@ use crate::{
 
 /// Time by which the clocks of a provider and a server may differ, in seconds.
 pub(super) const CLOCK_SKEW_S: f64 = 60.0;
-/// Longest time until a workload's token expires, in seconds. It can be replayed, so a lasting one would be a secret. Entra
-/// ID gives managed identities a little more than a day.
+/// Longest time until a workload's token expires, in seconds. It can be replayed, so a lasting one
+/// would be a secret. Entra ID gives managed identities a little more than a day.
 const WORKLOAD_LIFETIME_MAX_S: f64 = 25.0 * 60.0 * 60.0;
 
-/// Verifies type, signature, issuer and times of a token, and returns its claims. A token need not name its type.
+/// Verifies type, signature, issuer and times of a token, and returns its claims. A token need not
+/// name its type.
 pub(super) fn verify(
     jwt: &Jwt<'_>,
     types: &[&str],
@@ -68,7 +69,8 @@ fn expiry_s(claims: &Claims) -> f64 {
         .unwrap_or_default()
 }
 
-/// A provider's JWT that a workload presents instead of a client secret. Nothing in it is verified yet.
+/// A provider's JWT that a workload presents instead of a client secret. Nothing in it is verified
+/// yet.
 pub struct WorkloadToken<'a> {
     jwt: Jwt<'a>,
     /// Its claim `iss`.
@@ -90,7 +92,8 @@ impl<'a> WorkloadToken<'a> {
         })
     }
 
-    /// Verifies the token. It may be used again: Kubernetes gives a pod the same one for most of its lifetime.
+    /// Verifies the token. It may be used again: Kubernetes gives a pod the same one for most of
+    /// its lifetime.
     pub fn verify(
         &self,
         settings: &Settings,

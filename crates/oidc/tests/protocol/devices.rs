@@ -1,4 +1,5 @@
-//! Tests of the user codes of a device login (RFC 8628), which a device shows and a user types into a browser.
+//! Tests of the user codes of a device login (RFC 8628), which a device shows and a user types into
+//! a browser.
 
 use quorid_oidc::{
     DeviceLoginUserCode, InvalidDeviceLoginUserCode, SecretFromOauthClient,

@@ -44,7 +44,8 @@ impl Brand {
     pub(super) fn sender(&self, from: &Mailbox) -> Mailbox {
         let name = from.name.as_ref().unwrap_or(&self.name);
         let named = Mailbox::new(Some(name.clone()), from.email.clone());
-        // The email library parses the header again, and would send nothing if it failed at the name.
+        // The email library parses the header again, and would send nothing if it failed at the
+        // name.
         if named.to_string().parse::<Mailbox>().is_ok() {
             named
         } else {
@@ -54,7 +55,8 @@ impl Brand {
 }
 
 impl Logo {
-    /// Accepts the formats that all email clients show. Others would appear as a broken image or an attachment.
+    /// Accepts the formats that all email clients show. Others would appear as a broken image or an
+    /// attachment.
     fn parse(file: &[u8]) -> Option<Self> {
         let media_type = match file {
             [0x89, b'P', b'N', b'G', ..] => "image/png",

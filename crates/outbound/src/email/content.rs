@@ -105,7 +105,8 @@ impl Email {
     }
 }
 
-/// Makes one line of sentences. One that ends with a name such as `Acme Inc.` gets no second period.
+/// Makes one line of sentences. One that ends with a name such as `Acme Inc.` gets no second
+/// period.
 pub(super) fn prose(text: &str) -> String {
     let line = one_line(text) + " ";
     line.replace(".. ", ". ").trim_end().to_owned()

@@ -1,6 +1,8 @@
-//! Emails about delegated groups: requests and reviews to the owners, and answers to those who have asked.
+//! Emails about delegated groups: requests and reviews to the owners, and answers to those who have
+//! asked.
 //!
-//! The queue is part of the replicated state. A notice leaves it after its emails, so a new leader may repeat them.
+//! The queue is part of the replicated state. A notice leaves it after its emails, so a new leader
+//! may repeat them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -153,7 +155,8 @@ fn path(queued: &GroupEmail) -> String {
     }
 }
 
-/// The reason of a request stays on the page: anybody could email a link that way, in the site's name.
+/// The reason of a request stays on the page: anybody could email a link that way, in the site's
+/// name.
 fn compose(language: Language, queued: &GroupEmail, site: &str, link: &str) -> Email {
     let values = [
         ("site", site),
@@ -207,8 +210,8 @@ fn compose(language: Language, queued: &GroupEmail, site: &str, link: &str) -> E
     }
 }
 
-/// The full name, or else the username. Users may choose their own name, and email clients would make a link of a
-/// domain in it.
+/// The full name, or else the username. Users may choose their own name, and email clients would
+/// make a link of a domain in it.
 fn requester(shown: &ShownRequest) -> &str {
     let name = &shown.real_name;
     let is_label = |part: &str| part.chars().take_while(|c| c.is_alphanumeric()).count() > 1;

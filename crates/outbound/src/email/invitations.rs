@@ -1,10 +1,12 @@
 //! Emails the invitations of accounts.
 //!
-//! The queue is part of the replicated state. The leader stores links for a few invitations, emails them, and stores the
-//! results. After a failover, the next leader emails those without a result again, so nobody is left out.
+//! The queue is part of the replicated state. The leader stores links for a few invitations, emails
+//! them, and stores the results. After a failover, the next leader emails those without a result
+//! again, so nobody is left out.
 //!
-//! An email that the SMTP server does not take is deferred, and tried again after a pause. While the SMTP server takes
-//! none at all, the rest of the queue waits too, and one email after each pause finds out whether it works again.
+//! An email that the SMTP server does not take is deferred, and tried again after a pause. While
+//! the SMTP server takes none at all, the rest of the queue waits too, and one email after each
+//! pause finds out whether it works again.
 //!
 //! `smtp.rs` sends each SMTP command itself, because only the failed one tells who is at fault.
 
@@ -32,14 +34,16 @@ pub const NO_SMTP_SERVER: &str = "invitations need a mail server: an admin can c
 
 /// Interval at which the leader looks at an empty queue.
 const LOOK: Duration = Duration::from_millis(500);
-/// Maximum number of emails in a round, and so of duplicates after a failover. A round takes about a second.
+/// Maximum number of emails in a round, and so of duplicates after a failover. A round takes about
+/// a second.
 const ROUND_MAX: u32 = 16;
 /// Maximum number of connections to the SMTP server.
 const AT_ONCE: usize = 3;
 /// Pause before deferred emails are tried again. It doubles with each further failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
-/// After a refused login the pause grows fourfold up to this, because failed logins can lock the mailbox.
+/// After a refused login the pause grows fourfold up to this, because failed logins can lock the
+/// mailbox.
 const LONGEST_LOGIN_PAUSE: Duration = Duration::from_secs(5 * 60);
 
 /// Makes the URL of a link from its code; `None` once the server stops.
@@ -109,7 +113,8 @@ impl Retries {
         }
     }
 
-    /// Chooses the accounts of the next round. Deferred and waiting ones share it, so that neither blocks the other.
+    /// Chooses the accounts of the next round. Deferred and waiting ones share it, so that neither
+    /// blocks the other.
     fn next_round(
         &mut self,
         size: usize,
@@ -235,7 +240,8 @@ impl InvitationSender {
         }
     }
 
-    /// Sends emails with `pace` between their beginnings. `next` is the earliest time for the next one.
+    /// Sends emails with `pace` between their beginnings. `next` is the earliest time for the next
+    /// one.
     async fn send_all(
         &self,
         client: Option<&EmailClient>,

@@ -1,4 +1,5 @@
-//! The one layout of all emails, as text and as HTML. The HTML loads nothing: the logo is a part of the message.
+//! The one layout of all emails, as text and as HTML. The HTML loads nothing: the logo is a part of
+//! the message.
 
 use askama::Template;
 use lettre::message::{Attachment, MultiPart, SinglePart, header::ContentType};

@@ -18,7 +18,8 @@ use super::{EmailClient, EmailError, EmailSettings};
 pub struct Mailer {
     /// The client for the settings in the configuration file.
     own: Option<Arc<EmailClient>>,
-    /// The client for the last seen settings of the site. It keeps its connections and tokens while they stay.
+    /// The client for the last seen settings of the site. It keeps its connections and tokens while
+    /// they stay.
     shared: Mutex<Option<(SiteEmail, Arc<EmailClient>)>>,
     language: Language,
     http: Client,
@@ -51,7 +52,8 @@ impl Mailer {
         Ok(mailer)
     }
 
-    /// Returns the client for the settings in effect; `None` if there are none, or their secret cannot be decrypted.
+    /// Returns the client for the settings in effect; `None` if there are none, or their secret
+    /// cannot be decrypted.
     pub fn client(&self, service: &DirectoryService) -> Option<Arc<EmailClient>> {
         if let Some(own) = &self.own {
             return Some(Arc::clone(own));

@@ -1,7 +1,8 @@
-//! Emails that tell users that their password, a second factor or an email address has changed, or that their account is inactive.
+//! Emails that tell users that their password, a second factor or an email address has changed, or
+//! that their account is inactive.
 //!
-//! The leader finds these changes in the history. So no interface can forget one, a client cannot prevent an email by
-//! closing its connection, and the changes of a large import wait on disk.
+//! The leader finds these changes in the history. So no interface can forget one, a client cannot
+//! prevent an email by closing its connection, and the changes of a large import wait on disk.
 
 use std::{
     collections::HashMap,
@@ -26,12 +27,13 @@ const INTERVAL: Duration = Duration::from_millis(250);
 const PACE: Duration = Duration::from_millis(100);
 /// Maximum number of emails that are being sent or wait for their next attempt.
 const SENDING_MAX: usize = 8;
-/// Maximum number of equal notices to one address in a [`WINDOW`]. More would flood the mailbox and delay other users's.
+/// Maximum number of equal notices to one address in a [`WINDOW`]. More would flood the mailbox and
+/// delay other users's.
 const REPEATS_MAX: u32 = 3;
 const WINDOW: Duration = Duration::from_secs(600);
 
-/// Emails the notices for all changes after the revision `seen`, until the server stops. `url` makes the URL of a page
-/// from its path below the console.
+/// Emails the notices for all changes after the revision `seen`, until the server stops. `url`
+/// makes the URL of a page from its path below the console.
 pub async fn run(
     service: Weak<DirectoryService>,
     mailer: Arc<Mailer>,
@@ -123,8 +125,8 @@ fn subject_id(change: CredentialChange) -> &'static str {
     }
 }
 
-/// A notice names no new address, because the former mailbox may be somebody else's. Security alerts have no button, so
-/// that users do not learn to follow links in them.
+/// A notice names no new address, because the former mailbox may be somebody else's. Security
+/// alerts have no button, so that users do not learn to follow links in them.
 fn compose(language: Language, brand: &Brand, notice: &OwnerNotice, login_url: &str) -> Email {
     let site = [("site", brand.name.as_str())];
     let email = Email::new(language, language.text(subject_id(notice.change)))

@@ -21,7 +21,8 @@ use super::EmailError;
 /// Highest rate of invitations.
 pub const INVITATIONS_PER_MINUTE_MAX: u32 = 60_000;
 
-/// Start of TLS on a connection to the mail server: from the beginning, by the command STARTTLS, or never.
+/// Start of TLS on a connection to the mail server: from the beginning, by the command STARTTLS, or
+/// never.
 #[derive(
     Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, clap::ValueEnum, IntoStaticStr,
 )]
@@ -59,7 +60,8 @@ pub struct EmailSettings {
     pub from: Mailbox,
     /// User name for the login at the SMTP server; none if no login is needed.
     pub user: Option<String>,
-    /// Path of the file with the password or the client secret; none without a login, and for the site's settings.
+    /// Path of the file with the password or the client secret; none without a login, and for the
+    /// site's settings.
     pub secret_file: Option<PathBuf>,
     /// Source of the tokens for a login by XOAUTH2.
     pub oauth: Option<OauthSettings>,

@@ -1,4 +1,5 @@
-//! The conversation with the SMTP server. The transport of the email library does not tell which command has failed.
+//! The conversation with the SMTP server. The transport of the email library does not tell which
+//! command has failed.
 
 use std::{
     collections::VecDeque,
@@ -200,8 +201,9 @@ impl Transport {
         begun
     }
 
-    /// Begins an email on a kept connection. Any failure there is left for a new connection to confirm, because email
-    /// servers end sessions that are idle, have sent too many emails, or whose token has expired.
+    /// Begins an email on a kept connection. Any failure there is left for a new connection to
+    /// confirm, because email servers end sessions that are idle, have sent too many emails, or
+    /// whose token has expired.
     async fn begin_on_kept(&self, email: &OutgoingEmail<'_>) -> Option<Connection> {
         let mut kept = self.kept.lock().await.pop_back()?;
         let begun = async {
@@ -324,8 +326,8 @@ async fn begin(connection: &mut Connection, email: &OutgoingEmail<'_>) -> Result
     check(Step::Sender, reply, Severity::PositiveCompletion)
 }
 
-/// Logs in by a token. The email library would take the challenge that explains a refusal for an error of its own, and
-/// would put a token of any length into the command (RFC 4954, section 4).
+/// Logs in by a token. The email library would take the challenge that explains a refusal for an
+/// error of its own, and would put a token of any length into the command (RFC 4954, section 4).
 async fn xoauth2(connection: &mut Connection, user: &str, token: &str) -> Result<(), EmailError> {
     let plain = Zeroizing::new(format!("user={user}\x01auth=Bearer {token}\x01\x01"));
     let response = Zeroizing::new(STANDARD.encode(&*plain));
@@ -400,7 +402,8 @@ mod tests {
 
     use super::*;
 
-    /// Beginnings of the expected lines, each with its reply. `.` is a whole text. The connection ends after the last one.
+    /// Beginnings of the expected lines, each with its reply. `.` is a whole text. The connection
+    /// ends after the last one.
     type Script = Vec<(&'static str, &'static str)>;
 
     const MAIL: [(&str, &str); 4] = [
@@ -430,7 +433,8 @@ mod tests {
         (transport, listener)
     }
 
-    /// Starts an SMTP server that follows a script for each connection. Its task ends after the last one.
+    /// Starts an SMTP server that follows a script for each connection. Its task ends after the
+    /// last one.
     async fn start(scripts: Vec<Script>) -> (Transport, JoinHandle<()>) {
         let (transport, listener) = listen().await;
         let server = tokio::spawn(async move {

@@ -55,7 +55,8 @@ impl Failure {
         }
     }
 
-    /// Returns a successful answer, and converts all others. `secret` is removed from the target's text.
+    /// Returns a successful answer, and converts all others. `secret` is removed from the target's
+    /// text.
     pub(super) fn check(sent: Result<Answer, Error>, secret: &str) -> Result<Answer, Self> {
         let answer = sent.map_err(|error| {
             let blame = match error {

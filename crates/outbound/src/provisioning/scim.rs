@@ -1,10 +1,13 @@
-//! Keeps the users and groups of a SCIM target equal to the directory. This file chooses the objects to send next.
+//! Keeps the users and groups of a SCIM target equal to the directory. This file chooses the
+//! objects to send next.
 //!
-//! Urgent changes come first. The history, the retries and a comparison take turns, so that none can starve the others.
+//! Urgent changes come first. The history, the retries and a comparison take turns, so that none
+//! can starve the others.
 //!
-//! `round` sends some objects and decides whose failure it is. `identity` finds an object's resources,
-//! `creation` adds them, `offboarding` deactivates them, `forms` and `members` try the forms of a
-//! request, and `search` reads. Presets only set attributes of the app; servers know none.
+//! `round` sends some objects and decides whose failure it is. `identity` finds an object's
+//! resources, `creation` adds them, `offboarding` deactivates them, `forms` and `members` try the
+//! forms of a request, and `search` reads. Presets only set attributes of the app; servers know
+//! none.
 
 mod comparison;
 mod creation;
@@ -35,7 +38,8 @@ use super::worker::{Stop, Worker};
 
 /// Number of changes or objects that are read at once.
 const PAGE: usize = 64;
-/// Maximum number of failed items that a new task tries at once, so that `resume` need not wait for their pauses.
+/// Maximum number of failed items that a new task tries at once, so that `resume` need not wait for
+/// their pauses.
 const RETRIED_MAX: usize = 1_000;
 /// Longest time without a look for due work.
 const IDLE: Duration = Duration::from_secs(60);
@@ -44,7 +48,8 @@ const IDLE: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Task {
     id: ObjectId,
-    /// Whether a user may be deactivated or created although the threshold would hold that. Otherwise a comparison decides.
+    /// Whether a user may be deactivated or created although the threshold would hold that.
+    /// Otherwise a comparison decides.
     is_exempt: bool,
 }
 
@@ -135,7 +140,8 @@ impl Schedule<'_> {
         Ok(())
     }
 
-    /// The objects that changes concern. `after` is the revision before changes from the history, and `None` for urgent ones.
+    /// The objects that changes concern. `after` is the revision before changes from the history,
+    /// and `None` for urgent ones.
     fn tasks<'r>(
         &mut self,
         view: &TargetView,

@@ -1,4 +1,5 @@
-//! Sends every change to an endpoint, in order, by Standard Webhooks. A failure blocks all later messages.
+//! Sends every change to an endpoint, in order, by Standard Webhooks. A failure blocks all later
+//! messages.
 
 mod answer;
 mod message;

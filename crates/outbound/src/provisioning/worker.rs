@@ -1,4 +1,5 @@
-//! Common steps of the tasks of all targets: they store their progress, pause after failures, and wait for work.
+//! Common steps of the tasks of all targets: they store their progress, pause after failures, and
+//! wait for work.
 
 use std::{sync::Arc, time::Duration};
 
@@ -52,7 +53,8 @@ pub(super) struct Worker {
     pub(super) progress: Progress,
     pub(super) is_gone: bool,
     id: TargetId,
-    /// The target's revision and progress after the last report, and the earliest time for the next one.
+    /// The target's revision and progress after the last report, and the earliest time for the next
+    /// one.
     stored: (Revision, Progress, Instant),
     news: watch::Receiver<News>,
     failures: u32,
@@ -190,8 +192,8 @@ impl Worker {
         Instant::now() < self.paused_until
     }
 
-    /// Stores the last failure, and waits for the end of its pause. An urgent change ends the part that the target has
-    /// not asked for.
+    /// Stores the last failure, and waits for the end of its pause. An urgent change ends the part
+    /// that the target has not asked for.
     pub(super) async fn wait_after_failure(&mut self) -> Result<(), Stop> {
         if self.is_paused() {
             if self.progress != self.stored.1 {

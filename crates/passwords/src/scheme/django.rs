@@ -1,4 +1,5 @@
-//! Converts the password hashes of Django, which begin with the name of their scheme, to the formats that are stored.
+//! Converts the password hashes of Django, which begin with the name of their scheme, to the
+//! formats that are stored.
 
 use base64::Engine as _;
 

@@ -1,5 +1,5 @@
-//! Portable hashes of the PHP library phpass: `$P$` of WordPress before 6.8 and `$H$` of phpBB, which repeat MD5, and
-//! `$S$` of Drupal 7 to 10.0, which repeats SHA-512.
+//! Portable hashes of the PHP library phpass: `$P$` of WordPress before 6.8 and `$H$` of phpBB,
+//! which repeat MD5, and `$S$` of Drupal 7 to 10.0, which repeats SHA-512.
 
 use base64ct::{Base64ShaCrypt, Encoding as _};
 use md5::Md5;

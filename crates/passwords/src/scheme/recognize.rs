@@ -5,7 +5,8 @@ use super::{given_hash, has_hash_scheme};
 /// Length of the shortest digest, 128 bits, in base64.
 const DIGEST_CHARS_MIN: usize = 22;
 
-/// Whether a text is a password hash that names its scheme, supported or not. A password such as `$6$econd` is none.
+/// Whether a text is a password hash that names its scheme, supported or not. A password such as
+/// `$6$econd` is none.
 #[must_use]
 pub fn is_hash(text: &str) -> bool {
     // `/etc/shadow` has `!` before the hash of a locked account.

@@ -76,10 +76,11 @@ impl Batch {
         Ok(())
     }
 
-    /// Makes the changes, and calls `done` with the result of each app. An app that fails does not stop the others.
+    /// Makes the changes, and calls `done` with the result of each app. An app that fails does not
+    /// stop the others.
     ///
-    /// All apps are prepared before any is finished. So apps may call each other in any order, also in a circle, and
-    /// none can call an API whose groups are not set yet.
+    /// All apps are prepared before any is finished. So apps may call each other in any order, also
+    /// in a circle, and none can call an API whose groups are not set yet.
     pub async fn execute<E: From<Error>>(
         &self,
         client: &Client,

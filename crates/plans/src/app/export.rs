@@ -30,7 +30,8 @@ impl Exporter {
         AppGroups::read(client, Read::Linearizable).await.map(Self)
     }
 
-    /// The entry of a service, and whether it has its address. `None` unless `quorid app` could have made the service.
+    /// The entry of a service, and whether it has its address. `None` unless `quorid app` could
+    /// have made the service.
     pub(crate) fn entry(
         &self,
         service: &Account,

@@ -1,6 +1,7 @@
 //! The groups that open apps, and those that grant the scopes of APIs and the roles of apps.
 //!
-//! Scopes and roles are values `SERVICE:NAME` of a group's attribute `grants`. A value that belongs to no scope is a role.
+//! Scopes and roles are values `SERVICE:NAME` of a group's attribute `grants`. A value that belongs
+//! to no scope is a role.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -12,7 +12,8 @@ use crate::{Error, Files, Result};
 
 const EXTRACT: &str = "openssl pkey -in private.pem -pubout -out public.pem";
 
-/// Reads a PEM file or a JSON Web Key Set, and returns the values of the attribute. Errors never quote the content.
+/// Reads a PEM file or a JSON Web Key Set, and returns the values of the attribute. Errors never
+/// quote the content.
 pub fn read(path: &Path, files: &dyn Files) -> Result<Vec<String>> {
     if path.to_string_lossy().contains("-----BEGIN") {
         let why = "specify a client key by its file name, not its contents";
@@ -60,7 +61,8 @@ pub(super) fn of_key_set(json: &str) -> Result<Vec<String>> {
         .map_err(|why| Error::input(why.to_string()))
 }
 
-/// SHA-256 of a stored key, as `openssl pkey -pubin -in public.pem -outform der | sha256sum` prints it.
+/// SHA-256 of a stored key, as `openssl pkey -pubin -in public.pem -outform der | sha256sum` prints
+/// it.
 pub fn fingerprint(key: &str) -> String {
     let der = BASE64_STANDARD.decode(key).unwrap_or_default();
     HEXLOWER.encode(&Sha256::digest(der))

@@ -1,7 +1,8 @@
-//! Client ID metadata documents: JSON at an https URL, which is also the client id. MCP clients use them.
+//! Client ID metadata documents: JSON at an https URL, which is also the client id. MCP clients use
+//! them.
 //!
-//! The command line copies a document for an admin. Servers never fetch one, so that its owner cannot add redirect
-//! URIs later.
+//! The command line copies a document for an admin. Servers never fetch one, so that its owner
+//! cannot add redirect URIs later.
 
 use std::{
     collections::{BTreeSet, HashSet},
@@ -137,7 +138,8 @@ impl Source {
 }
 
 impl Document {
-    /// Parses the document that was found at `url`. Ignores all keys that it does not need, such as `grant_types`.
+    /// Parses the document that was found at `url`. Ignores all keys that it does not need, such as
+    /// `grant_types`.
     pub fn parse(url: &str, text: &str, has_key: bool) -> Result<Self, DocumentError> {
         let fields: Map<String, Value> =
             serde_json::from_str(text).map_err(|why| DocumentError::Json(why.to_string()))?;
@@ -210,7 +212,8 @@ impl Keys {
     }
 }
 
-/// The distinct hosts to which redirect URIs lead. A program's own scheme stands for its host, as in `editor:`.
+/// The distinct hosts to which redirect URIs lead. A program's own scheme stands for its host, as
+/// in `editor:`.
 pub fn redirect_hosts(uris: &[String]) -> Vec<String> {
     let host = |uri: &String| {
         let uri = uri.to_ascii_lowercase();

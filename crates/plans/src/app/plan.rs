@@ -44,7 +44,8 @@ use super::{
 };
 use crate::{Change, Error, ErrorKind, Files, Result, names::Names, provider};
 
-/// Whether a command adds to the lists of an existing app, such as addresses and groups, or replaces them.
+/// Whether a command adds to the lists of an existing app, such as addresses and groups, or
+/// replaces them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mode {
     /// The requested values are added to those that the app has.
@@ -279,8 +280,8 @@ impl Plan {
         Ok(())
     }
 
-    /// Creates the account, which nobody can use yet, and changes the groups. After each request, a user has no
-    /// right that is neither an old nor a new one.
+    /// Creates the account, which nobody can use yet, and changes the groups. After each request, a
+    /// user has no right that is neither an old nor a new one.
     pub async fn prepare(&self, client: &Client) -> Result<Prepared> {
         // Otherwise, the last request could be refused after the groups have changed.
         self.validate(client).await?;
@@ -295,7 +296,8 @@ impl Plan {
             let changes = &self.group_changes;
             send(client, changes.moved_grants(&self.names)).await?;
             send(client, changes.revocations(&self.names)).await?;
-            // An API without scopes needs no grant, so it gets its scopes before more groups may open it.
+            // An API without scopes needs no grant, so it gets its scopes before more groups may
+            // open it.
             let mut scopes = self.edits_of(&account);
             let has_audience = is_api(&to_service(&account));
             scopes.retain(|edit| {
@@ -312,7 +314,8 @@ impl Plan {
         prepared.await.map_err(|failure| self.interrupted(failure))
     }
 
-    /// Sets the remaining attributes, which make a new app usable, and gives it a client secret if it needs one.
+    /// Sets the remaining attributes, which make a new app usable, and gives it a client secret if
+    /// it needs one.
     pub async fn finish(&self, Prepared(account): Prepared, client: &Client) -> Result<Registered> {
         let read = Read::Linearizable;
         let finished = async {
@@ -447,8 +450,8 @@ impl Plan {
         }
     }
 
-    /// Whether creating the app would change an existing one. An interrupted creation has left an account that is no
-    /// app yet, or an app that lacks only its secret.
+    /// Whether creating the app would change an existing one. An interrupted creation has left an
+    /// account that is no app yet, or an app that lacks only its secret.
     pub fn changes_existing_app(&self) -> bool {
         self.present.as_ref().is_some_and(is_client) && !self.changes.is_empty()
     }
@@ -496,7 +499,8 @@ async fn check_saml_key(id: &str, client: &Client) -> Result {
     Err(Error::invalid(why).hint("quorid sso show"))
 }
 
-/// Sets `calls_api` to the ids of the called APIs. Those that are only planned stay names, which are also returned.
+/// Sets `calls_api` to the ids of the called APIs. Those that are only planned stay names, which
+/// are also returned.
 async fn resolve_calls(
     spec: &mut CheckedSpec,
     account: &Account,

@@ -87,7 +87,8 @@ pub async fn called_apis(
     Ok(apis)
 }
 
-/// Names of the APIs that an app calls. One that is not among `apis`, such as a deleted one, stays an id.
+/// Names of the APIs that an app calls. One that is not among `apis`, such as a deleted one, stays
+/// an id.
 pub fn call_names(app: &Account, apis: &[Account]) -> Vec<String> {
     let name = |id: &String| {
         let api = apis.iter().find(|api| api.id == *id);

@@ -75,8 +75,8 @@ fn touches(change: &Change, field: &str) -> bool {
         .any(|edit| edit.attribute == attribute)
 }
 
-/// Describes the author of a change for people. `actor` is its form in the API, and `username` is empty unless it is an
-/// account that still exists.
+/// Describes the author of a change for people. `actor` is its form in the API, and `username` is
+/// empty unless it is an account that still exists.
 pub fn author(actor: &str, username: &str) -> String {
     match (actor.strip_prefix("operator "), username) {
         (Some(name), _) => format!("operator certificate \"{name}\""),

@@ -171,7 +171,8 @@ pub(crate) async fn read_privileged_groups(client: &Client) -> Result<BTreeSet<S
         .collect())
 }
 
-/// The keys of the groups whose members have a role, can get one by joining a group, or own such a group.
+/// The keys of the groups whose members have a role, can get one by joining a group, or own such a
+/// group.
 async fn privileged_groups(client: &Client, directory: &Directory) -> Result<BTreeSet<String>> {
     let with_role = directory
         .objects

@@ -1,4 +1,5 @@
-//! The file of `quorid apply` and `quorid app apply`: its types, and parsing it with the line of each entry.
+//! The file of `quorid apply` and `quorid app apply`: its types, and parsing it with the line of
+//! each entry.
 
 #![allow(
     missing_docs,

@@ -81,7 +81,8 @@ impl Members {
         })
     }
 
-    /// The changes that give the group with this name these members, and the number of members that were compared.
+    /// The changes that give the group with this name these members, and the number of members that
+    /// were compared.
     pub(super) async fn changes(
         &self,
         client: &Client,
@@ -205,8 +206,8 @@ pub(super) fn lasting(members: &Ends) -> impl Iterator<Item = &String> {
         .map(|(name, _)| name)
 }
 
-/// Finds a way from a group back to itself. `inner` has the member groups that the file lists, and gets those of the
-/// directory for the other groups.
+/// Finds a way from a group back to itself. `inner` has the member groups that the file lists, and
+/// gets those of the directory for the other groups.
 pub(super) async fn find_cycle(
     client: &Client,
     directory: &Directory,

@@ -1,8 +1,10 @@
 //! Copies the groups, clients and providers of a realm, and keeps them up to date in later runs.
 //!
-//! **Invariant:** a record is matched by its id at the source, and a run removes only what an earlier run has set.
+//! **Invariant:** a record is matched by its id at the source, and a run removes only what an
+//! earlier run has set.
 //!
-//! **Invariant:** what restricts is sent first. A record that fails is closed and reported, and the run goes on.
+//! **Invariant:** what restricts is sent first. A record that fails is closed and reported, and the
+//! run goes on.
 //!
 //! `formats/src/keycloak` translates the realm into records without I/O, and
 //! `cli/src/commands/import/keycloak` hands its users to the importer.
@@ -150,7 +152,8 @@ impl<'a> Migration<'a> {
         }
     }
 
-    /// The ids of the groups that exist, each with its index in the site. One that the source no longer has has none.
+    /// The ids of the groups that exist, each with its index in the site. One that the source no
+    /// longer has has none.
     pub fn stored_groups(&self) -> impl Iterator<Item = (&str, Option<usize>)> {
         let matched = self
             .groups
@@ -166,7 +169,8 @@ impl<'a> Migration<'a> {
         &self.groups[index].name
     }
 
-    /// Restores the objects that an earlier run has deleted, and that the source has again. They are still closed.
+    /// Restores the objects that an earlier run has deleted, and that the source has again. They
+    /// are still closed.
     pub async fn restore<P: Progress>(
         &mut self,
         client: &Client,
@@ -203,8 +207,9 @@ impl<'a> Migration<'a> {
         self.refresh(client).await.map_err(Into::into)
     }
 
-    /// Makes the changes, or lets the servers validate them if the client is for a dry run. The users who leave a group
-    /// must have left it. The group for second factors is created only with `needs_factor_group`.
+    /// Makes the changes, or lets the servers validate them if the client is for a dry run. The
+    /// users who leave a group must have left it. The group for second factors is created only with
+    /// `needs_factor_group`.
     pub async fn execute<P: Progress>(
         &mut self,
         needs_factor_group: bool,
@@ -403,7 +408,8 @@ impl<'a> Migration<'a> {
         Ok(())
     }
 
-    /// The unique values that a service gives up before its deletion, so that another client can have them.
+    /// The unique values that a service gives up before its deletion, so that another client can
+    /// have them.
     fn freed(&self, stored: &Stored) -> Values {
         let held = UNIQUE.into_iter().filter(|attribute| {
             self.options.deletes && !self.directory.values(stored, *attribute).is_empty()
@@ -411,7 +417,8 @@ impl<'a> Migration<'a> {
         held.map(|attribute| (attribute, Vec::new())).collect()
     }
 
-    /// Whether a client needs an id of a service that this run deletes, so that no dry run can validate it.
+    /// Whether a client needs an id of a service that this run deletes, so that no dry run can
+    /// validate it.
     fn waits_for_deletion(&self, source: &keycloak::Client) -> bool {
         let gone = self
             .gone
@@ -447,7 +454,8 @@ impl<'a> Migration<'a> {
         Ok(shown)
     }
 
-    /// Reports the result of a record. Returns the error that leaves it out, and closes its object then.
+    /// Reports the result of a record. Returns the error that leaves it out, and closes its object
+    /// then.
     async fn report<P: Progress>(
         &self,
         (label, kind): (&str, Kind),
@@ -530,7 +538,8 @@ impl Match {
     }
 }
 
-/// Runs the requests for a record, unless it is left out, or is still deleted because this is a dry run.
+/// Runs the requests for a record, unless it is left out, or is still deleted because this is a dry
+/// run.
 async fn if_due(
     found: &Match,
     requests: impl Future<Output = Result<Vec<Change>>>,

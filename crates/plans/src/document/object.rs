@@ -14,8 +14,8 @@ use super::{
 };
 use crate::{Change, Error, Result, entry::Attributes};
 
-/// Attributes that stay unless a file names them: an account that was disabled in an emergency, numbers that own files,
-/// and the mark that keeps a service closed without its last group.
+/// Attributes that stay unless a file names them: an account that was disabled in an emergency,
+/// numbers that own files, and the mark that keeps a service closed without its last group.
 const KEPT: [&str; 3] = ["disabled", "posix_number", "open_to"];
 
 #[derive(Debug)]
@@ -98,7 +98,8 @@ impl Object {
         Ok(())
     }
 
-    /// The error for a name that belongs to an object of the `other` owner, which is empty if there is none.
+    /// The error for a name that belongs to an object of the `other` owner, which is empty if there
+    /// is none.
     pub(super) fn taken(&self, other: &str, owner: &str) -> Error {
         let command = match self.kind {
             Kind::Group => "quorid group modify",
@@ -170,7 +171,8 @@ impl Object {
         changes.iter().map(change).collect()
     }
 
-    /// Creates or changes the object in one request, which fails if somebody has changed it since it was read.
+    /// Creates or changes the object in one request, which fails if somebody has changed it since
+    /// it was read.
     pub(super) async fn send(
         &self,
         client: &Client,

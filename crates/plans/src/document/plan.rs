@@ -1,4 +1,5 @@
-//! Compares a whole file with the directory, and makes the changes in an order in which every name exists when it is needed.
+//! Compares a whole file with the directory, and makes the changes in an order in which every name
+//! exists when it is needed.
 
 mod checks;
 mod dangers;
@@ -265,13 +266,14 @@ impl<'a> Plan<'a> {
         Ok(())
     }
 
-    /// The differences that no run removes, although the file is whole: an account that was disabled by hand, a further
-    /// secret, or an object that is not pruned.
+    /// The differences that no run removes, although the file is whole: an account that was
+    /// disabled by hand, a further secret, or an object that is not pruned.
     pub fn leftovers(&self) -> &[Difference] {
         &self.leftovers.differences
     }
 
-    /// A sentence for each stored thing that is not compared, because the file is not whole or does not own it.
+    /// A sentence for each stored thing that is not compared, because the file is not whole or does
+    /// not own it.
     pub fn uncompared(&self) -> &[String] {
         &self.leftovers.remarks
     }
@@ -401,8 +403,9 @@ impl<'a> Plan<'a> {
         Ok(())
     }
 
-    /// All objects exist before any refers to another. Members join before others leave, because a login that loses its
-    /// access for a moment has ended. Those who also join a group do not leave yet.
+    /// All objects exist before any refers to another. Members join before others leave, because a
+    /// login that loses its access for a moment has ended. Those who also join a group do not leave
+    /// yet.
     async fn execute_objects(&self, client: &Client) -> Result {
         if self.objects.is_empty() {
             return Ok(());
@@ -459,7 +462,8 @@ impl<'a> Plan<'a> {
         members.map(MemberName::to_string).collect()
     }
 
-    /// If the old and the new nesting together would be a cycle or too deep, the old one is removed first.
+    /// If the old and the new nesting together would be a cycle or too deep, the old one is removed
+    /// first.
     async fn add_members(&self, client: &Client, group: &str, members: &[MemberName]) -> Result {
         let joining = MemberChanges {
             add: members.to_vec(),
@@ -497,7 +501,8 @@ impl<'a> Plan<'a> {
         Ok(())
     }
 
-    /// Batch the apps again, now that their accounts and groups exist. An app that lacks only its secret gets that too.
+    /// Batch the apps again, now that their accounts and groups exist. An app that lacks only its
+    /// secret gets that too.
     async fn execute_apps<P: Progress>(
         &self,
         client: &Client,
@@ -533,7 +538,8 @@ impl<'a> Plan<'a> {
         executed.await
     }
 
-    /// Deletes what was owned when the plan was made. Its own changes of members and grants may have changed the etag.
+    /// Deletes what was owned when the plan was made. Its own changes of members and grants may
+    /// have changed the etag.
     async fn prune(&self, kind: Kind, name: &str, client: &Client) -> Result {
         let stored = self.directory.get(kind, name);
         stored

@@ -89,7 +89,8 @@ fn attributes(settings: &ProviderSettings) -> [(&'static str, Vec<String>); 9] {
     ]
 }
 
-/// Adds the flags and the quirks of an entry to the attributes of its service account. One that is left out is cleared.
+/// Adds the flags and the quirks of an entry to the attributes of its service account. One that is
+/// left out is cleared.
 pub(super) fn set_permissions(
     entry: &ProviderEntry,
     schema: &Schema,

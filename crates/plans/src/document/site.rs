@@ -70,7 +70,8 @@ impl Step {
     }
 }
 
-/// Compares single sign-on. Fails if the file needs it, and neither it nor the directory has an issuer.
+/// Compares single sign-on. Fails if the file needs it, and neither it nor the directory has an
+/// issuer.
 pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<Step>> {
     let mut sources = document.source.iter();
     let is_needed = document.sso.is_some()

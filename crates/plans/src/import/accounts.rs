@@ -34,7 +34,8 @@ use super::{
 };
 use crate::{Error, ErrorKind, Result, names::values};
 
-/// Maximum number of attempts to import a line whose account is changed by other clients at the same time.
+/// Maximum number of attempts to import a line whose account is changed by other clients at the
+/// same time.
 pub(super) const TRIES: usize = 8;
 
 /// Result of importing one line.
@@ -47,7 +48,8 @@ pub(super) enum LineOutcome {
     Stopped(Error),
 }
 
-/// Result of importing a line: its effect, the names of the fields that the line sets, and the account.
+/// Result of importing a line: its effect, the names of the fields that the line sets, and the
+/// account.
 type AccountImportResult = (Effect, Vec<String>, Account);
 
 /// Creates and updates the accounts of an import.
@@ -69,8 +71,9 @@ pub(super) struct AccountImporter {
     /// Usernames of lines that were rejected because another account has them, in any spelling.
     namesakes: Mutex<HashSet<String>>,
     passwords: PasswordRequestLimit,
-    /// Whether the account of the last imported line existed already. Then the next account probably exists too, so it
-    /// is looked up first. This saves the server from hashing a password that is not needed.
+    /// Whether the account of the last imported line existed already. Then the next account
+    /// probably exists too, so it is looked up first. This saves the server from hashing a password
+    /// that is not needed.
     last_existed: AtomicBool,
 }
 
@@ -93,7 +96,8 @@ impl AccountImporter {
         }
     }
 
-    /// Any failure that concerns more than one line stops the import, because other lines would fail too.
+    /// Any failure that concerns more than one line stops the import, because other lines would
+    /// fail too.
     fn failed(&self, username: String, failure: Error) -> LineOutcome {
         Rejection::of_failure(username, failure, self.rejects_denied)
             .map_or_else(LineOutcome::Stopped, LineOutcome::Rejected)
@@ -201,7 +205,8 @@ impl AccountImporter {
         }
     }
 
-    /// Removes the attributes from a line that refer to an account which does not exist, and returns them.
+    /// Removes the attributes from a line that refer to an account which does not exist, and
+    /// returns them.
     async fn take_unknown_references(
         &self,
         line: &mut ParsedAccount,
@@ -313,8 +318,8 @@ impl AccountImporter {
         Ok((Effect::Unchanged, Vec::new(), account))
     }
 
-    /// Updates the account that a line of the import file describes, or creates it. Tries again if another client does
-    /// the same at the same time.
+    /// Updates the account that a line of the import file describes, or creates it. Tries again if
+    /// another client does the same at the same time.
     async fn update(&self, line: &ParsedAccount) -> Result<AccountImportResult> {
         let mut tries = 0;
         loop {
@@ -376,8 +381,8 @@ impl AccountImporter {
         }
     }
 
-    /// Returns true if the existing account is a user and the import line describes a service account, or the
-    /// reverse. If the line of an update does not state a kind, it fits both.
+    /// Returns true if the existing account is a user and the import line describes a service
+    /// account, or the reverse. If the line of an update does not state a kind, it fits both.
     fn kind_differs(&self, account: &Account, line: &ParsedAccount) -> bool {
         let is_service = account.kind == SERVICE;
         match line.service {
@@ -386,7 +391,8 @@ impl AccountImporter {
         }
     }
 
-    /// Finds the account that a line of the import file describes, by its id, by its id at another server, or else by its username.
+    /// Finds the account that a line of the import file describes, by its id, by its id at another
+    /// server, or else by its username.
     async fn find(&self, line: &ParsedAccount) -> Result<Option<Account>> {
         if self.writer.is_some() {
             // The planner has matched the line. A namesake that has appeared since is no match.
@@ -431,7 +437,8 @@ impl AccountImporter {
         subjects.first().map(|subject| subject.trim())
     }
 
-    /// Rejects a foreign record for an account that does not come from it. Anybody may have signed up there with the name.
+    /// Rejects a foreign record for an account that does not come from it. Anybody may have signed
+    /// up there with the name.
     fn check_subject(&self, line: &ParsedAccount, account: &Account) -> Result {
         let attribute = self.schema.name(FORMER_SUBJECT).name;
         let stored = values(&account.attributes, &attribute);
@@ -449,8 +456,9 @@ impl AccountImporter {
         Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))
     }
 
-    /// Rejects a line whose username the account has in another spelling. Where the file comes from, `İnci` and `inci`
-    /// may be two people, and neither must get the address or the groups of the other.
+    /// Rejects a line whose username the account has in another spelling. Where the file comes
+    /// from, `İnci` and `inci` may be two people, and neither must get the address or the groups of
+    /// the other.
     fn check_spelling(&self, line: &ParsedAccount, account: Option<&Account>) -> Result {
         let name = normal_name(&line.login_name);
         let fold = |name: &str| AttributeSyntax::LoginName.fold(name);
@@ -492,7 +500,8 @@ impl AccountImporter {
     }
 }
 
-/// Whether a change was refused because another client has created, changed or deleted the account meanwhile.
+/// Whether a change was refused because another client has created, changed or deleted the account
+/// meanwhile.
 fn is_concurrent_change(done: Effect, reason: &Reason) -> bool {
     match done {
         Effect::Created => *reason == Reason::LoginNameTaken,
@@ -501,8 +510,8 @@ fn is_concurrent_change(done: Effect, reason: &Reason) -> bool {
     }
 }
 
-/// Fails if a line of the import file lacks the fields that a new account needs. Called when an update finds no account
-/// for the line.
+/// Fails if a line of the import file lacks the fields that a new account needs. Called when an
+/// update finds no account for the line.
 fn check_new_account(line: &ParsedAccount) -> Result {
     if line.id.is_none() && line.login_name.is_empty() {
         let why = "the line has neither an id nor a login_name";

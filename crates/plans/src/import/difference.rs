@@ -26,16 +26,17 @@ pub(super) struct AccountDiff {
 }
 
 impl AccountDiff {
-    /// Compares an account with the line of the import file that updates it. Fields without a value in the line stay as
-    /// they are. So does an existing password, because it cannot be compared and its owner may have chosen it since.
-    /// A user who has chosen a passkey instead gets none. With `replaces_password`, the line sets it.
+    /// Compares an account with the line of the import file that updates it. Fields without a value
+    /// in the line stay as they are. So does an existing password, because it cannot be compared
+    /// and its owner may have chosen it since. A user who has chosen a passkey instead gets none.
+    /// With `replaces_password`, the line sets it.
     pub(super) fn new(schema: &Schema, account: &Account, line: &ParsedAccount) -> Self {
         let is_same = |asked: &Attribute| has(schema, account, asked);
         Self::compare(schema, account, line, &line.cleared, is_same)
     }
 
-    /// Like [`new`](Self::new), but also follows the case and the order of values, and removes these
-    /// attributes instead of those that the line names.
+    /// Like [`new`](Self::new), but also follows the case and the order of values, and removes
+    /// these attributes instead of those that the line names.
     pub(super) fn exact(
         schema: &Schema,
         account: &Account,
@@ -122,7 +123,8 @@ impl AccountDiff {
         self
     }
 
-    /// Names of the account's fields that the import changes. Empty if the account has all values of its line already.
+    /// Names of the account's fields that the import changes. Empty if the account has all values
+    /// of its line already.
     pub(super) fn fields(&self) -> Vec<String> {
         let named = |name: &str, changes: bool| changes.then(|| name.to_owned());
         let edited = self.edits.iter().map(|edit| edit.attribute.clone());
@@ -147,8 +149,8 @@ impl AccountDiff {
     }
 }
 
-/// Whether an existing account has the full name, the kind and the attributes that the line of the import file would
-/// give to a new account. References, which an import sets last, may be missing.
+/// Whether an existing account has the full name, the kind and the attributes that the line of the
+/// import file would give to a new account. References, which an import sets last, may be missing.
 pub(super) fn is_as_new(schema: &Schema, account: &Account, line: &ParsedAccount) -> bool {
     let same_kind = line.is_new_service() == (account.kind == SERVICE);
     same_kind
@@ -186,7 +188,8 @@ pub(super) fn is_missing_reference(schema: &Schema, account: &Account, asked: &A
             .all(|attribute| attribute.name != asked.name)
 }
 
-/// The full name that follows from the line's given and family name, if the account's full name consists of its own.
+/// The full name that follows from the line's given and family name, if the account's full name
+/// consists of its own.
 fn derived_full_name(
     account: &Account,
     line: &ParsedAccount,

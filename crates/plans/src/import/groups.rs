@@ -348,8 +348,9 @@ impl<'a> GroupImporter<'a> {
                 {
                     return Err(failure);
                 }
-                // The server refuses the request because of a member or because of the group itself. To find out which,
-                // the request is repeated without members, and then with one member at a time.
+                // The server refuses the request because of a member or because of the group
+                // itself. To find out which, the request is repeated without members, and then with
+                // one member at a time.
                 Err(_) => {
                     if next.changes_attributes() && group.is_none() {
                         group = Some(self.send(&next, MemberChanges::default()).await?);

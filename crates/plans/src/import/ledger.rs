@@ -41,7 +41,8 @@ impl Ledger {
         }
     }
 
-    /// Whether a line of the import file would create the account with this username, or rename one to it.
+    /// Whether a line of the import file would create the account with this username, or rename one
+    /// to it.
     pub(super) fn creates(&self, username: &str) -> bool {
         let name = normal_name(username);
         self.created.contains_key(&name) || self.renamed.contains(&name)
@@ -97,7 +98,8 @@ impl Ledger {
             let Ok(row) = self.schema.by_name(name) else {
                 continue;
             };
-            // The server has compared the values that stay, and two accounts may have spellings of one of them.
+            // The server has compared the values that stay, and two accounts may have spellings of
+            // one of them.
             let is_new = row.unique && object.fields.contains(name);
             if !is_new {
                 continue;

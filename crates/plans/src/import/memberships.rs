@@ -1,4 +1,5 @@
-//! Memberships that the accounts of an import name: by the column `groups`, or by the number of their primary group.
+//! Memberships that the accounts of an import name: by the column `groups`, or by the number of
+//! their primary group.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -49,7 +50,8 @@ impl Memberships {
         }
     }
 
-    /// Adds memberships of the directory's groups with the given numbers. Counts those whose group is missing.
+    /// Adds memberships of the directory's groups with the given numbers. Counts those whose group
+    /// is missing.
     pub(super) async fn add_primary_groups(
         &mut self,
         client: &Client,

@@ -1,7 +1,7 @@
 //! Limits the number of passwords that an import has a server hash at the same time.
 //!
-//! A small machine needs half a second for a hash. With many passwords under way, the last ones would time out in its
-//! queue, and users who log in would wait behind them.
+//! A small machine needs half a second for a hash. With many passwords under way, the last ones
+//! would time out in its queue, and users who log in would wait behind them.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use tokio::{sync::Semaphore, time::Instant};
 
 /// Number of requests with a password that are under way at first.
 const FIRST_LIMIT: usize = 2;
-/// The limit grows by one with each request that is faster than this, and shrinks with each that takes twice as long.
+/// The limit grows by one with each request that is faster than this, and shrinks with each that
+/// takes twice as long.
 const FAST: Duration = Duration::from_millis(500);
 
 /// Adaptive limit for requests with a password.

@@ -1,5 +1,5 @@
-//! Sets references such as `manager` after all accounts of an import exist, so that lines may refer to each other in any
-//! order, also in a circle.
+//! Sets references such as `manager` after all accounts of an import exist, so that lines may refer
+//! to each other in any order, also in a circle.
 
 use std::{collections::HashMap, pin::pin};
 
@@ -28,7 +28,8 @@ pub(super) struct DeferredReferences {
     pub(super) unreported: Option<Imported>,
 }
 
-/// Sets the references, for each account in the order of its lines. Reports those to accounts that do not exist.
+/// Sets the references, for each account in the order of its lines. Reports those to accounts that
+/// do not exist.
 pub(super) async fn set_all<R: Report>(
     importer: &AccountImporter,
     turns: &Turns,
@@ -149,8 +150,8 @@ fn unique_key(schema: &Schema, attribute: &str, value: &str) -> Option<UniqueVal
 }
 
 impl DeferredReferences {
-    /// Sets the references of one account. `planned` are the accounts that a dry run would have created. Returns a
-    /// message for each value that is left out.
+    /// Sets the references of one account. `planned` are the accounts that a dry run would have
+    /// created. Returns a message for each value that is left out.
     async fn set(&mut self, importer: &AccountImporter, planned: &[String]) -> Result<Vec<String>> {
         // A dry run has not renamed the account.
         let name = match &self.unreported {

@@ -111,7 +111,8 @@ impl<R: Report> Recorder<R> {
         }
     }
 
-    /// Reports an account or a group. A dry run rejects it if an earlier line would take one of its values.
+    /// Reports an account or a group. A dry run rejects it if an earlier line would take one of its
+    /// values.
     pub fn record(&mut self, position: FilePosition, mut object: Imported) -> Result<(), R::Error> {
         if let Some(changed) = self.changed.remove(&position) {
             changed.iter().for_each(|field| object.adds(field));
@@ -258,7 +259,8 @@ impl Imported {
 /// A rejected line, with the reason from the file's parser or from a server.
 #[derive(Debug)]
 pub struct Rejection {
-    /// Username in the line, as far as it could be read. For a group, `group:` with the group's name.
+    /// Username in the line, as far as it could be read. For a group, `group:` with the group's
+    /// name.
     pub login_name: String,
     /// The reason.
     pub error: Error,
@@ -270,7 +272,8 @@ impl Rejection {
         InvalidImportLine::invalid(username, message).into()
     }
 
-    /// Turns the error of a line's request into its rejection. Returns the error if it ends the whole import.
+    /// Turns the error of a line's request into its rejection. Returns the error if it ends the
+    /// whole import.
     pub(super) fn of_failure(username: String, error: Error, rejects_denied: bool) -> Result<Self> {
         if error.rejects_one_line(rejects_denied) {
             Ok(Self {

@@ -5,8 +5,8 @@ use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 use quorid_directory::Username;
 use tokio::sync::Mutex;
 
-/// Locks by username, so that lines with the same username are imported one after the other, in the order of the
-/// file.
+/// Locks by username, so that lines with the same username are imported one after the other, in the
+/// order of the file.
 pub(super) struct Turns(Vec<Mutex<()>>);
 
 impl Turns {

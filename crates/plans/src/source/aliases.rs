@@ -28,7 +28,8 @@ impl Aliases {
             return Ok(Self::default());
         }
         let mut domains = match read_domains(server).await {
-            // A partition that the bind account cannot read must not delay anybody's loss of access.
+            // A partition that the bind account cannot read must not delay anybody's loss of
+            // access.
             Err(error) if !matches!(error.kind, ErrorKind::Unreachable) => Vec::new(),
             read => read?,
         };

@@ -142,7 +142,8 @@ impl Client {
         let equal =
             |name: &str, value: &str| LdapFilter::Equality(name.to_owned(), value.to_owned());
         let identity = if root.is_active_directory {
-            // `objectGUID` is binary, so the entry is read by its GUID form (MS-ADTS, 3.1.1.3.1.2.4).
+            // `objectGUID` is binary, so the entry is read by its GUID form (MS-ADTS,
+            // 3.1.1.3.1.2.4).
             let Ok(guid) = uuid::Uuid::try_parse(key) else {
                 return Ok(None);
             };

@@ -135,7 +135,8 @@ struct Page {
 }
 
 impl LdapConnection {
-    /// Connects to a server. `roots` is `None` if the address [needs no TLS](LdapServerAddress::needs_tls).
+    /// Connects to a server. `roots` is `None` if the address [needs no
+    /// TLS](LdapServerAddress::needs_tls).
     pub async fn open(
         network: &dyn Network,
         address: &LdapServerAddress,

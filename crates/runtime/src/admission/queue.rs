@@ -13,16 +13,19 @@ use tokio::{sync::oneshot, time::Instant};
 use super::Overloaded;
 use crate::source::SourceAddress;
 
-/// Longest expected wait with which a request is accepted. The client libraries end a try after two seconds.
+/// Longest expected wait with which a request is accepted. The client libraries end a try after two
+/// seconds.
 pub(super) const WAIT_MAX: Duration = Duration::from_millis(500);
-/// Time for which requests must have waited without a break before one is refused. A burst is no overload.
+/// Time for which requests must have waited without a break before one is refused. A burst is no
+/// overload.
 pub(super) const BURST_MAX: Duration = Duration::from_secs(1);
-/// Number of requests that are served for each refused one that returns. A refusal costs about as much as a lookup, so
-/// the refused must stay away for longer the more they are.
+/// Number of requests that are served for each refused one that returns. A refusal costs about as
+/// much as a lookup, so the refused must stay away for longer the more they are.
 const SERVED_PER_RETRY: u32 = 8;
 /// Bounds of the time after which a refused client should return.
 const RETRY_AFTER: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(10);
-/// Approximate number of permits over which their interval is averaged. They are returned in batches.
+/// Approximate number of permits over which their interval is averaged. They are returned in
+/// batches.
 const AVERAGED_OVER: u32 = 1024;
 
 #[derive(Debug)]
@@ -40,7 +43,8 @@ struct State {
     busy_since: Instant,
     /// Time at which a waiting request last got a permit, or `busy_since` if none has yet.
     advanced: Instant,
-    /// Average time between two permits for waiting requests, and the number of times in that average.
+    /// Average time between two permits for waiting requests, and the number of times in that
+    /// average.
     interval: (Duration, u32),
     /// Time at which the last refused client should return.
     last_retry: Instant,
@@ -158,7 +162,8 @@ impl Drop for Permit {
             drop(state);
             match next.send(Self(Some(Arc::clone(&queue)))) {
                 Ok(()) => return,
-                // The request was cancelled. Dropping the permit whole would recurse once for each such request.
+                // The request was cancelled. Dropping the permit whole would recurse once for each
+                // such request.
                 Err(mut unwanted) => unwanted.0 = None,
             }
         }

@@ -1,4 +1,5 @@
-//! The outgoing proxy: which requests take it, and the tunnel through it (`CONNECT`, RFC 9110, section 9.3.6).
+//! The outgoing proxy: which requests take it, and the tunnel through it (`CONNECT`, RFC 9110,
+//! section 9.3.6).
 
 use std::{fmt, io, net::IpAddr, str::FromStr};
 
@@ -40,7 +41,8 @@ pub struct ProxyAddress {
 )]
 pub struct InvalidProxyAddress;
 
-/// An entry of `NO_PROXY`: `*`, a domain with its subdomains, an IP address or a network. It may have a port.
+/// An entry of `NO_PROXY`: `*`, a domain with its subdomains, an IP address or a network. It may
+/// have a port.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProxyException {
     text: String,
@@ -73,7 +75,8 @@ impl Proxy {
 
     /// Opens a tunnel to `target`, which is `host:port`. The proxy resolves the name.
     ///
-    /// A refusal is an error of the connection, so that no caller takes the proxy's status for the answer of an app.
+    /// A refusal is an error of the connection, so that no caller takes the proxy's status for the
+    /// answer of an app.
     pub(super) async fn connect(&self, network: &dyn Network, target: &str) -> io::Result<BoxedIo> {
         let tunnel = self.address.tunnel(network, target).await;
         tunnel.map_err(|error| {
@@ -362,7 +365,8 @@ mod tests {
         head
     }
 
-    /// Gets a page through a proxy that gives this answer to `CONNECT`, and then acts as the destination.
+    /// Gets a page through a proxy that gives this answer to `CONNECT`, and then acts as the
+    /// destination.
     async fn get(answer: String) -> Result<Vec<u8>, String> {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();

@@ -1,9 +1,10 @@
 //! The threads of a server.
 //!
-//! The thread that the server is started on runs consensus. Commands are applied on a thread of their own. Other work
-//! that may block (password hashes, reads and fsync of the state) runs in a thread pool. Client connections run on
-//! separate threads, so that the load of clients does not delay heartbeats. Each of these threads has a single-threaded
-//! runtime: a runtime that moves tasks between threads costs more than half of the time of a small request.
+//! The thread that the server is started on runs consensus. Commands are applied on a thread of
+//! their own. Other work that may block (password hashes, reads and fsync of the state) runs in a
+//! thread pool. Client connections run on separate threads, so that the load of clients does not
+//! delay heartbeats. Each of these threads has a single-threaded runtime: a runtime that moves
+//! tasks between threads costs more than half of the time of a small request.
 
 mod wake_queue;
 
@@ -29,8 +30,8 @@ pub trait Executor: Send + Sync + 'static {
     /// Runs a function in the background that needs a processor or the disk for long.
     fn run(&self, work: Box<dyn FnOnce() + Send>);
 
-    /// Runs a function that applies commands. One thread for all of them keeps their memory in one heap. This may
-    /// block for a few milliseconds, whatever the function does.
+    /// Runs a function that applies commands. One thread for all of them keeps their memory in one
+    /// heap. This may block for a few milliseconds, whatever the function does.
     fn run_apply(&self, work: Box<dyn FnOnce() + Send>) {
         self.run(work);
     }
@@ -96,8 +97,9 @@ impl Executor for CallerThreadExecutor {
     }
 }
 
-/// Longest time for which the consensus thread pauses while a batch is applied. The proposals that arrive meanwhile share
-/// one append, one fsync and one message to each follower. Without the pause, busy servers make twice as many of these.
+/// Longest time for which the consensus thread pauses while a batch is applied. The proposals that
+/// arrive meanwhile share one append, one fsync and one message to each follower. Without the
+/// pause, busy servers make twice as many of these.
 const APPLY_WAIT: Duration = Duration::from_millis(3);
 
 /// Threads of the operating system, as a real server uses them.
@@ -121,8 +123,8 @@ struct ConnectionRuntimeThread {
 }
 
 impl SystemThreadExecutor {
-    /// Starts this number of threads for client connections, and one that applies commands. They end when the result is
-    /// dropped.
+    /// Starts this number of threads for client connections, and one that applies commands. They
+    /// end when the result is dropped.
     pub fn start(connections: usize) -> io::Result<Self> {
         let (applier, queue) = mpsc::channel::<Box<dyn FnOnce() + Send>>();
         let apply = move || queue.into_iter().for_each(|work| work());

@@ -171,7 +171,8 @@ fn list_files(root: &Path, folder: &str, depth: usize) -> io::Result<Vec<(String
 }
 
 impl Lineage {
-    /// The name by which an admin chooses it: the cluster, with the number of an abandoned timeline.
+    /// The name by which an admin chooses it: the cluster, with the number of an abandoned
+    /// timeline.
     #[must_use]
     pub fn label(&self) -> String {
         if self.is_abandoned {

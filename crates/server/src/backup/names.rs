@@ -236,7 +236,8 @@ fn compact(time: Time) -> String {
     text.replace(['-', ':'], "")
 }
 
-/// Returns time and revision in the name of a backup file, or none if the name is not that of a scheduled backup.
+/// Returns time and revision in the name of a backup file, or none if the name is not that of a
+/// scheduled backup.
 fn parse(name: &str, beginning: &str) -> Option<(Time, u64)> {
     let rest = name.strip_prefix(beginning)?.strip_suffix(ENDING)?;
     let (time, revision) = rest.split_once('-')?;

@@ -286,7 +286,8 @@ pub struct VerifiedBackupSummary {
     pub digest: String,
     /// Whether the file is encrypted.
     pub is_encrypted: bool,
-    /// Whether single sign-on is set up in the backup's directory, and the backup has no cluster secret.
+    /// Whether single sign-on is set up in the backup's directory, and the backup has no cluster
+    /// secret.
     pub lacks_secret: bool,
     /// The domain; `None` without single sign-on.
     pub issuer: Option<String>,

@@ -67,7 +67,8 @@ impl<W: Write> BackupWriter<W> {
         Ok((Self { encoder }, keys))
     }
 
-    /// Appends one part of the backup to the file. Leaves out the cluster secret if the file is not encrypted.
+    /// Appends one part of the backup to the file. Leaves out the cluster secret if the file is not
+    /// encrypted.
     pub fn write(&mut self, part: &BackupPart) -> io::Result<()> {
         let bytes = match (&part.part, self.encoder.get_ref()) {
             (Some(Part::Head(head)), Sink::Not(_)) => {

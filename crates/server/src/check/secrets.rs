@@ -12,7 +12,8 @@ const START: &str =
 const RENAME: &str = "rename the file to cluster-secrets.old: the server will still look there when it needs a \
      secret";
 
-/// Reports a file that is unreadable, or lacks the secret with the fingerprint that the state names.
+/// Reports a file that is unreadable, or lacks the secret with the fingerprint that the state
+/// names.
 pub(super) fn check(
     path: &Path,
     disk: &dyn Disk,

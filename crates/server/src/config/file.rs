@@ -73,8 +73,8 @@ pub fn parse(path: &Path, text: &str) -> Result<ServerSettings, ServerConfigErro
     toml::from_str(text).map_err(malformed)
 }
 
-/// Formats a syntax error with the line that has it. Characters that look like a space or like nothing are written as
-/// escapes such as `\u{a0}`, because they are often the cause.
+/// Formats a syntax error with the line that has it. Characters that look like a space or like
+/// nothing are written as escapes such as `\u{a0}`, because they are often the cause.
 #[must_use]
 pub fn describe_toml_error(error: &toml::de::Error) -> String {
     let mut text = String::new();
@@ -118,7 +118,8 @@ fn refuse_unknown(
     })
 }
 
-/// Says where a key belongs that exists in another part of the file. TOML adds an appended line to the last table.
+/// Says where a key belongs that exists in another part of the file. TOML adds an appended line to
+/// the last table.
 fn misplaced(key: &str) -> Option<String> {
     let is_table = TABLES.iter().any(|(name, _)| *name == key);
     if ServerSettings::KEYS.contains(&key) && !is_table {

@@ -1,8 +1,10 @@
-//! Memory that a server may use, from which the defaults of its caches and of password hashing follow.
+//! Memory that a server may use, from which the defaults of its caches and of password hashing
+//! follow.
 
 use std::{fs, path::Path};
 
-/// Returns the machine's memory in bytes, or the limit of the process's control group if that is lower.
+/// Returns the machine's memory in bytes, or the limit of the process's control group if that is
+/// lower.
 pub(super) fn available_bytes() -> u64 {
     let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let limit = cgroup_limit(&groups, Path::new("/sys/fs/cgroup"));
@@ -22,9 +24,9 @@ fn machine_bytes() -> u64 {
     u64::MAX
 }
 
-/// Returns the lowest memory limit of a process's control group and its ancestors. `groups` is the content of
-/// `/proc/self/cgroup`, and `root` the directory at which the groups are mounted. A container may see its own group as
-/// the root, so missing directories are skipped.
+/// Returns the lowest memory limit of a process's control group and its ancestors. `groups` is the
+/// content of `/proc/self/cgroup`, and `root` the directory at which the groups are mounted. A
+/// container may see its own group as the root, so missing directories are skipped.
 fn cgroup_limit(groups: &str, root: &Path) -> Option<u64> {
     let limit_of = |line: &str| {
         let (controllers, group) = line.split_once(':')?.1.split_once(':')?;

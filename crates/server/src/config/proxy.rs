@@ -1,7 +1,7 @@
 //! The settings of the outgoing proxy, and their defaults in `HTTPS_PROXY` and `NO_PROXY`.
 //!
-//! Those variables are set for other programs too, in forms that only they know. So a mistake in them is a warning, and
-//! stops no server.
+//! Those variables are set for other programs too, in forms that only they know. So a mistake in
+//! them is a warning, and stops no server.
 
 use quorid_runtime::http_client::{Proxy, ProxyAddress, ProxyException};
 

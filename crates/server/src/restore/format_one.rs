@@ -1,7 +1,7 @@
 //! Restores a data directory of format version 1: converts its accounts into today's objects.
 //!
-//! Only this module and `crates/storage/src/format_one.rs` read that format. Both can be removed once nobody has such a
-//! directory.
+//! Only this module and `crates/storage/src/format_one.rs` read that format. Both can be removed
+//! once nobody has such a directory.
 
 use std::{
     collections::{HashMap, hash_map::Entry},
@@ -47,8 +47,8 @@ const ACCOUNTS: StateTable = StateTable {
     ..META
 };
 
-/// Tables of format version 1 that are read. The tables `login_names` (an index of the accounts) and `outcomes` are not
-/// needed: a retry of an old request is refused as expired.
+/// Tables of format version 1 that are read. The tables `login_names` (an index of the accounts)
+/// and `outcomes` are not needed: a retry of an old request is refused as expired.
 const TABLES: StateTableDefinitions = &[&META, &ACCOUNTS];
 
 /// Key of the time of the latest command in format version 1, in ms since 1970.
@@ -100,8 +100,8 @@ pub struct NonCanonicalAccount {
     pub login_name: String,
 }
 
-/// Creates a data directory from the one of format version 1 at `from`. If both have the same path, the old files are
-/// kept in the folder `replaced` in it.
+/// Creates a data directory from the one of format version 1 at `from`. If both have the same path,
+/// the old files are kept in the folder `replaced` in it.
 pub(super) fn restore(
     from: &Path,
     directory: &Path,

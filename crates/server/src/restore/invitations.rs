@@ -1,5 +1,5 @@
-//! Empties the queue of invitations in a restored state. The old cluster may have sent them after the backup, and a restore
-//! for a test must not email anybody.
+//! Empties the queue of invitations in a restored state. The old cluster may have sent them after
+//! the backup, and a restore for a test must not email anybody.
 
 use quorid_directory::{InvitationFailure, InvitationStage, InvitationState, StateChangeEvent};
 use quorid_state::DirectoryStore;

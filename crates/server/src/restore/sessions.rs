@@ -1,6 +1,7 @@
 //! Ends all sessions in a restored or recovered state.
 //!
-//! No command is needed, at any feature level: the new cluster has one server, and others get its state as a snapshot.
+//! No command is needed, at any feature level: the new cluster has one server, and others get its
+//! state as a snapshot.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +12,8 @@ use quorid_storage::Fault;
 /// Number of tokens whose accounts share a transaction.
 const PAGE_TOKENS: usize = 1024;
 
-/// Ends the sessions, grants, remembered devices and password links of all accounts, and stores back-channel logouts.
+/// Ends the sessions, grants, remembered devices and password links of all accounts, and stores
+/// back-channel logouts.
 pub(crate) fn end_all(state: &DirectoryStore, now: Time) -> Result<(), Fault> {
     let applied = state.read()?.position()?.applied.unwrap_or_default();
     let mut cursor = None;

@@ -55,8 +55,8 @@ use crate::{
     config::{ScheduledBackupSettings, ValidatedServerConfig},
 };
 
-/// Pause before a failed scheduled backup is repeated, unless the next one is due earlier. Also the interval at which
-/// the bucket is listed.
+/// Pause before a failed scheduled backup is repeated, unless the next one is due earlier. Also the
+/// interval at which the bucket is listed.
 const AGAIN: Duration = Duration::from_secs(10 * 60);
 /// Interval at which the server checks whether a backup is due. A single long timer would be wrong
 /// after the clock was set or the machine was suspended.
@@ -65,7 +65,8 @@ const LOOK: Duration = Duration::from_secs(30);
 const TICK: Duration = Duration::from_secs(1);
 /// Number of backups that a place reports.
 const REPORTED_MAX: usize = 50;
-/// Number of earlier timelines that are searched for old segments. A stray name can have any number.
+/// Number of earlier timelines that are searched for old segments. A stray name can have any
+/// number.
 const TIMELINES_TIDIED: u32 = 100;
 
 /// The scheduled backups of a running server.
@@ -243,7 +244,8 @@ impl ScheduledBackupTask {
         while let Some(frontend) = self.frontend.upgrade() {
             let mut job = current_job(&frontend);
             if let (Some(job), None) = (&job, &known) {
-                // The first look can take long, and `quorid backup now` must know of the place meanwhile.
+                // The first look can take long, and `quorid backup now` must know of the place
+                // meanwhile.
                 let pending = BackupPlace {
                     tried_revision: 0,
                     ..self.place(&frontend, &folder, job, link).report(&progress)
@@ -581,7 +583,8 @@ impl Place<'_> {
         Ok(self.list().await?.0)
     }
 
-    /// Removes the segments before the oldest backup of each timeline, also if archiving is off now.
+    /// Removes the segments before the oldest backup of each timeline, also if archiving is off
+    /// now.
     async fn remove_old_segments(&self, survey: &Survey) {
         let removed = async {
             let (kept, _) = self.list().await?;

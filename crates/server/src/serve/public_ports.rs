@@ -1,4 +1,5 @@
-//! Follows the replicated certificates on every server: installs them, and opens the ports for ACME.
+//! Follows the replicated certificates on every server: installs them, and opens the ports for
+//! ACME.
 
 use std::{
     path::PathBuf,

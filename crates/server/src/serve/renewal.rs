@@ -43,8 +43,9 @@ async fn order(frontend: &Weak<Frontend>) {
     }
 }
 
-/// Drops the renewals of servers that were removed, or replaced under the same name. That revokes them.
-/// `compared` has the ids of the members whose certificates were compared with their renewals.
+/// Drops the renewals of servers that were removed, or replaced under the same name. That revokes
+/// them. `compared` has the ids of the members whose certificates were compared with their
+/// renewals.
 async fn retire_renewals(frontend: &Frontend, stored: &Certificates, compared: &mut BTreeSet<u64>) {
     let cluster = Arc::clone(&frontend.service.cluster().watch().borrow());
     let mut retired = Vec::new();

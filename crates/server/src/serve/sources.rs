@@ -1,5 +1,5 @@
-//! The leader's syncs of LDAP sources: on their schedules, and when an admin asks. Each source has a
-//! task of its own, so that a slow one delays no other.
+//! The leader's syncs of LDAP sources: on their schedules, and when an admin asks. Each source has
+//! a task of its own, so that a slow one delays no other.
 
 use std::{
     collections::HashMap,
@@ -128,8 +128,8 @@ async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> 
         .is_ok()
 }
 
-/// Waits until a source is paused, removed, or read differently. Only a pause has a result: with new
-/// settings, the source is still due.
+/// Waits until a source is paused, removed, or read differently. Only a pause has a result: with
+/// new settings, the source is still due.
 async fn interruption(frontend: &Frontend, settings: &SourceSettings) -> Option<SourceRun> {
     let mut was_paused = settings.is_paused;
     loop {

@@ -1,5 +1,5 @@
-//! Tests of gRPC clients that do not look for the leader, such as clients behind a load balancer. Every server must
-//! answer such clients.
+//! Tests of gRPC clients that do not look for the leader, such as clients behind a load balancer.
+//! Every server must answer such clients.
 
 use std::time::Duration;
 
@@ -282,7 +282,8 @@ async fn a_client_that_finds_the_leader_itself_is_told_its_address() {
 async fn wrong_passwords_at_different_servers_are_counted_together() {
     let [leader, one, other] = TestServer::start_three(AccessMode::Closed).await;
     let channel = one.connect_as_admin().await;
-    // The lock lasts for minutes. The first delay alone can end between two requests on a busy machine.
+    // The lock lasts for minutes. The first delay alone can end between two requests on a busy
+    // machine.
     change_setting(&channel, "lockout_failures", Some(3)).await;
     let mut admin = accounts(&channel);
     admin

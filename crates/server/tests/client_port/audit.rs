@@ -32,7 +32,8 @@ fn check(username: &str, password: &str) -> CheckPasswordRequest {
     }
 }
 
-/// Removes or replaces the fields of an audit line that differ in each run, and checks that they exist.
+/// Removes or replaces the fields of an audit line that differ in each run, and checks that they
+/// exist.
 fn steady(mut line: Value) -> Value {
     let fields = line.as_object_mut().expect("an object");
     for field in ["time", "server"] {
@@ -160,7 +161,8 @@ async fn a_change_whose_client_gave_up_is_in_the_audit_log() {
     let mut audit = server.audit();
     let channel = server.connect_as_admin().await;
     let mut admin = accounts(&channel);
-    // A fast disk can complete a change even before the shortest deadline, so the test tries up to 1,000 changes.
+    // A fast disk can complete a change even before the shortest deadline, so the test tries up to
+    // 1,000 changes.
     for number in 0..1000 {
         let name = format!("ana{number}");
         let mut create = Request::new(new_user(&name, ""));

@@ -259,7 +259,8 @@ async fn expired_and_foreign_certificates_are_refused() {
         .ca
         .admin_until("old", now() - Duration::from_secs(3_600));
     for files in [foreign, expired] {
-        // With TLS 1.3, the client learns only from the server's first answer that its certificate was rejected.
+        // With TLS 1.3, the client learns only from the server's first answer that its certificate
+        // was rejected.
         let refused = match server.connect(Some(&files)).await {
             Err(_) => true,
             Ok(channel) => cluster(&channel)

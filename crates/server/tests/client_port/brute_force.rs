@@ -49,7 +49,8 @@ pub(crate) fn check(username: &str, password: &str) -> CheckPasswordRequest {
 async fn guessers_get_the_same_answers_whether_an_account_exists_or_not() {
     let server = TestServer::start(AccessMode::Closed).await;
     let channel = server.connect_as_admin().await;
-    // The lock lasts for minutes. The first delay alone can end between two requests on a busy machine.
+    // The lock lasts for minutes. The first delay alone can end between two requests on a busy
+    // machine.
     change_setting(&channel, "lockout_failures", Some(3)).await;
     let mut admin = accounts(&channel);
     create(&mut admin, "ana", &[]).await;

@@ -60,8 +60,8 @@ pub(crate) async fn set(channel: &Channel, username: &str, attribute: &str, valu
     revision(changed.expect("changed").metadata())
 }
 
-/// Makes six changes: creates Ana, Ben and the group staff, adds both accounts to the group, gives Ana a title, and
-/// deletes Ben. Returns both accounts and the revisions.
+/// Makes six changes: creates Ana, Ben and the group staff, adds both accounts to the group, gives
+/// Ana a title, and deletes Ben. Returns both accounts and the revisions.
 async fn story(admin: &Channel) -> (Account, Account, Vec<u64>) {
     let (ana, first) = create(admin, "ana").await;
     let (ben, second) = create(admin, "ben").await;
@@ -433,8 +433,8 @@ async fn owners_cannot_revert_a_rename_where_they_cannot_rename() {
     assert_eq!(back.expect("undone").into_inner().display_name, "ana");
 }
 
-/// Creates the group `all` and 200 accounts, which then join and leave it by turns in `count` changes. Returns the
-/// revisions of these changes.
+/// Creates the group `all` and 200 accounts, which then join and leave it by turns in `count`
+/// changes. Returns the revisions of these changes.
 pub(crate) async fn large_changes(admin: &Channel, count: usize) -> Vec<u64> {
     let mut names = Vec::new();
     for number in 0..200 {

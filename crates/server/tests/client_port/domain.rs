@@ -38,8 +38,9 @@ async fn read_head(connection: &mut (impl AsyncRead + Unpin)) -> String {
     String::from_utf8(head).expect("text")
 }
 
-/// Starts a reverse proxy for `server`, and returns its address. Like nginx with `$proxy_add_x_forwarded_for`, it
-/// appends the address of its client to the list that the client sent.
+/// Starts a reverse proxy for `server`, and returns its address. Like nginx with
+/// `$proxy_add_x_forwarded_for`, it appends the address of its client to the list that the client
+/// sent.
 async fn start_proxy(server: String) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address").to_string();
@@ -236,8 +237,8 @@ async fn browsers_get_the_public_certificate_by_its_name_and_others_that_of_the_
     assert!(!expires.starts_with('0'), "{metrics}");
 }
 
-/// Does a TLS handshake as a client that connects to the host `name` and trusts only `root`. Returns true if it accepts
-/// the server's certificate.
+/// Does a TLS handshake as a client that connects to the host `name` and trusts only `root`.
+/// Returns true if it accepts the server's certificate.
 async fn is_trusted(
     address: &str,
     name: &'static str,

@@ -321,8 +321,8 @@ async fn a_connection_without_a_certificate_has_at_most_two_streams() {
     assert_eq!(next.answer().await.0, 1);
 }
 
-/// A client that reads slowly on an `Exchange` stream gets all answers. Meanwhile, the flow control of its connection
-/// limits how much it can send.
+/// A client that reads slowly on an `Exchange` stream gets all answers. Meanwhile, the flow control
+/// of its connection limits how much it can send.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_slow_reader_loses_nothing() {
     let server = TestServer::start(AccessMode::Open).await;

@@ -31,7 +31,8 @@ async fn logged_in(channel: &Channel, login: &str) -> String {
     names.join(" ")
 }
 
-/// Waits until the reader rita finds a last login for exactly these accounts. A slow server stores it after its answer.
+/// Waits until the reader rita finds a last login for exactly these accounts. A slow server stores
+/// it after its answer.
 pub(crate) async fn wait_for_logins(channel: &Channel, names: &str) {
     let are_stored = async || logged_in(channel, "rita:secret").await == names;
     wait_until(&format!("the logins of {names} are stored"), are_stored).await;

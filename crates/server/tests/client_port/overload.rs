@@ -31,7 +31,8 @@ enum Resource {
     Log,
 }
 
-/// Adds requests that never go on to a queue, until it refuses one. Dropping the result ends the overload.
+/// Adds requests that never go on to a queue, until it refuses one. Dropping the result ends the
+/// overload.
 async fn jam(server: &TestServer, resource: Resource, class: Class) -> (Vec<Request>, Vec<Permit>) {
     let service = Arc::clone(server.server.service());
     let from = SourceAddress::from_ip([127, 0, 0, 1].into());

@@ -140,8 +140,9 @@ const TABLE: &[(&str, &str)] = &[
     ("Take an invitation", EVERYBODY),
 ];
 
-/// Whether a request of a table names a group that the setting `visible_attributes` hides from the caller. Such a request
-/// may fail because the group is not found. The caller `x` is only in the group `team`.
+/// Whether a request of a table names a group that the setting `visible_attributes` hides from the
+/// caller. Such a request may fail because the group is not found. The caller `x` is only in the
+/// group `team`.
 pub(crate) fn is_hidden(target: &str, caller: char, visible: &str) -> bool {
     (caller, visible) == ('x', "none")
         && target.to_lowercase().contains("groups")

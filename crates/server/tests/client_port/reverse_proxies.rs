@@ -1,4 +1,5 @@
-//! Tests of nginx, Caddy and Traefik in front of three servers, with the configurations in docs/operations/reverse-proxy.md.
+//! Tests of nginx, Caddy and Traefik in front of three servers, with the configurations in
+//! docs/operations/reverse-proxy.md.
 
 use std::{
     fs,
@@ -24,7 +25,8 @@ use crate::{
 
 const PAGE: &str = include_str!("../../../../docs/operations/reverse-proxy.md");
 const NAME: &str = "id.example.org";
-/// Time limit for every step of the test. It is long, so that a busy machine does not cause a failure.
+/// Time limit for every step of the test. It is long, so that a busy machine does not cause a
+/// failure.
 const PATIENCE: Duration = Duration::from_secs(60);
 
 /// Folder and address for a reverse proxy, with a certificate for its name.
@@ -113,8 +115,8 @@ fn configuration(below: &str, replacements: Vec<(String, String)>) -> String {
     text
 }
 
-/// Logs in through a reverse proxy, and continues after the leader has stopped. `start` writes the configuration and
-/// returns the command that runs the proxy.
+/// Logs in through a reverse proxy, and continues after the leader has stopped. `start` writes the
+/// configuration and returns the command that runs the proxy.
 async fn log_in_through(
     start: impl FnOnce(&ReverseProxyTestFixture, Vec<(String, String)>) -> Command,
 ) {

@@ -137,7 +137,8 @@ pub(crate) fn filtered(path: &str, filter: &str) -> String {
     format!("{path}?filter={filter}")
 }
 
-/// Returns true if a JSON value contains all expected fields. An expected `null` means that the field is missing.
+/// Returns true if a JSON value contains all expected fields. An expected `null` means that the
+/// field is missing.
 fn has(whole: &Json, expected: &Json) -> bool {
     match (whole, expected) {
         (Json::Object(whole), Json::Object(expected)) => expected
@@ -183,8 +184,8 @@ async fn with_program(servers: &[TestServer]) -> String {
     created.expect("created").into_inner().text
 }
 
-/// Sends the SCIM requests in a text and checks the responses. A blank line separates the blocks. The last line of a
-/// block has the expected response.
+/// Sends the SCIM requests in a text and checks the responses. A blank line separates the blocks.
+/// The last line of a block has the expected response.
 async fn tell(story: &str) {
     let servers = TestServer::start_three(AccessMode::Closed).await;
     let token = with_program(&servers).await;
@@ -245,8 +246,8 @@ async fn okta_provisions_users_and_groups_at_any_server() {
     tell(include_str!("scim/okta.txt")).await;
 }
 
-/// Creates the SCIM users ana, with two email addresses, and ben, with ana as manager. Also creates the group staff with
-/// both users, and the group all with staff. Returns their ids.
+/// Creates the SCIM users ana, with two email addresses, and ben, with ana as manager. Also creates
+/// the group staff with both users, and the group all with staff. Returns their ids.
 async fn filled(client: &mut ScimTestClient<'_>) -> [String; 4] {
     let ana = json!({
         "userName": "ana", "displayName": "Ana Lima", "password": "open millet", "externalId": "7",

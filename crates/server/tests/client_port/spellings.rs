@@ -1,4 +1,5 @@
-//! Tests of the account that a spelling of a name or an address leads to, on the pages for logins and forgotten passwords.
+//! Tests of the account that a spelling of a name or an address leads to, on the pages for logins
+//! and forgotten passwords.
 
 use ldap3_proto::LdapResultCode;
 use quorid_api::proto::{GetAccountRequest, RaiseLevelRequest};

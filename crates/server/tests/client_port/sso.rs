@@ -1,7 +1,7 @@
 //! Tests of single sign-on over HTTP, as browsers and apps use it.
 //!
-//! They contain the cases of the certification plans of the OpenID Foundation for basic providers, discovery and
-//! logout, written anew from the specifications. The original test suite was not run.
+//! They contain the cases of the certification plans of the OpenID Foundation for basic providers,
+//! discovery and logout, written anew from the specifications. The original test suite was not run.
 
 mod access;
 mod apis;

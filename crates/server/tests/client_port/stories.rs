@@ -1,11 +1,12 @@
-//! Tests with requests and expected answers in text files: stories/*.txt, one request for each line.
+//! Tests with requests and expected answers in text files: stories/*.txt, one request for each
+//! line.
 //!
 //!     CALLER [as LOGIN:PASSWORD] REQUEST -> ANSWER[, recorded|, not recorded]
 //!
-//! CALLER is `operator`, who has a certificate, or `client`, who has none. ANSWER is `ok`, `ok` and a text that the
-//! answer contains, the code and reason of a refusal, or `the same`: the earlier answer to this request id, with its
-//! revision. `recorded` means that the revision is higher than that of the answer before. A line with `a|b` is run
-//! twice, with `a` and with `b`.
+//! CALLER is `operator`, who has a certificate, or `client`, who has none. ANSWER is `ok`, `ok` and
+//! a text that the answer contains, the code and reason of a refusal, or `the same`: the earlier
+//! answer to this request id, with its revision. `recorded` means that the revision is higher than
+//! that of the answer before. A line with `a|b` is run twice, with `a` and with `b`.
 
 use std::{collections::HashMap, fmt::Debug};
 

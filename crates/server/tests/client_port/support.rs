@@ -62,8 +62,8 @@ use tonic_types::StatusExt as _;
 
 use crate::certificates::ClientPortTestCa;
 
-/// Network that opens its listeners in advance. So the servers know each other's ports before they start, and no other
-/// process can occupy the ports.
+/// Network that opens its listeners in advance. So the servers know each other's ports before they
+/// start, and no other process can occupy the ports.
 #[derive(Default)]
 struct PreboundPortsTestNetwork(Mutex<HashMap<String, Box<dyn ConnectionListener>>>);
 
@@ -147,7 +147,8 @@ impl TestServer {
         Self::start_with(access, false).await
     }
 
-    /// Starts a test server. `self_rename` allows accounts without a role to change their own usernames.
+    /// Starts a test server. `self_rename` allows accounts without a role to change their own
+    /// usernames.
     pub(crate) async fn start_with(access: AccessMode, self_rename: bool) -> Self {
         let change = |settings: &mut ServerSettings| settings.self_rename = Some(self_rename);
         Self::start_changed(access, change).await
@@ -162,15 +163,16 @@ impl TestServer {
         server
     }
 
-    /// Starts a test server that supports no higher feature level than this one, like an older version.
-    /// Below the oldest served level, it only stands in for the release that stored old data.
+    /// Starts a test server that supports no higher feature level than this one, like an older
+    /// version. Below the oldest served level, it only stands in for the release that stored old
+    /// data.
     pub(crate) async fn start_at_level(level: FeatureLevel) -> Self {
         let [server] = start_servers(AccessMode::Closed, |_| {}, level).await;
         server
     }
 
-    /// Restarts the server of [`Self::start_at_level`] with support for all feature levels. It has no ports for LDAP and
-    /// reverse proxies then.
+    /// Restarts the server of [`Self::start_at_level`] with support for all feature levels. It has
+    /// no ports for LDAP and reverse proxies then.
     pub(crate) async fn upgraded(self) -> Self {
         self.restarted(|_| {}).await
     }
@@ -208,7 +210,8 @@ impl TestServer {
         Self::start_three_changed(access, |_| {}).await
     }
 
-    /// Starts a cluster of three servers after `change` has changed the settings of each. Returns the leader first.
+    /// Starts a cluster of three servers after `change` has changed the settings of each. Returns
+    /// the leader first.
     pub(crate) async fn start_three_changed(
         access: AccessMode,
         change: impl Fn(&mut ServerSettings),
@@ -252,8 +255,8 @@ impl TestServer {
             async move { tls(&address, config).await.map(TokioIo::new) }
         });
         Endpoint::from_static("http://localhost")
-            // The flow-control window is the smallest that HTTP/2 allows, so that longer answers wait at the server
-            // until the client reads them.
+            // The flow-control window is the smallest that HTTP/2 allows, so that longer answers
+            // wait at the server until the client reads them.
             .initial_stream_window_size(65_535)
             .connect_with_connector(connector)
             .await
@@ -355,8 +358,8 @@ pub(crate) struct AuditLogTestReader {
 }
 
 impl AuditLogTestReader {
-    /// Returns the new audit log lines of all requests that were answered so far. To find the end, it sends one more
-    /// request, whose line is the last one.
+    /// Returns the new audit log lines of all requests that were answered so far. To find the end,
+    /// it sends one more request, whose line is the last one.
     pub(crate) async fn new_ones(&mut self, admin: &Channel) -> Vec<Value> {
         let marker = DeleteAccountRequest {
             name: "accounts/login:marker".to_owned(),
@@ -368,8 +371,8 @@ impl AuditLogTestReader {
         lines
     }
 
-    /// Reads new audit log lines up to the first one that `is_meant` accepts. Waits for that line, because the server
-    /// may write it after it has answered the request.
+    /// Reads new audit log lines up to the first one that `is_meant` accepts. Waits for that line,
+    /// because the server may write it after it has answered the request.
     pub(crate) async fn until(&mut self, is_meant: impl Fn(&Value) -> bool) -> Vec<Value> {
         let deadline = Instant::now() + Duration::from_secs(20);
         let mut lines = Vec::new();
@@ -497,7 +500,8 @@ async fn start_server(
     server.expect("started")
 }
 
-/// Opens a server's data directory. After a stop, tasks of the same process may hold its lock for a moment.
+/// Opens a server's data directory. After a stop, tasks of the same process may hold its lock for a
+/// moment.
 async fn open_when_unlocked(config: &ValidatedServerConfig) -> DataDirectory {
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {

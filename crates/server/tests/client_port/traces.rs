@@ -89,7 +89,8 @@ async fn the_spans_of_a_create_are_part_of_the_trace_of_its_client() {
     });
     let server = server.await;
     let mut admin = accounts(&server.connect_as_admin().await);
-    // The trace flags in this request say that the client does not record it, so the server does not trace it either.
+    // The trace flags in this request say that the client does not record it, so the server does
+    // not trace it either.
     let untraced = admin.create_account(create("ben", "00")).await;
     untraced.expect("made");
     let traced = admin.create_account(create("ana", "01")).await;

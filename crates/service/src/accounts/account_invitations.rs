@@ -1,4 +1,5 @@
-//! Invitations of accounts by email: requests, cancellations and lists. `invitations.rs` is about servers that join.
+//! Invitations of accounts by email: requests, cancellations and lists. `invitations.rs` is about
+//! servers that join.
 
 mod queue;
 
@@ -87,7 +88,8 @@ impl DirectoryService {
 }
 
 impl AccountInvitations<'_> {
-    /// Queues invitations for up to [`AccountInvitation::BATCH_MAX`] accounts. Returns an outcome for each, in their order.
+    /// Queues invitations for up to [`AccountInvitation::BATCH_MAX`] accounts. Returns an outcome
+    /// for each, in their order.
     pub async fn request(
         self,
         caller: &Caller,
@@ -119,7 +121,8 @@ impl AccountInvitations<'_> {
         Ok(accepted.answer(outcomes))
     }
 
-    /// Cancels the invitations of up to [`AccountInvitation::BATCH_MAX`] accounts, which ends their links.
+    /// Cancels the invitations of up to [`AccountInvitation::BATCH_MAX`] accounts, which ends their
+    /// links.
     pub async fn cancel(
         self,
         caller: &Caller,

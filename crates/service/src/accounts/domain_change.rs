@@ -1,7 +1,8 @@
 //! Recognizes the users whom a change of domain has locked out.
 //!
-//! `quorid sso reinvite` removes their password, resets their passkeys and invites them. They get one email that explains
-//! the move instead of three. Nothing stores that intent, so the history tells it; in doubt, the usual emails are sent.
+//! `quorid sso reinvite` removes their password, resets their passkeys and invites them. They get
+//! one email that explains the move instead of three. Nothing stores that intent, so the history
+//! tells it; in doubt, the usual emails are sent.
 
 use std::sync::Arc;
 
@@ -27,7 +28,8 @@ pub struct DomainChange {
 }
 
 impl Accounts<'_> {
-    /// Whether an invitation to this account would explain that a new domain has cost it its passkeys.
+    /// Whether an invitation to this account would explain that a new domain has cost it its
+    /// passkeys.
     pub fn awaits_reinvitation(self, id: &ObjectId) -> Result<bool, Fault> {
         let Some(sso) = self.moved_issuer() else {
             return Ok(false);
@@ -47,7 +49,8 @@ impl Accounts<'_> {
     }
 }
 
-/// Whether the account's second factors were only passkeys of a former host. `account` may be an earlier version.
+/// Whether the account's second factors were only passkeys of a former host. `account` may be an
+/// earlier version.
 pub(super) fn is_locked_out(
     view: &ReadView,
     sso: &Issuer,
@@ -61,7 +64,8 @@ pub(super) fn is_locked_out(
         && former_passkey_changes(view, sso, &account.id)?.is_some())
 }
 
-/// Whether passkeys of a former host were removed from an account that has never had one of the present host.
+/// Whether passkeys of a former host were removed from an account that has never had one of the
+/// present host.
 pub(super) fn has_lost_passkeys(
     view: &ReadView,
     sso: &Issuer,
@@ -71,7 +75,8 @@ pub(super) fn has_lost_passkeys(
     Ok(changes.is_some_and(|changes| changes.iter().any(|change| !change.created)))
 }
 
-/// The changes of an account's passkeys since the move. `None` if it may have added one at the present host.
+/// The changes of an account's passkeys since the move. `None` if it may have added one at the
+/// present host.
 fn former_passkey_changes(
     view: &ReadView,
     sso: &Issuer,

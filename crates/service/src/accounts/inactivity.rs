@@ -15,8 +15,8 @@ const HOUR_MS: u64 = 60 * 60 * 1_000;
 const PAGE: usize = 256;
 /// Maximum number of accounts in a report.
 const LISTED_MAX: usize = 10_000;
-/// Number of accounts that one round of housekeeping changes. Their emails are sent before the next round, so a new leader
-/// misses few.
+/// Number of accounts that one round of housekeeping changes. Their emails are sent before the next
+/// round, so a new leader misses few.
 const ROUND: usize = 64;
 
 /// A user who has not logged in for long.

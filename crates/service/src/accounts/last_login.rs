@@ -1,4 +1,5 @@
-//! Records the day of a login with a password. The rules record sessions and tokens without a command of their own.
+//! Records the day of a login with a password. The rules record sessions and tokens without a
+//! command of their own.
 
 use std::time::Duration;
 
@@ -13,8 +14,8 @@ const STORED_WITHIN: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_secs(10);
 
 impl Accounts<'_> {
-    /// Stores the day of an account's first login on that day. The login succeeds even if the cluster cannot store it;
-    /// then a later login tries again.
+    /// Stores the day of an account's first login on that day. The login succeeds even if the
+    /// cluster cannot store it; then a later login tries again.
     pub(crate) async fn record_login(
         self,
         caller: &Caller,

@@ -46,8 +46,8 @@ pub struct OwnerNotice {
 }
 
 impl Accounts<'_> {
-    /// Returns the notices for some changes after the revision `seen`, and the revision after which to continue.
-    /// Followers skip the changes, because the leader sends their notices.
+    /// Returns the notices for some changes after the revision `seen`, and the revision after which
+    /// to continue. Followers skip the changes, because the leader sends their notices.
     pub fn owner_notices(self, seen: Revision) -> Result<(Vec<OwnerNotice>, Revision), Fault> {
         let (mut notices, applied) = (Vec::new(), self.service.node.applied());
         match self.service.node.check_leader() {
@@ -103,7 +103,8 @@ fn notices_of(
         return Ok(Vec::new());
     };
     let account = object_at_version(view, current.clone(), revision)?.unwrap_or(current);
-    // The password was of no use without a working second factor, and the invitation that follows explains the move.
+    // The password was of no use without a working second factor, and the invitation that follows
+    // explains the move.
     if change == Some(CredentialChange::PasswordRemoved)
         && let Some(sso) = sso
         && is_locked_out(view, sso, &account)?
@@ -144,7 +145,8 @@ fn notices_of(
     Ok(notices.collect())
 }
 
-/// Whether an invited user has chosen her first password or passkey herself, which the invitation has asked for.
+/// Whether an invited user has chosen her first password or passkey herself, which the invitation
+/// has asked for.
 fn answers_invitation(
     view: &ReadView,
     revision: Revision,
@@ -157,8 +159,8 @@ fn answers_invitation(
         && matches!(state, Some(InvitationState::Answered { revision: at, .. }) if at == revision))
 }
 
-/// The change of the password, of links or of second factors in a record. A first passkey that replaces the random password of a new
-/// admin is a new factor.
+/// The change of the password, of links or of second factors in a record. A first passkey that
+/// replaces the random password of a new admin is a new factor.
 fn login_change(record: &ChangeRecord) -> Option<CredentialChange> {
     match record.password {
         PasswordEffect::Set { .. } => return Some(CredentialChange::PasswordSet),

@@ -7,7 +7,8 @@ use tracing::info;
 
 use crate::{Accounts, ServiceError};
 
-/// Maximum number of usernames that the leader examines. Reserved names of used invitations count too.
+/// Maximum number of usernames that the leader examines. Reserved names of used invitations count
+/// too.
 const CANDIDATES_MAX: usize = 1_000;
 
 impl Accounts<'_> {

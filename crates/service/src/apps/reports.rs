@@ -1,8 +1,10 @@
-//! Reports about access. `directory` computes them; this module authorizes the reader, and cuts them into pages.
+//! Reports about access. `directory` computes them; this module authorizes the reader, and cuts
+//! them into pages.
 //!
 //! **Invariant:** reports run in the pool, and long ones one at a time, so they hold up no login.
 //!
-//! A page token names a revision, so a later page is a report about the past, and no server keeps a view for it.
+//! A page token names a revision, so a later page is a report about the past, and no server keeps a
+//! view for it.
 
 mod counts;
 mod pages;
@@ -215,8 +217,8 @@ impl Reports<'_> {
         .await
     }
 
-    /// Returns the admin certificates that have made recent changes, each with the time of its last.
-    /// No server knows the others, because any holder of the CA key can issue one.
+    /// Returns the admin certificates that have made recent changes, each with the time of its
+    /// last. No server knows the others, because any holder of the CA key can issue one.
     pub async fn admin_certificates(
         self,
         caller: &Caller,
@@ -283,8 +285,8 @@ impl Reports<'_> {
         .await
     }
 
-    /// Computes who would gain and lose access if the client made these changes now, in their order.
-    /// It stops counting once more than `accounts_max` gain or lose anything.
+    /// Computes who would gain and lose access if the client made these changes now, in their
+    /// order. It stops counting once more than `accounts_max` gain or lose anything.
     pub async fn effects(
         self,
         caller: &Caller,

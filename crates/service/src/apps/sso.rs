@@ -1,9 +1,9 @@
 //! Single sign-on: the configuration with its signing keys, and the access of apps to the data of
 //! users who logged in.
 //!
-//! The front end parses the requests of OpenID Connect and shows the pages. This module decides which apps exist, who may
-//! log in to them, and which data they get. It also makes all codes and tokens: no front end has the cluster secret or a
-//! signing key.
+//! The front end parses the requests of OpenID Connect and shows the pages. This module decides
+//! which apps exist, who may log in to them, and which data they get. It also makes all codes and
+//! tokens: no front end has the cluster secret or a signing key.
 
 mod access;
 mod apis;

@@ -1,9 +1,11 @@
-//! Limits of a *bare password*: the password of a user with a second factor, given without that factor.
+//! Limits of a *bare password*: the password of a user with a second factor, given without that
+//! factor.
 //!
-//! It still logs in, because LDAP clients cannot ask for more. But it uses no role, and creates no other way in.
+//! It still logs in, because LDAP clients cannot ask for more. But it uses no role, and creates no
+//! other way in.
 //!
-//! The replicated rules cannot check this: the web console asks for the password within a session that had the factor,
-//! and its commands have the same principal.
+//! The replicated rules cannot check this: the web console asks for the password within a session
+//! that had the factor, and its commands have the same principal.
 
 use std::collections::BTreeSet;
 
@@ -44,14 +46,16 @@ pub(crate) fn check_action(
     Ok(())
 }
 
-/// Like [`check_action`], for a command. Some commands are proposed without an earlier check of permissions.
+/// Like [`check_action`], for a command. Some commands are proposed without an earlier check of
+/// permissions.
 #[allow(clippy::wildcard_enum_match_arm, reason = "new operations are refused")]
 pub(crate) fn check_command(
     caller: &Caller,
     node: &RaftNode,
     command: &Command,
 ) -> Result<(), ServiceError> {
-    // Opening a view commits the current batch, which would slow down the writes of all other clients.
+    // Opening a view commits the current batch, which would slow down the writes of all other
+    // clients.
     if !matches!(command.principal, Principal::Account { .. }) {
         return Ok(());
     }
@@ -110,7 +114,8 @@ fn allows(schema: &Schema, own: ObjectId, action: Action<'_>) -> bool {
         })
     };
     match action {
-        // A new password opens no more than the old one, and `passwd` on a host must be able to set it.
+        // A new password opens no more than the old one, and `passwd` on a host must be able to set
+        // it.
         Action::Change(target, edits, password) => {
             target.id == own && password != PasswordAction::Remove && edits.iter().all(is_harmless)
         }

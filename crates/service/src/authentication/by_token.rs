@@ -161,7 +161,8 @@ impl Authenticator<'_> {
         }
     }
 
-    /// Counts a wrong secret for a token's id and for the client's address, unless one of them must already wait.
+    /// Counts a wrong secret for a token's id and for the client's address, unless one of them must
+    /// already wait.
     pub(crate) async fn count_wrong_token(
         self,
         caller: &Caller,

@@ -1,7 +1,8 @@
 //! Second factors: logins with them, and adding, listing and removing them.
 //!
-//! `quorid_factors` verifies codes and signatures, and the replicated rules accept each of them once. No server stores a
-//! login or an enrolment that is in progress: the browser carries it encrypted, so any server can continue it.
+//! `quorid_factors` verifies codes and signatures, and the replicated rules accept each of them
+//! once. No server stores a login or an enrolment that is in progress: the browser carries it
+//! encrypted, so any server can continue it.
 
 mod confirmation;
 mod enrolment;
@@ -44,13 +45,15 @@ pub enum SecondFactorError {
         "the code is wrong; enter the one that your app shows now, and check the clock on that device"
     )]
     WrongCode,
-    /// No cluster secret decrypts the seed of the authenticator app, because the cluster was restored without it.
+    /// No cluster secret decrypts the seed of the authenticator app, because the cluster was
+    /// restored without it.
     #[error(
         "codes from your authenticator app no longer work here; use a recovery code or a passkey, then add the app \
          again"
     )]
     SeedLost,
-    /// The encrypted state that the browser sent is damaged or too old, or the account's password has changed since.
+    /// The encrypted state that the browser sent is damaged or too old, or the account's password
+    /// has changed since.
     #[error("this page was open for too long; try again")]
     Expired,
     /// The passkey belongs to no account, or to another one than the password.
@@ -61,7 +64,8 @@ pub enum SecondFactorError {
     /// The response of the passkey is not valid.
     #[error(transparent)]
     Passkey(#[from] PasskeyError),
-    /// Single sign-on was never set up, so there is no cluster secret, and no host name for passkeys.
+    /// Single sign-on was never set up, so there is no cluster secret, and no host name for
+    /// passkeys.
     #[error("MFA requires single sign-on, which an admin can set up with: quorid sso init")]
     NotSetUp,
     /// This server has not received the cluster secret yet.
@@ -92,7 +96,8 @@ pub struct AccountSecondFactors {
     pub devices: Vec<AccountToken>,
     /// Whether a group or a role of the account requires a second factor.
     pub is_required: bool,
-    /// Time until which one-time codes are refused, after too many wrong ones; `None` if they are accepted now.
+    /// Time until which one-time codes are refused, after too many wrong ones; `None` if they are
+    /// accepted now.
     pub codes_locked_until: Option<Time>,
 }
 
@@ -198,8 +203,8 @@ impl Factors<'_> {
         Ok(WorkingMethods::read(&view, now, &user, support)?)
     }
 
-    /// Whether a token is a remembered device that still counts. An admin may have shortened the time since the
-    /// token was created.
+    /// Whether a token is a remembered device that still counts. An admin may have shortened the
+    /// time since the token was created.
     fn is_remembered(self, token: &AccountToken, remembered_ms: u64) -> bool {
         let now = self.service.clock.now();
         token.purpose == TokenPurpose::RememberedDevice
@@ -232,7 +237,8 @@ impl Factors<'_> {
         self.service.refresh_permissions(caller).await?;
         let found = self.service.node.read()?.find(&named)?;
         let principal = match &found {
-            // A client that has logged in may read the directory, so it may learn that the account does not exist.
+            // A client that has logged in may read the directory, so it may learn that the account
+            // does not exist.
             Err(_) if caller.has_login() => {
                 self.service.authenticator().authenticate(caller).await?
             }
@@ -256,7 +262,8 @@ impl Factors<'_> {
         let proposed = self.service.propose(caller, principal, request, operation);
         let AtRevision { value, revision } = proposed.await?;
         let account = value.object;
-        // A dry run returns the revision of the state that it read, and changes the account at the next one.
+        // A dry run returns the revision of the state that it read, and changes the account at the
+        // next one.
         let had_factors = if caller.dry_run {
             account.version > revision
         } else {
@@ -300,7 +307,8 @@ impl Factors<'_> {
         Ok(None)
     }
 
-    /// Refuses the correct password of a user who needs a second factor, unless the interface asks for one.
+    /// Refuses the correct password of a user who needs a second factor, unless the interface asks
+    /// for one.
     pub(crate) fn check_password_is_enough(
         self,
         caller: &Caller,

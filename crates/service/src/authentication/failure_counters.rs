@@ -6,8 +6,9 @@
 //! | account and address, after a successful login | logins from this address |
 //! | address | its logins to accounts that it is new for |
 //!
-//! So attackers cannot lock users out at the addresses from which they usually log in. Repeating the last wrong
-//! password does not count as another failure, because a program with an old password may send it for days.
+//! So attackers cannot lock users out at the addresses from which they usually log in. Repeating
+//! the last wrong password does not count as another failure, because a program with an old
+//! password may send it for days.
 
 use std::{
     collections::HashMap,
@@ -27,13 +28,15 @@ use tokio::time::Instant;
 
 /// Number of wrong passwords for an account that cause no login delay, to allow for typing errors.
 const FREE_FOR_ACCOUNT: u32 = 2;
-/// Number of wrong passwords from a client address that cause no login delay. Several users may share the address.
+/// Number of wrong passwords from a client address that cause no login delay. Several users may
+/// share the address.
 const FREE_FROM_ADDRESS: u32 = 20;
-/// Login delay after the first wrong password beyond the number that causes no delay. Each further wrong password
-/// doubles the delay.
+/// Login delay after the first wrong password beyond the number that causes no delay. Each further
+/// wrong password doubles the delay.
 const DELAY_FIRST: Duration = Duration::from_secs(1);
 const DELAY_MAX: Duration = Duration::from_secs(60);
-/// Maximum number of counters for wrong passwords, and maximum number of remembered pairs of account and address.
+/// Maximum number of counters for wrong passwords, and maximum number of remembered pairs of
+/// account and address.
 const REMEMBERED_MAX: usize = 65_536;
 
 /// Limits for wrong passwords, from the replicated settings of the directory.
@@ -41,8 +44,8 @@ const REMEMBERED_MAX: usize = 65_536;
 pub(crate) struct WrongPasswordLimits {
     /// Number of wrong passwords after which an account is locked. 0 disables locking.
     pub(crate) failures_max: u32,
-    /// Time for which an account is locked after too many wrong passwords. Wrong passwords are forgotten after the same
-    /// time.
+    /// Time for which an account is locked after too many wrong passwords. Wrong passwords are
+    /// forgotten after the same time.
     pub(crate) lock: Duration,
 }
 
@@ -58,8 +61,8 @@ impl WrongPasswordLimits {
     }
 }
 
-/// Target of a login: an account, or a username without an account. Wrong passwords for both are counted in the same
-/// way, so the delays do not reveal whether the account exists.
+/// Target of a login: an account, or a username without an account. Wrong passwords for both are
+/// counted in the same way, so the delays do not reveal whether the account exists.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct LoginTarget([u8; 16]);
 
@@ -100,8 +103,9 @@ impl LoginTarget {
     }
 }
 
-/// Digest of a wrong password, by which the server recognizes the same password in the next attempt. The digest depends
-/// on the account, so it does not reveal that another account has the same password.
+/// Digest of a wrong password, by which the server recognizes the same password in the next
+/// attempt. The digest depends on the account, so it does not reveal that another account has the
+/// same password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) struct WrongPasswordDigest(pub(crate) u64);
 
@@ -128,7 +132,8 @@ impl WrongPasswordDigest {
 pub(crate) struct AttemptOrigin {
     pub(crate) target: LoginTarget,
     pub(crate) source: Option<SourceAddress>,
-    /// Whether many users share the client address. Then the address has no counter for wrong passwords.
+    /// Whether many users share the client address. Then the address has no counter for wrong
+    /// passwords.
     pub(crate) shared: bool,
 }
 
@@ -155,12 +160,13 @@ struct WrongPasswordCounterEntry {
     last: Instant,
     /// Keyed hash of the last wrong password.
     password: u64,
-    /// Revision at which the account was locked. If the account has a later version that is not locked, somebody has
-    /// unlocked it.
+    /// Revision at which the account was locked. If the account has a later version that is not
+    /// locked, somebody has unlocked it.
     locked: Option<Revision>,
 }
 
-/// Result of counting a wrong password: the number of wrong passwords so far, and whether the limit was reached.
+/// Result of counting a wrong password: the number of wrong passwords so far, and whether the limit
+/// was reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct UpdatedWrongPasswordCount {
     /// Number of wrong passwords in the account's counter.
@@ -190,7 +196,8 @@ impl WrongPasswordCounterTable {
         }
     }
 
-    /// Returns the priority with which the password of a login attempt may be checked now, or the time to wait first.
+    /// Returns the priority with which the password of a login attempt may be checked now, or the
+    /// time to wait first.
     pub(crate) fn check_delay(
         &self,
         origin: AttemptOrigin,
@@ -251,8 +258,9 @@ impl WrongPasswordCounterTable {
 
     /// Records that a client logged in with the correct password.
     pub(crate) fn record_success(&mut self, origin: AttemptOrigin, now: Instant) {
-        // Only the counter for this pair of account and client address is reset. If a login also reset the account's
-        // counter for all other addresses, attackers would get new attempts each time.
+        // Only the counter for this pair of account and client address is reset. If a login also
+        // reset the account's counter for all other addresses, attackers would get new attempts
+        // each time.
         if let own @ CounterKey::Familiar(..) = self.counter_key(origin) {
             self.counts.remove(&own);
         }
@@ -333,9 +341,9 @@ impl WrongPasswordCounterTable {
     }
 }
 
-/// Returns the key of the counter for the client address. `None` if the account has logged in from this address before,
-/// so that other users at the address cannot delay the account's owner. Also `None` for addresses that many users
-/// share.
+/// Returns the key of the counter for the client address. `None` if the account has logged in from
+/// this address before, so that other users at the address cannot delay the account's owner. Also
+/// `None` for addresses that many users share.
 fn by_source(origin: AttemptOrigin, own: CounterKey) -> Option<CounterKey> {
     match own {
         CounterKey::Target(_) if !origin.shared => origin.source.map(CounterKey::Source),
@@ -361,7 +369,8 @@ fn delay_after(by: CounterKey, failures: u32, limits: WrongPasswordLimits) -> Du
     }
 }
 
-/// Makes room in a full map by removing at least half of its entries, those with the lowest result of `worth`.
+/// Makes room in a full map by removing at least half of its entries, those with the lowest result
+/// of `worth`.
 fn make_room<K: Hash + Eq, V, W: Ord>(map: &mut HashMap<K, V>, worth: impl Fn(&V) -> W) {
     if map.len() < REMEMBERED_MAX {
         return;
@@ -397,7 +406,8 @@ mod tests {
         )
     }
 
-    /// Simulates password guesses as often as the delays allow. Returns the delay before each guess, in seconds.
+    /// Simulates password guesses as often as the delays allow. Returns the delay before each
+    /// guess, in seconds.
     fn guess(
         guesses: &mut WrongPasswordCounterTable,
         origin: AttemptOrigin,
@@ -481,7 +491,8 @@ mod tests {
             Ok(PasswordHashPriority::Known)
         );
 
-        // Password guesses are also limited at an address from which the account has logged in before.
+        // Password guesses are also limited at an address from which the account has logged in
+        // before.
         guess(&mut guesses, home, 6, &mut now);
         assert!(guesses.check_delay(home, LIMITS, now).is_err());
     }

@@ -64,9 +64,9 @@ impl PasswordResetRateLimiter {
 }
 
 impl Passwords<'_> {
-    /// Creates a password link for the account with this username, email address or alias. Returns none
-    /// if the account does not exist, has no email address, is disabled, expired or not valid yet,
-    /// if too many links were requested, or if the command fails.
+    /// Creates a password link for the account with this username, email address or alias. Returns
+    /// none if the account does not exist, has no email address, is disabled, expired or not valid
+    /// yet, if too many links were requested, or if the command fails.
     pub async fn create_reset_email(
         self,
         caller: &Caller,

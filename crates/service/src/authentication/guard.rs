@@ -9,8 +9,9 @@
 //! password to the Raft leader, and asks the leader before it checks the next one. So attackers get
 //! no more attempts by using all servers.
 //!
-//! **Invariant:** every password passes this module before it is compared with a hash, or sent to a source. Only here wrong passwords are
-//! counted, and names without an account are counted like accounts. See docs/decisions/passwords.md.
+//! **Invariant:** every password passes this module before it is compared with a hash, or sent to a
+//! source. Only here wrong passwords are counted, and names without an account are counted like
+//! accounts. See docs/decisions/passwords.md.
 
 use std::{
     sync::{
@@ -385,7 +386,8 @@ impl PasswordGuessThrottle {
         asked.map_err(|wait| self.refuse(wait))
     }
 
-    /// Counts a login for the metrics whose password or code was not checked, after too many wrong ones.
+    /// Counts a login for the metrics whose password or code was not checked, after too many wrong
+    /// ones.
     pub(crate) fn count_refusal(&self) {
         self.throttled.fetch_add(1, Ordering::Relaxed);
     }
@@ -427,8 +429,8 @@ impl PasswordGuessThrottle {
         }
     }
 
-    /// Counts a failed login for the metrics, and writes it to the server's log. `failures` is the number of recent
-    /// wrong passwords, if the login failed by one.
+    /// Counts a failed login for the metrics, and writes it to the server's log. `failures` is the
+    /// number of recent wrong passwords, if the login failed by one.
     pub(crate) fn report(&self, caller: &Caller, username: &str, failures: Option<u32>) {
         self.wrong.fetch_add(1, Ordering::Relaxed);
         let address = caller.address.without_port();

@@ -217,8 +217,8 @@ impl<'a> Passwords<'a> {
         })?)
     }
 
-    /// Returns the task that locks an account. If the response to the login waited for the lock, the
-    /// duration would reveal that the account exists.
+    /// Returns the task that locks an account. If the response to the login waited for the lock,
+    /// the duration would reveal that the account exists.
     fn lock(
         self,
         caller: &Caller,

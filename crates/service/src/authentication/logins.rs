@@ -6,8 +6,9 @@
 //!
 //! While somebody guesses passwords of the account, the cache applies only to connections that
 //! already logged in. So their requests continue, and attackers cannot use the cache to test
-//! passwords without passing the [`guard`](super::guard). The guard does not see a guess that is cancelled when no quick
-//! answer comes, so the cache also counts the passwords that it is asked for.
+//! passwords without passing the [`guard`](super::guard). The guard does not see a guess that is
+//! cancelled when no quick answer comes, so the cache also counts the passwords that it is asked
+//! for.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -38,7 +39,8 @@ const REMEMBERED_MAX: usize = 16_384;
 const REMEMBERED_FOR: Duration = Duration::from_secs(300);
 /// Maximum number of connections that the login cache remembers for each account.
 const CONNECTIONS_MAX: usize = 16;
-/// Number of other passwords within [`REMEMBERED_FOR`] from which the cache admits no new connection.
+/// Number of other passwords within [`REMEMBERED_FOR`] from which the cache admits no new
+/// connection.
 const MISSES_MAX: usize = 4;
 
 impl<'a> Authenticator<'a> {
@@ -88,9 +90,9 @@ impl<'a> Authenticator<'a> {
         Ok((account, principal))
     }
 
-    /// Prepares a client for a request that reads the directory and then changes it. The state of this
-    /// server becomes current, and the client is authenticated, once for the whole request. The login
-    /// of the returned client contains no password.
+    /// Prepares a client for a request that reads the directory and then changes it. The state of
+    /// this server becomes current, and the client is authenticated, once for the whole request.
+    /// The login of the returned client contains no password.
     pub async fn begin_change(self, caller: &Caller) -> Result<Caller, ServiceError> {
         let mut caller = self.service.after_read_barrier(caller).await?;
         // A client with an admin's certificate is already authenticated, so a login that it also
@@ -105,8 +107,8 @@ impl<'a> Authenticator<'a> {
         Ok(caller)
     }
 
-    /// Authenticates a client by its login, using this server's state, unless an earlier step of the
-    /// same request has done so.
+    /// Authenticates a client by its login, using this server's state, unless an earlier step of
+    /// the same request has done so.
     pub(crate) async fn authenticate(self, caller: &Caller) -> Result<Principal, ServiceError> {
         if let Some(principal) = &caller.principal {
             return Ok(principal.clone());
@@ -165,8 +167,9 @@ impl<'a> Authenticator<'a> {
             self.service
                 .factors()
                 .check_password_is_enough(caller, &principal)?;
-            // A login in a browser counts when its session begins, because a second factor may still fail.
-            // An LDAP connection may stay logged in for weeks, so each of its requests counts.
+            // A login in a browser counts when its session begins, because a second factor may
+            // still fail. An LDAP connection may stay logged in for weeks, so each of its requests
+            // counts.
             if let Principal::Account { id, .. } = principal
                 && (!is_repeat || matches!(login, LoginCredentials::Verified { .. }))
                 && !caller.checks_second_factor
@@ -224,7 +227,8 @@ impl<'a> Authenticator<'a> {
                 self.state.guard.must_wait(caller, attempt.target(), limits)
             })
         };
-        // A source may have changed the password, so only the same connection of a program skips it.
+        // A source may have changed the password, so only the same connection of a program skips
+        // it.
         let has_source = PasswordSource::find(&view, account)?.is_some();
         let is_cached = || {
             let logins = &self.state.logins;
@@ -251,7 +255,8 @@ impl<'a> Authenticator<'a> {
         }
         let verified = self.service.passwords().verify_password(LoginAttempt {
             verifier: verifier.clone(),
-            // An outdated password must count, or its repetitions would lock the user at the source.
+            // An outdated password must count, or its repetitions would lock the user at the
+            // source.
             proven: !has_source && self.state.logins.was_verified_on(connection, id, digest),
             ..attempt
         });
@@ -261,8 +266,8 @@ impl<'a> Authenticator<'a> {
         self.state
             .logins
             .insert(id, digest, connection, Instant::now());
-        // A new hash of the same password keeps the password's version, so the principal has the same
-        // version whether or not the hash was replaced.
+        // A new hash of the same password keeps the password's version, so the principal has the
+        // same version whether or not the hash was replaced.
         self.service
             .passwords()
             .rehash_if_outdated(caller, account, password.clone(), verifier)
@@ -274,7 +279,8 @@ impl<'a> Authenticator<'a> {
     }
 }
 
-/// Returns the login for later requests of a client whose login was just verified. It contains no password.
+/// Returns the login for later requests of a client whose login was just verified. It contains no
+/// password.
 fn credentials_without_password(
     principal: &Principal,
     login: &LoginCredentials,

@@ -144,8 +144,9 @@ impl Passwords<'_> {
             .length_min(account.is_some_and(has_second_factor))
     }
 
-    /// Checks that a new password is hard to guess, and hashes it. In a dry run, returns a placeholder for the hash.
-    /// The password is compared with the account's present names, and with those that `edits` give it.
+    /// Checks that a new password is hard to guess, and hashes it. In a dry run, returns a
+    /// placeholder for the hash. The password is compared with the account's present names, and
+    /// with those that `edits` give it.
     pub(crate) async fn hash_new_password(
         self,
         caller: &Caller,

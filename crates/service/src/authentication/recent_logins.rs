@@ -1,7 +1,8 @@
 //! Recent logins of each account, and the numbers of logins in each hour.
 //!
-//! Each server keeps the logins that it has answered, in memory and in a file. In the replicated state, each wrong password would be a
-//! write that any stranger can cause. A reader gets the logins of all servers that answer.
+//! Each server keeps the logins that it has answered, in memory and in a file. In the replicated
+//! state, each wrong password would be a write that any stranger can cause. A reader gets the
+//! logins of all servers that answer.
 
 mod everybody;
 mod kinds;
@@ -111,7 +112,8 @@ impl<'a> Logins<'a> {
         self.table().advance(now);
     }
 
-    /// Returns the recent logins of an account, for its owner and for those who may read its history or set its password.
+    /// Returns the recent logins of an account, for its owner and for those who may read its
+    /// history or set its password.
     pub async fn recent(
         self,
         caller: &Caller,
@@ -154,7 +156,8 @@ impl<'a> Logins<'a> {
         AtRevision::read_from(&view, recent)
     }
 
-    /// Returns the numbers of logins in each of the last hours, for user managers and admins. Servers keep a week.
+    /// Returns the numbers of logins in each of the last hours, for user managers and admins.
+    /// Servers keep a week.
     pub async fn hourly(
         self,
         caller: &Caller,
@@ -198,7 +201,8 @@ impl<'a> Logins<'a> {
         if caller.has_login() {
             let own = service.authenticator().authenticate(caller).await?;
             let view = service.node.read()?;
-            // A client that has logged in may read the directory, so it may learn that the account does not exist.
+            // A client that has logged in may read the directory, so it may learn that the account
+            // does not exist.
             let is_allowed = found.as_ref().map_or(true, |account| {
                 let action = Action::RevokeTokens(account);
                 service

@@ -16,7 +16,8 @@ use crate::{AtRevision, Caller, Passwords, ServiceError, VisibleObject, engine::
 
 impl Passwords<'_> {
     /// Replaces the hash of a password that was just verified, if this server would now compute the
-    /// hash in another way, or if the password's source has a new one that is to be stored. Returns the changed account, or none if nothing was replaced.
+    /// hash in another way, or if the password's source has a new one that is to be stored. Returns
+    /// the changed account, or none if nothing was replaced.
     pub(crate) async fn rehash_if_outdated(
         self,
         caller: &Caller,

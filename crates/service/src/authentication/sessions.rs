@@ -21,7 +21,8 @@ pub struct SessionUser {
     pub logged_in: Time,
     /// How the user proved their identity at that login.
     pub login: LoginMethod,
-    /// Whether the user needs a second factor and has none. Until they add one, the session allows nothing else.
+    /// Whether the user needs a second factor and has none. Until they add one, the session allows
+    /// nothing else.
     pub must_add_factor: bool,
     /// Account of the web console's user.
     pub account: DirectoryObject,
@@ -146,7 +147,8 @@ impl Sessions<'_> {
         Ok(stored.filter(|token| token.purpose == TokenPurpose::Session))
     }
 
-    /// Finds the session of a cookie like [`stored_session`](Self::stored_session). That proves no login.
+    /// Finds the session of a cookie like [`stored_session`](Self::stored_session). That proves no
+    /// login.
     pub fn cookie_session(
         self,
         cookie: &PresentedToken,
@@ -156,8 +158,8 @@ impl Sessions<'_> {
             .filter(|session| session.digest == cookie.digest))
     }
 
-    /// Returns the id of the browser's session if a new login of this account continues it. An idle session is continued
-    /// too, so that a later logout reaches its apps; the rules end its grants.
+    /// Returns the id of the browser's session if a new login of this account continues it. An idle
+    /// session is continued too, so that a later logout reaches its apps; the rules end its grants.
     pub(crate) fn continued_session(
         self,
         account: &ObjectId,

@@ -65,7 +65,8 @@ pub struct NewTokenWithSecret {
     /// Text of the access token, for the program that will use it. The text contains the secret and
     /// cannot be read again later.
     pub text: Zeroizing<String>,
-    /// Whether an LDAP source checks the account's password, so that a link only confirms MFA methods.
+    /// Whether an LDAP source checks the account's password, so that a link only confirms MFA
+    /// methods.
     pub only_confirms: bool,
 }
 

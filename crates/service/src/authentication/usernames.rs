@@ -12,8 +12,9 @@ use sha2::{Digest as _, Sha256};
 use crate::{Authenticator, Caller, LoginCredentials, ServiceError};
 
 impl Authenticator<'_> {
-    /// Returns the username under which to check a password, so that all names of a user share one count of wrong
-    /// passwords. `None` if the text cannot name a user. The result must not be shown to the client.
+    /// Returns the username under which to check a password, so that all names of a user share one
+    /// count of wrong passwords. `None` if the text cannot name a user. The result must not be
+    /// shown to the client.
     pub async fn resolve_username(
         self,
         caller: &Caller,
@@ -101,15 +102,16 @@ fn fold(typed: &str) -> String {
     AttributeSyntax::Mail.fold(name.or_else(address).as_deref().unwrap_or(typed))
 }
 
-/// Returns a name that no account can have, for an unknown address that is no valid username. Its passwords are hashed
-/// and counted like all others; a quick refusal would reveal that the address is unknown.
+/// Returns a name that no account can have, for an unknown address that is no valid username. Its
+/// passwords are hashed and counted like all others; a quick refusal would reveal that the address
+/// is unknown.
 fn placeholder_name(address: &str) -> Option<Username> {
     let digest = Sha256::digest(address.to_ascii_lowercase());
     Username::from_stored(format!("mail:{}", HEXLOWER.encode(&digest[..8]))).ok()
 }
 
-/// Finds an account by its username, or else by its email address. Other spellings of either count only if the exact
-/// ones lead to nobody, and login aliases come last.
+/// Finds an account by its username, or else by its email address. Other spellings of either count
+/// only if the exact ones lead to nobody, and login aliases come last.
 pub(crate) fn find_by_any_name(
     view: &ReadView,
     named: &str,
@@ -130,7 +132,8 @@ pub(crate) fn find_by_any_name(
         attribute: MAIL,
         key: AttributeSyntax::Mail.key(&AttributeValue::Text(text.to_owned())),
     };
-    // Addresses are never reserved: a row of the index leads to an account that has the address, or to a deleted one.
+    // Addresses are never reserved: a row of the index leads to an account that has the address, or
+    // to a deleted one.
     for text in [named, normal] {
         if let Some(owner) = view.unique_value_owner(&key(text))? {
             return Ok(view.object(&owner)?);

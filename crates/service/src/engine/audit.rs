@@ -1,5 +1,5 @@
-//! Writes requests to the [audit log](quorid_runtime::audit): each proposed command, each checked password,
-//! each change of the cluster, and each request that is refused for lack of permissions.
+//! Writes requests to the [audit log](quorid_runtime::audit): each proposed command, each checked
+//! password, each change of the cluster, and each request that is refused for lack of permissions.
 //!
 //! The service writes the audit log, because the requests of all interfaces pass through the
 //! service. So no interface can omit the audit lines.
@@ -214,8 +214,8 @@ impl Audit<'_> {
         view.is_ok_and(|view| matches!(selector.find_in(&view, |id| view.object(id)), Ok(Ok(_))))
     }
 
-    /// Counts a line that anybody can cause. Returns none if there were too many in this second, and otherwise the number
-    /// of those that were left out before it.
+    /// Counts a line that anybody can cause. Returns none if there were too many in this second,
+    /// and otherwise the number of those that were left out before it.
     fn admit_refusal(self) -> Option<u64> {
         self.state
             .refusals

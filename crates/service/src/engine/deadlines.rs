@@ -1,4 +1,5 @@
-//! The leader's task that ends memberships and sessions, and records the validity of accounts, when their time has come.
+//! The leader's task that ends memberships and sessions, and records the validity of accounts, when
+//! their time has come.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -16,7 +17,8 @@ const LOOK: Duration = Duration::from_millis(400);
 const AT_ONCE: usize = 32;
 
 impl DirectoryService {
-    /// Passes due deadlines, the earliest first, whenever this server is the leader. Returns when the server stops.
+    /// Passes due deadlines, the earliest first, whenever this server is the leader. Returns when
+    /// the server stops.
     pub fn pass_deadlines(self: &Arc<Self>) -> impl Future<Output = ()> + use<> {
         let service = Arc::downgrade(self);
         async move {

@@ -52,8 +52,8 @@ fn added_bytes(edit: &AttributeEdit) -> usize {
 
 impl DirectoryService {
     /// Returns an error if the operation makes the directory larger and too few servers have free
-    /// disk space. A repeated request is allowed if the Raft log already has the outcome of the first
-    /// attempt, which is then returned.
+    /// disk space. A repeated request is allowed if the Raft log already has the outcome of the
+    /// first attempt, which is then returned.
     pub(crate) async fn check_growth(
         &self,
         caller: &Caller,

@@ -11,8 +11,9 @@ use crate::{DirectoryService, accounts::inactivity::Sweep};
 const INTERVAL: Duration = Duration::from_secs(10);
 
 impl DirectoryService {
-    /// Finishes interrupted changes of members, deletes unused invitations and disables inactive accounts, whenever this server is
-    /// the Raft leader. Every server forgets its old logins. Returns when the server stops.
+    /// Finishes interrupted changes of members, deletes unused invitations and disables inactive
+    /// accounts, whenever this server is the Raft leader. Every server forgets its old logins.
+    /// Returns when the server stops.
     pub fn housekeeping(self: &Arc<Self>) -> impl Future<Output = ()> + use<> {
         let service = Arc::downgrade(self);
         async move {

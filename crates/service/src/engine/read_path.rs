@@ -1,7 +1,7 @@
 //! The read path: waits until this server's state is fresh enough, and authorizes the reader.
 //!
-//! **Invariant:** a read uses one view of the state, opened after the barrier. The revision in the answer comes from
-//! the same transaction as the data.
+//! **Invariant:** a read uses one view of the state, opened after the barrier. The revision in the
+//! answer comes from the same transaction as the data.
 
 use quorid_directory::{DirectorySetting, ObjectView as _, PlantedBug, Revision, is_planted};
 use quorid_node::{Freshness, IfNotLeader, ServerUnavailable};
@@ -69,8 +69,9 @@ impl DirectoryService {
         Ok(self.node.read()?)
     }
 
-    /// Waits until no read lease lacks a change that this server has shown. A request that succeeds if it finds nothing to do calls
-    /// this before its answer, which acknowledges the change of another request.
+    /// Waits until no read lease lacks a change that this server has shown. A request that succeeds
+    /// if it finds nothing to do calls this before its answer, which acknowledges the change of
+    /// another request.
     pub async fn await_settled(&self) {
         self.node.await_settled().await;
     }
@@ -83,7 +84,8 @@ impl DirectoryService {
     ) -> Result<(), ServiceError> {
         match consistency {
             ReadConsistency::Linearizable => part("read_barrier", self.read_barrier(caller)).await,
-            // The client has chosen this server, so one without a lease asks the leader in its place.
+            // The client has chosen this server, so one without a lease asks the leader in its
+            // place.
             ReadConsistency::Leased => {
                 part(
                     "read_barrier",
@@ -131,8 +133,8 @@ impl DirectoryService {
         }
     }
 
-    /// Looks for a session or a grant. A read lease does not cover new ones, so a refusal is never local: the server passes a
-    /// barrier, and looks again.
+    /// Looks for a session or a grant. A read lease does not cover new ones, so a refusal is never
+    /// local: the server passes a barrier, and looks again.
     pub(crate) async fn find_login<T>(
         &self,
         find: impl Fn() -> Result<T, ServiceError>,
@@ -153,7 +155,8 @@ impl DirectoryService {
         find()
     }
 
-    /// Passes a read barrier, and returns a client whose later steps in the same request need no other one.
+    /// Passes a read barrier, and returns a client whose later steps in the same request need no
+    /// other one.
     pub async fn after_read_barrier(&self, caller: &Caller) -> Result<Caller, ServiceError> {
         self.read_barrier(caller).await?;
         Ok(Caller {

@@ -1,4 +1,5 @@
-//! The write path: builds a command, proposes it to the Raft cluster, and writes it to the audit log.
+//! The write path: builds a command, proposes it to the Raft cluster, and writes it to the audit
+//! log.
 
 use quorid_directory::{
     ChangeAuthor, ClientAddress, Command, CommandReply, DirectoryObject, Effect, HashChange,
@@ -18,8 +19,9 @@ use crate::{
 };
 
 impl DirectoryService {
-    /// Proposes a command that changes an object, after [`check_before_proposal`](Self::check_before_proposal).
-    /// Returns the changed object, with the attributes that the client may see.
+    /// Proposes a command that changes an object, after
+    /// [`check_before_proposal`](Self::check_before_proposal). Returns the changed object, with the
+    /// attributes that the client may see.
     pub(crate) async fn propose(
         &self,
         caller: &Caller,
@@ -76,8 +78,8 @@ impl DirectoryService {
         Ok(shown.with_references(&self.node.read()?)?)
     }
 
-    /// Proposes a command with any operation to the Raft cluster. Returns its effect, and the object
-    /// that it changed, as [`execute`](Self::execute) does.
+    /// Proposes a command with any operation to the Raft cluster. Returns its effect, and the
+    /// object that it changed, as [`execute`](Self::execute) does.
     pub(crate) async fn propose_any(
         &self,
         caller: &Caller,
@@ -89,8 +91,8 @@ impl DirectoryService {
         self.execute(caller, principal, request, operation).await
     }
 
-    /// Checks that the client is an admin, and proposes its command. Also returns the admin, for the
-    /// server's log. `what` describes the operation in errors.
+    /// Checks that the client is an admin, and proposes its command. Also returns the admin, for
+    /// the server's log. `what` describes the operation in errors.
     pub(crate) async fn propose_as_admin(
         &self,
         caller: &Caller,
@@ -142,7 +144,8 @@ impl DirectoryService {
             .await
     }
 
-    /// Waits for the turn of a change that programs send in bulk. Logins and users in a browser do not wait.
+    /// Waits for the turn of a change that programs send in bulk. Logins and users in a browser do
+    /// not wait.
     async fn admit(
         &self,
         caller: &Caller,
@@ -175,7 +178,8 @@ impl DirectoryService {
         self.admission.change(class, from).await.map(Some)
     }
 
-    /// Proposes a command, at the Raft leader if `if_not_leader` allows that. A rejection is returned as an error.
+    /// Proposes a command, at the Raft leader if `if_not_leader` allows that. A rejection is
+    /// returned as an error.
     pub(crate) async fn propose_command(
         &self,
         if_not_leader: IfNotLeader,
@@ -202,7 +206,8 @@ impl DirectoryService {
         self.command(&server, Principal::Unauthenticated, None, operation)
     }
 
-    /// Creates a command with this server's time. Without `request`, the command gets a new request id.
+    /// Creates a command with this server's time. Without `request`, the command gets a new request
+    /// id.
     pub(crate) fn command(
         &self,
         client: &ClientAddress,

@@ -35,7 +35,8 @@ pub struct ShownRequest {
     pub login_name: String,
     /// Full name of the user.
     pub real_name: String,
-    /// Whether the request is open and somebody else's, and the client may change the group's members.
+    /// Whether the request is open and somebody else's, and the client may change the group's
+    /// members.
     pub may_answer: bool,
 }
 
@@ -191,8 +192,8 @@ impl Delegation<'_> {
         }
     }
 
-    /// The client's own requests, then the open ones for the groups that it owns, the oldest first. Whoever reads all
-    /// changes gets all open ones.
+    /// The client's own requests, then the open ones for the groups that it owns, the oldest first.
+    /// Whoever reads all changes gets all open ones.
     pub async fn membership_requests(
         self,
         caller: &Caller,
@@ -250,7 +251,8 @@ impl Delegation<'_> {
         Ok(summaries(&view, delegation::owned_groups(&view, account)?)?)
     }
 
-    /// The groups that a user can ask for, by name. With `app`, only those that name it in `opens_app`.
+    /// The groups that a user can ask for, by name. With `app`, only those that name it in
+    /// `opens_app`.
     pub fn requestable_groups(
         self,
         user: &DirectoryObject,
@@ -274,7 +276,8 @@ impl Delegation<'_> {
         Ok(summaries(&view, ids)?)
     }
 
-    /// What a request for a group gives, which every user may know. `None` if the group takes no requests.
+    /// What a request for a group gives, which every user may know. `None` if the group takes no
+    /// requests.
     pub fn offer(self, group: &ObjectId) -> Result<Option<Offer>, ServiceError> {
         let view = self.service.node.read()?;
         let Some(group) = view.object(group)?.filter(delegation::takes_requests) else {
@@ -289,7 +292,8 @@ impl Delegation<'_> {
         }))
     }
 
-    /// A page of a group's members in this server's state. The first page also has those that end next.
+    /// A page of a group's members in this server's state. The first page also has those that end
+    /// next.
     pub async fn roster(
         self,
         caller: &Caller,

@@ -1,7 +1,8 @@
-//! Changes of more members than one command should write. They are staged by several commands, and committed at once.
+//! Changes of more members than one command should write. They are staged by several commands, and
+//! committed at once.
 //!
-//! A few bytes of SCIM or LDAP can replace all members of a group. As one command, that would hold up all others, and would
-//! crash a server with little memory at every start.
+//! A few bytes of SCIM or LDAP can replace all members of a group. As one command, that would hold
+//! up all others, and would crash a server with little memory at every start.
 
 use quorid_directory::{
     DirectoryLimit, GroupMemberEdits, ObjectSelector, ObjectView as _, Operation, Principal,
@@ -14,8 +15,8 @@ use tracing::{debug, info};
 
 use crate::{AtRevision, Caller, Groups, ServiceError, VisibleObject};
 
-/// Maximum number of members that are added and removed without staging. Groups are never staged, so this is their
-/// limit too.
+/// Maximum number of members that are added and removed without staging. Groups are never staged,
+/// so this is their limit too.
 const UNSTAGED_MEMBERS_MAX: usize = DirectoryLimit::SubgroupsChangedAtOnce.max();
 /// Maximum number of members that one command stages.
 const STEP_MEMBERS: usize = 1_000;
@@ -29,8 +30,9 @@ const SAMPLE: usize = 16;
 const OPEN_IDLE_MAX_MS: u64 = 60_000;
 
 impl Groups<'_> {
-    /// Whether the members of an operation are staged. Those of a request with an id never are, because the id
-    /// identifies one command. Only gRPC has request ids, and its messages are limited to 64 KiB.
+    /// Whether the members of an operation are staged. Those of a request with an id never are,
+    /// because the id identifies one command. Only gRPC has request ids, and its messages are
+    /// limited to 64 KiB.
     pub(crate) fn needs_staging(
         self,
         request: Option<RequestId>,
@@ -42,7 +44,8 @@ impl Groups<'_> {
             && (is_long || added.len() * self.groups_per_member(added)? > UNSTAGED_WORK_MAX))
     }
 
-    /// Estimates in how many groups each of these new members is already. Returns 0 for so few that it cannot matter.
+    /// Estimates in how many groups each of these new members is already. Returns 0 for so few that
+    /// it cannot matter.
     fn groups_per_member(self, added: &[ObjectSelector]) -> Result<usize, ServiceError> {
         if added.len() * DirectoryLimit::GroupsOfOne.max() <= UNSTAGED_WORK_MAX {
             return Ok(0);
@@ -137,7 +140,8 @@ impl Groups<'_> {
             .await
     }
 
-    /// Proposes an operation that is refused while its group has members to settle. Settles them first if there are any.
+    /// Proposes an operation that is refused while its group has members to settle. Settles them
+    /// first if there are any.
     pub(crate) async fn propose_when_settled(
         self,
         caller: &Caller,
@@ -180,8 +184,8 @@ impl Groups<'_> {
         Ok(())
     }
 
-    /// Finishes the staged changes that a lost connection or a lost server may have left. Fails unless this server is
-    /// the Raft leader.
+    /// Finishes the staged changes that a lost connection or a lost server may have left. Fails
+    /// unless this server is the Raft leader.
     pub(crate) async fn finish_interrupted_changes(self) -> Result<(), ServiceError> {
         let changes = self.service.node.read()?.staged_changes()?;
         for StagedChange {
@@ -232,7 +236,8 @@ fn split_by_kind(members: GroupMemberEdits) -> (GroupMemberEdits, GroupMemberEdi
     (GroupMemberEdits { add, remove }, groups)
 }
 
-/// Divides accounts into one list for each command. Removals are last, so that they override additions.
+/// Divides accounts into one list for each command. Removals are last, so that they override
+/// additions.
 fn steps_of(accounts: GroupMemberEdits, additions_max: usize) -> Vec<GroupMemberEdits> {
     let step = |add, remove| GroupMemberEdits { add, remove };
     let additions = accounts

@@ -41,10 +41,12 @@ pub use quorid_state::ObjectHistoryCursor;
 /// is still returned. The response is larger than this limit, because it also has names.
 const PAGE_BYTES_MAX: u64 = 512 * 1024;
 
-/// Number of changed members above which a change counts as long work, so that other requests run before it is read.
+/// Number of changed members above which a change counts as long work, so that other requests run
+/// before it is read.
 const MEMBERS_AT_ONCE_MAX: usize = 64;
 
-/// Number of changed members, in all changes of a list together, up to which their reversal is tried.
+/// Number of changed members, in all changes of a list together, up to which their reversal is
+/// tried.
 const TRIED_MEMBERS_MAX: usize = 500;
 
 /// Maximum number of clients that subscribe to changes of the directory at one server. Each of
@@ -278,8 +280,8 @@ impl History<'_> {
         Ok(proposed.answer(client_view(&view, visibility, made, record)?))
     }
 
-    /// Returns the revisions of those changes that the client could undo now. Of many large changes of members, only the
-    /// first ones are tried, because each try costs as much as the change.
+    /// Returns the revisions of those changes that the client could undo now. Of many large changes
+    /// of members, only the first ones are tried, because each try costs as much as the change.
     pub async fn revertible(
         self,
         caller: &Caller,
@@ -320,7 +322,8 @@ impl History<'_> {
         Ok(revertible)
     }
 
-    /// Whether undoing a change would give the client's own account another username, which it may not choose.
+    /// Whether undoing a change would give the client's own account another username, which it may
+    /// not choose.
     fn is_forbidden_renaming(
         self,
         view: &ReadView,
@@ -336,8 +339,8 @@ impl History<'_> {
                 .may_rename_itself(view, &record.id)?)
     }
 
-    /// Returns changes of an account or group, the newest first, and no more than fit into one message. `from` is the
-    /// end of the previous page.
+    /// Returns changes of an account or group, the newest first, and no more than fit into one
+    /// message. `from` is the end of the previous page.
     pub async fn of_object(
         self,
         caller: &Caller,
@@ -587,7 +590,8 @@ fn concerns(record: &ChangeRecord, id: &ObjectId) -> bool {
     record.changed(id) || record.mentions().any(|mentioned| mentioned == *id)
 }
 
-/// Lets other requests run if a change has many members, because reading their names takes milliseconds.
+/// Lets other requests run if a change has many members, because reading their names takes
+/// milliseconds.
 async fn yield_if_large(record: &HistoryRecord, from: Option<SourceAddress>) {
     if record
         .object()

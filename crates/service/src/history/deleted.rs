@@ -127,8 +127,8 @@ impl History<'_> {
         Ok(purged.answer(Some(change.kind)))
     }
 
-    /// Returns up to `limit` reserved usernames that follow the reservation `after`, sorted by the ids of their last
-    /// owners.
+    /// Returns up to `limit` reserved usernames that follow the reservation `after`, sorted by the
+    /// ids of their last owners.
     pub async fn reserved_names(
         self,
         caller: &Caller,

@@ -127,8 +127,8 @@ impl<'a> Objects<'a> {
                     .passwords()
                     .check_may_supply_hashes(caller, &proven.principal)?;
             }
-            // The password is hashed only after the client's right to change the account was checked,
-            // because hashing is expensive.
+            // The password is hashed only after the client's right to change the account was
+            // checked, because hashing is expensive.
             let verifier = match &change.password {
                 PasswordChange::Keep => HashChange::Keep,
                 PasswordChange::Remove => HashChange::Remove,
@@ -229,8 +229,8 @@ impl<'a> Objects<'a> {
         })
     }
 
-    /// Returns an account or group. With `with_groups`, also returns its last login, and the names of all groups
-    /// that contain it, directly or through other groups, the nearest group first.
+    /// Returns an account or group. With `with_groups`, also returns its last login, and the names
+    /// of all groups that contain it, directly or through other groups, the nearest group first.
     pub async fn get(
         self,
         caller: &Caller,
@@ -273,8 +273,8 @@ impl<'a> Objects<'a> {
         Ok(self.service.node.read()?.find(account)?.ok())
     }
 
-    /// Returns a UUID of version 7. Those of one millisecond ascend too (RFC 9562, section 6.2, method 1), because only
-    /// a row that follows all others leaves a full page behind.
+    /// Returns a UUID of version 7. Those of one millisecond ascend too (RFC 9562, section 6.2,
+    /// method 1), because only a row that follows all others leaves a full page behind.
     pub(crate) fn new_object_id(self) -> ObjectId {
         let mut random = self.service.random_bytes();
         let now = self.service.clock.now().0;

@@ -247,7 +247,8 @@ impl Reader {
         account.may_log_in(self.now)
     }
 
-    /// Whether the client may see this attribute of an object. If not, a missing value means nothing.
+    /// Whether the client may see this attribute of an object. If not, a missing value means
+    /// nothing.
     #[must_use]
     pub fn shows(&self, object: &DirectoryObject, attribute: AttributeNumber) -> bool {
         self.visibility.shows_attribute(object, attribute)
@@ -282,8 +283,8 @@ impl Reader {
         Ok(found.map(|object| self.visibility.redact(&object).into_owned()))
     }
 
-    /// Returns a reference as it is stored: the id of the account that it names by username or id. `None` if there is
-    /// no such account.
+    /// Returns a reference as it is stored: the id of the account that it names by username or id.
+    /// `None` if there is no such account.
     pub fn resolve_reference(
         &self,
         value: &AttributeValue,
@@ -331,7 +332,8 @@ impl Reader {
     /// Returns the next results of a search, at most `limit`.
     ///
     /// The returned list may be empty although more results follow, until the search [has
-    /// ended](RunningDirectorySearch::has_ended). Searches that read many objects take turns with each other.
+    /// ended](RunningDirectorySearch::has_ended). Searches that read many objects take turns with
+    /// each other.
     pub async fn next(
         &self,
         search: &mut RunningDirectorySearch,
@@ -376,8 +378,8 @@ impl Reader {
         Ok(found)
     }
 
-    /// Like [`next`](Self::next) for accounts in the order of their usernames. `after` is the last name that was
-    /// examined, and is updated.
+    /// Like [`next`](Self::next) for accounts in the order of their usernames. `after` is the last
+    /// name that was examined, and is updated.
     pub async fn next_by_username(
         &self,
         search: &mut RunningDirectorySearch,
@@ -424,9 +426,9 @@ impl Reader {
         turn(&SEARCHES, self.from).await;
     }
 
-    /// Returns up to `limit` search results whose value of a unique or indexed attribute starts with a prefix. Uses the
-    /// index, so the duration does not depend on the size of the directory. Finds nothing by an attribute that has hidden
-    /// values.
+    /// Returns up to `limit` search results whose value of a unique or indexed attribute starts
+    /// with a prefix. Uses the index, so the duration does not depend on the size of the directory.
+    /// Finds nothing by an attribute that has hidden values.
     pub fn find_by_prefix(
         &self,
         search: &RunningDirectorySearch,
@@ -568,7 +570,8 @@ impl RunningDirectorySearch {
         self.filter
     }
 
-    /// Whether the search passes over the whole directory or search index, so that any object may match.
+    /// Whether the search passes over the whole directory or search index, so that any object may
+    /// match.
     #[must_use]
     pub fn is_scan(&self) -> bool {
         match &self.source {

@@ -234,7 +234,8 @@ impl Permissions<'_> {
         }
     }
 
-    /// Returns the password of a client's login. None if the login is for another account or uses a token.
+    /// Returns the password of a client's login. None if the login is for another account or uses a
+    /// token.
     fn own_password<'c>(
         self,
         caller: &'c Caller,
@@ -343,8 +344,8 @@ impl Permissions<'_> {
         if self.service.access.anonymous_can_write() {
             return Ok(Principal::Unauthenticated);
         }
-        // If the account existed, the server would check this password now. A check without a stored
-        // hash makes both cases equally slow, even if the login of the client is cached.
+        // If the account existed, the server would check this password now. A check without a
+        // stored hash makes both cases equally slow, even if the login of the client is cached.
         if let Some(LoginCredentials::Password { password, .. }) = &caller.login {
             let priority = PasswordHashPriority::at(&caller.address);
             let account = claim.account.to_string();

@@ -53,7 +53,8 @@ impl Permissions<'_> {
             Some(id) => view.object(&id)?,
             None => None,
         };
-        // A user without a password confirms by a new login instead, so the session is judged as if it had just begun.
+        // A user without a password confirms by a new login instead, so the session is judged as if
+        // it had just begun.
         let began = match &principal {
             Principal::Token { id, .. } => view.token(id)?.map(|token| token.created.time),
             Principal::Unauthenticated | Principal::Admin(_) | Principal::Account { .. } => None,

@@ -1,4 +1,5 @@
-//! Determines the principal of a requesting client, and checks its permissions. No other module does this.
+//! Determines the principal of a requesting client, and checks its permissions. No other module
+//! does this.
 
 use quorid_directory::{
     Action, Command, DirectoryHistoryReader as _, ObjectChangeKind, ObjectId, ObjectView as _,
@@ -35,8 +36,9 @@ impl Permissions<'_> {
         Ok(principal)
     }
 
-    /// Authorizes an action that unauthenticated clients may not execute, using this server's own state, which may be
-    /// stale. `what` describes the action in errors, as in `creating an account`.
+    /// Authorizes an action that unauthenticated clients may not execute, using this server's own
+    /// state, which may be stale. `what` describes the action in errors, as in
+    /// `creating an account`.
     pub(crate) async fn authorize(
         self,
         caller: &Caller,
@@ -47,8 +49,8 @@ impl Permissions<'_> {
             .await
     }
 
-    /// Like [`authorize`](Self::authorize). If `is_open`, unauthenticated clients may execute the action too, and an
-    /// account without the right is treated like one of them.
+    /// Like [`authorize`](Self::authorize). If `is_open`, unauthenticated clients may execute the
+    /// action too, and an account without the right is treated like one of them.
     pub(crate) async fn authorize_or_anonymous(
         self,
         caller: &Caller,

@@ -14,7 +14,8 @@ use quorid_storage::Fault;
 
 use crate::VisibleObject;
 
-/// The part of the directory that a client may see. A client sees every attribute of its own account.
+/// The part of the directory that a client may see. A client sees every attribute of its own
+/// account.
 #[derive(Debug, Clone)]
 pub(crate) struct Visibility {
     schema: Schema,
@@ -45,7 +46,8 @@ impl Visibility {
         }
     }
 
-    /// The visibility of a client whose roles need no look: it has an admin's certificate, or the directory is open.
+    /// The visibility of a client whose roles need no look: it has an admin's certificate, or the
+    /// directory is open.
     pub(crate) fn without_roles(schema: &Schema, has_certificate: bool) -> Self {
         Self {
             secret_paths: has_certificate,
@@ -53,8 +55,9 @@ impl Visibility {
         }
     }
 
-    /// The visibility of an account in a closed directory. The setting `visible_attributes` restricts only users
-    /// without a role: a service reads the directory in order to log others in.
+    /// The visibility of an account in a closed directory. The setting `visible_attributes`
+    /// restricts only users without a role: a service reads the directory in order to log others
+    /// in.
     pub(crate) fn of_account(
         view: &ReadView,
         own: Option<ObjectId>,
@@ -115,7 +118,8 @@ impl Visibility {
             })
     }
 
-    /// Whether the client may see every value of this attribute in the directory, so that a search may use its index.
+    /// Whether the client may see every value of this attribute in the directory, so that a search
+    /// may use its index.
     pub(crate) fn shows_of_all(&self, attribute: AttributeNumber) -> bool {
         let kinds = self
             .schema
@@ -157,7 +161,8 @@ impl Visibility {
         }
     }
 
-    /// Finds an object with all its attributes. A hidden group is not found, like one that does not exist.
+    /// Finds an object with all its attributes. A hidden group is not found, like one that does not
+    /// exist.
     pub(crate) fn find(
         &self,
         view: &ReadView,
@@ -171,8 +176,8 @@ impl Visibility {
         named.find_in(view, visible)
     }
 
-    /// The visible groups that contain an object, directly or through other groups, with their names. The nearest
-    /// groups are first.
+    /// The visible groups that contain an object, directly or through other groups, with their
+    /// names. The nearest groups are first.
     pub(crate) fn groups_of(
         &self,
         view: &ReadView,
@@ -183,7 +188,8 @@ impl Visibility {
         Ok(groups)
     }
 
-    /// The day of an account's last login. In a closed directory, only staff and the account itself see it.
+    /// The day of an account's last login. In a closed directory, only staff and the account itself
+    /// see it.
     pub(crate) fn last_login(
         &self,
         view: &ReadView,
@@ -196,7 +202,8 @@ impl Visibility {
         }
     }
 
-    /// Rewrites a search filter so that it decides as if hidden groups did not exist, and decides nothing about hidden data.
+    /// Rewrites a search filter so that it decides as if hidden groups did not exist, and decides
+    /// nothing about hidden data.
     pub(crate) fn restrict(
         &self,
         view: &ReadView,
@@ -262,8 +269,8 @@ impl Visibility {
         })
     }
 
-    /// Makes a condition undefined for other users. If a hidden attribute counted as absent, a search for users who are
-    /// not disabled would find the disabled ones too.
+    /// Makes a condition undefined for other users. If a hidden attribute counted as absent, a
+    /// search for users who are not disabled would find the disabled ones too.
     fn undefined_for_other_users(&self, condition: SearchFilter) -> SearchFilter {
         let not = |filter| SearchFilter::Not(Box::new(filter));
         let other_users = SearchFilter::And(vec![

@@ -1,4 +1,5 @@
-//! Finds or creates the account of a user whom a provider has verified, and lets its groups follow the claims.
+//! Finds or creates the account of a user whom a provider has verified, and lets its groups follow
+//! the claims.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,7 +29,8 @@ const SYSTEM_NAMES: [&str; 8] = [
 ];
 
 impl Providers<'_> {
-    /// Refuses a guest, and a user who lacks a claim of `provider_admits`. One with a link loses the access that they have.
+    /// Refuses a guest, and a user who lacks a claim of `provider_admits`. One with a link loses
+    /// the access that they have.
     pub(super) async fn admit(
         self,
         caller: &Caller,
@@ -61,7 +63,8 @@ impl Providers<'_> {
         Err(refusal.into())
     }
 
-    /// Returns the active account with this link. Links or creates one if there is none, and the provider may.
+    /// Returns the active account with this link. Links or creates one if there is none, and the
+    /// provider may.
     pub(super) async fn account(
         self,
         caller: &Caller,
@@ -159,7 +162,8 @@ impl Providers<'_> {
         }
     }
 
-    /// Makes the changes of groups before the session begins. The history has each as a change by the provider.
+    /// Makes the changes of groups before the session begins. The history has each as a change by
+    /// the provider.
     pub(super) async fn follow_claims(
         self,
         caller: &Caller,
@@ -190,7 +194,8 @@ impl Providers<'_> {
     }
 }
 
-/// The steps that end a user's logins, and their memberships in the groups that follow the provider.
+/// The steps that end a user's logins, and their memberships in the groups that follow the
+/// provider.
 fn revocation(
     view: &ReadView,
     provider: &DirectoryObject,
@@ -215,7 +220,8 @@ fn revocation(
     Ok(steps)
 }
 
-/// The groups that a user must join or leave. A missing claim counts as empty, because Keycloak sends no empty one.
+/// The groups that a user must join or leave. A missing claim counts as empty, because Keycloak
+/// sends no empty one.
 fn membership_changes(
     view: &ReadView,
     provider: &DirectoryObject,
@@ -254,7 +260,8 @@ fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdi
         return Err(Error::Unverified);
     }
     let email = identity.mail.as_deref().unwrap_or_default();
-    // An organisation gives out the addresses of its domain, but users often choose their user names.
+    // An organisation gives out the addresses of its domain, but users often choose their user
+    // names.
     let has_domain = settings
         .admits
         .iter()

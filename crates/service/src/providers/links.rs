@@ -24,7 +24,8 @@ pub struct ShownLink {
 }
 
 impl Providers<'_> {
-    /// The provider that is the only way into an account: the account is bound to it, and has no password.
+    /// The provider that is the only way into an account: the account is bound to it, and has no
+    /// password.
     pub fn sole_login_provider(
         self,
         account: &DirectoryObject,
@@ -66,7 +67,8 @@ impl Providers<'_> {
         AtRevision::read_from(&view, shown)
     }
 
-    /// Removes the link of an account to a provider, and ends the account's other sessions. Succeeds if there is no link.
+    /// Removes the link of an account to a provider, and ends the account's other sessions.
+    /// Succeeds if there is no link.
     pub async fn unlink(
         self,
         caller: &Caller,

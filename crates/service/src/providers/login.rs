@@ -20,13 +20,15 @@ use crate::{
 
 /// Purpose under which attempts are encrypted.
 const ATTEMPT: &str = "provider login";
-/// Longest URL path within an attempt. Encryption would add a third to a longer one, and proxies limit cookies.
+/// Longest URL path within an attempt. Encryption would add a third to a longer one, and proxies
+/// limit cookies.
 const NEXT_BYTES_MAX: usize = 1_900;
 
 /// The reason why a user goes to a provider.
 #[derive(Clone, Copy)]
 pub enum Intent<'a> {
-    /// A login. If it must be fresh, the provider is told to ask again, and no earlier second factor counts.
+    /// A login. If it must be fresh, the provider is told to ask again, and no earlier second
+    /// factor counts.
     LogIn {
         /// Whether an earlier login must not count.
         is_fresh: bool,
@@ -80,13 +82,15 @@ pub struct Departure {
     pub state: String,
     /// The encrypted [`Attempt`], which the browser keeps.
     pub attempt: String,
-    /// A URL path that is too long for the attempt, and that the browser keeps beside it; otherwise empty.
+    /// A URL path that is too long for the attempt, and that the browser keeps beside it; otherwise
+    /// empty.
     pub long_next: String,
 }
 
 /// The result of a provider's callback.
 pub enum Outcome {
-    /// The code is spent, perhaps by a server that then lost the leader. The browser goes to the provider once more.
+    /// The code is spent, perhaps by a server that then lost the leader. The browser goes to the
+    /// provider once more.
     Repeat(Departure),
     /// The account of the browser's session has the link.
     Linked,
@@ -106,7 +110,8 @@ impl Providers<'_> {
         let provider = self.active(caller, name).await?;
         let (linker, is_fresh) = match intent {
             Intent::LogIn { is_fresh, .. } => (None, is_fresh),
-            // Users choose the account to link, instead of linking whichever one the browser has open.
+            // Users choose the account to link, instead of linking whichever one the browser has
+            // open.
             Intent::Link(user) => (Some((user.session, user.account.id)), true),
             Intent::Accept(link) => (Some((link.id, link.account.id)), false),
         };
@@ -130,7 +135,8 @@ impl Providers<'_> {
         self.depart(&provider, attempt).await
     }
 
-    /// Decrypts the attempt with this `state`; `None` if the text is another one, or too old, or if `long_next` is not its own.
+    /// Decrypts the attempt with this `state`; `None` if the text is another one, or too old, or if
+    /// `long_next` is not its own.
     #[must_use]
     pub fn attempt(
         self,
@@ -160,7 +166,8 @@ impl Providers<'_> {
         Some(attempt)
     }
 
-    /// Completes an attempt. `name` is the provider in the path of the callback, and `query` its query.
+    /// Completes an attempt. `name` is the provider in the path of the callback, and `query` its
+    /// query.
     pub async fn finish(
         self,
         caller: &Caller,
@@ -230,7 +237,8 @@ impl Providers<'_> {
         Ok(Outcome::Verified(outcome.await?))
     }
 
-    /// Finds a provider that takes logins, in the newest state. So a code is not spent while there is no leader.
+    /// Finds a provider that takes logins, in the newest state. So a code is not spent while there
+    /// is no leader.
     async fn active(self, caller: &Caller, name: &str) -> Result<Provider, Error> {
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;

@@ -1,6 +1,8 @@
-//! Requests to providers and for the keys that clients publish, and this server's copies of these documents.
+//! Requests to providers and for the keys that clients publish, and this server's copies of these
+//! documents.
 //!
-//! Anybody can begin a login or present a token, so the times below bound how often that makes a server call a provider.
+//! Anybody can begin a login or present a token, so the times below bound how often that makes a
+//! server call a provider.
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
@@ -40,7 +42,8 @@ pub(super) enum Source<'a> {
     Client(&'a DirectoryObject),
 }
 
-/// A service account, and whether it is meant as a client. One from below feature level 14 can be both.
+/// A service account, and whether it is meant as a client. One from below feature level 14 can be
+/// both.
 type CacheKey = (ObjectId, bool);
 
 impl Source<'_> {
@@ -70,7 +73,8 @@ pub(super) struct Documents {
     pub(super) keys: KeySet,
 }
 
-/// All that decides which documents are fetched: the version of a provider's settings, or the address of a client's keys.
+/// All that decides which documents are fetched: the version of a provider's settings, or the
+/// address of a client's keys.
 #[derive(Clone, PartialEq, Eq)]
 enum Origin {
     Settings(Revision),
@@ -144,7 +148,8 @@ impl Remote {
         Ok(Documents { metadata, keys })
     }
 
-    /// Fetches the keys that a client publishes. An error of the protocol means that there are none.
+    /// Fetches the keys that a client publishes. An error of the protocol means that there are
+    /// none.
     async fn fetch_keys(&self, url: &str) -> Result<Documents, Error> {
         let answer = self.answer(&Request::keys(url)).await?;
         match (answer.status.as_u16(), answer.body) {

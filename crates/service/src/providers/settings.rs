@@ -94,8 +94,9 @@ impl Providers<'_> {
         Ok(AtRevision::read_from(&view, statuses)?)
     }
 
-    /// Adds a provider, or replaces all settings of the one with this name. An empty `secret` keeps the stored one. A new
-    /// issuer must answer before anything is stored. Without `permissions`, the stored ones stay, and so do the stored quirks.
+    /// Adds a provider, or replaces all settings of the one with this name. An empty `secret` keeps
+    /// the stored one. A new issuer must answer before anything is stored. Without `permissions`,
+    /// the stored ones stay, and so do the stored quirks.
     pub async fn save(
         self,
         caller: &Caller,
@@ -184,7 +185,8 @@ impl Providers<'_> {
         Ok(AtRevision::read_from(&view, self.status(provider)?)?)
     }
 
-    /// Checks a provider's settings, and fetches its discovery document and its keys from this server.
+    /// Checks a provider's settings, and fetches its discovery document and its keys from this
+    /// server.
     pub async fn test(self, caller: &Caller, name: &str) -> Result<(), Error> {
         let listed = self.list(caller, Some(name)).await?.value;
         let settings = &listed.first().ok_or(Error::Unknown)?.settings;

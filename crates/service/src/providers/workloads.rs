@@ -17,7 +17,8 @@ struct Workload<'a> {
 }
 
 impl Workload<'_> {
-    /// Id by which access tokens name this credential. It changes with the provider's issuer, which ends them.
+    /// Id by which access tokens name this credential. It changes with the provider's issuer, which
+    /// ends them.
     fn id(&self) -> String {
         let named = format!(
             "{} {} {}",
@@ -59,7 +60,8 @@ impl Providers<'_> {
         Err(refusal.into())
     }
 
-    /// The time at which the provider of a workload expires; `None` if the service no longer has the workload.
+    /// The time at which the provider of a workload expires; `None` if the service no longer has
+    /// the workload.
     pub(crate) fn workload_end(
         self,
         view: &ReadView,

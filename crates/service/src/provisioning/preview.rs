@@ -1,4 +1,5 @@
-//! Dry runs: what a target would get next. They compare the directory with the stored copies, and send nothing.
+//! Dry runs: what a target would get next. They compare the directory with the stored copies, and
+//! send nothing.
 
 use quorid_directory::{
     ObjectId, ObjectSelector, Revision, SCIM_DELETES,
@@ -29,8 +30,8 @@ pub struct Preview {
 /// A pending delivery to a target.
 #[derive(Debug)]
 pub struct Intention {
-    /// `create`, `update`, `deactivate`, `delete`, `create_group`, `update_group`, `add_member`, `remove_member`, and for
-    /// webhooks `send` or `gap`. In the list of namesakes, it is `exists`.
+    /// `create`, `update`, `deactivate`, `delete`, `create_group`, `update_group`, `add_member`,
+    /// `remove_member`, and for webhooks `send` or `gap`. In the list of namesakes, it is `exists`.
     pub action: &'static str,
     /// Name of the user or group.
     pub name: String,
@@ -39,8 +40,9 @@ pub struct Intention {
 }
 
 impl Deliveries<'_> {
-    /// Returns a page of what a target would get. `after` is the end of the previous page, or empty. With
-    /// `lists_namesakes`, the page has the local users with an active user there that is not managed from here.
+    /// Returns a page of what a target would get. `after` is the end of the previous page, or
+    /// empty. With `lists_namesakes`, the page has the local users with an active user there that
+    /// is not managed from here.
     pub async fn preview(
         self,
         caller: &Caller,

@@ -1,6 +1,8 @@
-//! Deprovisioning statuses: which apps have confirmed the present state of an account, and what is left to do by hand.
+//! Deprovisioning statuses: which apps have confirmed the present state of an account, and what is
+//! left to do by hand.
 //!
-//! A deprovisioning status follows from the replicated state alone, so a client that waits for one can go on at any server.
+//! A deprovisioning status follows from the replicated state alone, so a client that waits for one
+//! can go on at any server.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -40,11 +42,13 @@ pub struct DeprovisioningStatus {
     pub login_name: String,
     /// Revision of the last change of the account or of its memberships.
     pub revision: Revision,
-    /// Whether the account is a user who is disabled, expired or deleted. Only then can lines be marked as done.
+    /// Whether the account is a user who is disabled, expired or deleted. Only then can lines be
+    /// marked as done.
     pub has_left: bool,
     /// A line for each target, in the order of the apps' names.
     pub confirmations: Vec<Confirmation>,
-    /// If she has left: a line for each app without a SCIM target in which she may have an account, in the same order.
+    /// If she has left: a line for each app without a SCIM target in which she may have an account,
+    /// in the same order.
     pub by_hand: Vec<Confirmation>,
 }
 
@@ -109,7 +113,8 @@ impl Answer {
 }
 
 impl DeprovisioningStatus {
-    /// Number of apps that have not confirmed that a user who has left is out, and that nobody has marked as done.
+    /// Number of apps that have not confirmed that a user who has left is out, and that nobody has
+    /// marked as done.
     #[must_use]
     pub fn open_tasks(&self) -> usize {
         if !self.has_left {
@@ -144,8 +149,9 @@ impl Deliveries<'_> {
         permissions.authorize(caller, action, what).await.map(drop)
     }
 
-    /// Returns the deprovisioning status of an account, which may be deleted. Waits up to `wait` while an answer is pending. With `asks_anew`,
-    /// no earlier answer counts as evidence that a user is out.
+    /// Returns the deprovisioning status of an account, which may be deleted. Waits up to `wait`
+    /// while an answer is pending. With `asks_anew`, no earlier answer counts as evidence that a
+    /// user is out.
     pub async fn receipt(
         self,
         caller: &Caller,

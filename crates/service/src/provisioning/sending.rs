@@ -220,7 +220,8 @@ impl Deliveries<'_> {
         Ok(self.service.node.check_leader()?)
     }
 
-    /// Fails unless a majority confirms that this server leads. An app that then asks any server about a change sees it.
+    /// Fails unless a majority confirms that this server leads. An app that then asks any server
+    /// about a change sees it.
     pub async fn confirm_leader(self) -> Result<(), ServiceError> {
         Ok(self
             .service
@@ -229,7 +230,8 @@ impl Deliveries<'_> {
             .await?)
     }
 
-    /// Stores a report. Returns the target's new `revision`, or `None` if somebody else has changed it first.
+    /// Stores a report. Returns the target's new `revision`, or `None` if somebody else has changed
+    /// it first.
     pub async fn report(self, report: Report) -> Result<Option<Revision>, ServiceError> {
         let (service, id) = (self.service, report.receiver);
         let command = service.own_command(Operation::ReportDeliveries(Box::new(report)));
@@ -280,8 +282,8 @@ impl TargetView {
         VisibleChange::unrestricted(&self.view, revision, record)
     }
 
-    /// The work that each of these changes causes for a SCIM target. `after` is the revision before them, if they are next in
-    /// the history.
+    /// The work that each of these changes causes for a SCIM target. `after` is the revision before
+    /// them, if they are next in the history.
     pub fn consequences<'r>(
         &self,
         records: impl Iterator<Item = &'r ChangeRecord> + Clone,
@@ -301,7 +303,8 @@ impl TargetView {
             .collect())
     }
 
-    /// The memberships of groups in groups that have ended after a revision. An inner membership may end together with them.
+    /// The memberships of groups in groups that have ended after a revision. An inner membership
+    /// may end together with them.
     fn ended_groups(&self, after: Revision) -> Result<Vec<(ObjectId, ObjectId)>, Fault> {
         let mut ended = Vec::new();
         let mut searched = 0;
@@ -384,7 +387,8 @@ impl TargetView {
         self.view.due_copies(self.target.since, limit)
     }
 
-    /// The next objects after `after` that have copies; with `with_others`, the next of all. An empty list is the end.
+    /// The next objects after `after` that have copies; with `with_others`, the next of all. An
+    /// empty list is the end.
     pub fn objects(
         &self,
         with_others: bool,

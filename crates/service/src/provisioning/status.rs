@@ -1,4 +1,5 @@
-//! The state of targets, as admins and monitors read it. It is replicated, so every server can answer.
+//! The state of targets, as admins and monitors read it. It is replicated, so every server can
+//! answer.
 
 use quorid_directory::{
     ObjectId, ObjectSelector, ObjectView as _, StateView as _, Time,
@@ -134,7 +135,8 @@ impl Status {
 }
 
 impl Deliveries<'_> {
-    /// Lists all targets, or those of one app with their failed items. Without a leader, the answer may be stale.
+    /// Lists all targets, or those of one app with their failed items. Without a leader, the answer
+    /// may be stale.
     pub async fn list(
         self,
         caller: &Caller,

@@ -1,5 +1,5 @@
-//! Table of the accounts' invitations, and an index for each stage without an answer. Separate tables give the number of
-//! invitations in a stage without a scan.
+//! Table of the accounts' invitations, and an index for each stage without an answer. Separate
+//! tables give the number of invitations in a stage without a scan.
 
 use prost::Message as _;
 use quorid_directory::{
@@ -51,8 +51,8 @@ fn index(stage: InvitationStage) -> Option<&'static StateTable> {
 }
 
 impl ReadView {
-    /// Up to `limit` invitations in these stages that follow the account `after`, in the order of the accounts' ids.
-    /// Answered ones are never listed.
+    /// Up to `limit` invitations in these stages that follow the account `after`, in the order of
+    /// the accounts' ids. Answered ones are never listed.
     pub fn invitations(
         &self,
         stages: &[InvitationStage],
@@ -141,7 +141,8 @@ fn check_indexed(
     Ok(())
 }
 
-/// Checks that every invitation without an answer is in an index. `check_indexed` has checked the other direction.
+/// Checks that every invitation without an answer is in an index. `check_indexed` has checked the
+/// other direction.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let (mut unanswered, indexed) = (0, count_indexed(view)?);
     view.scan(&TABLE, None, |_, value| {

@@ -11,7 +11,8 @@ use crate::{
     table,
 };
 
-/// Last logins. Key: account id (16 bytes). Value: beginning of the day (8 bytes, big-endian, Unix ms).
+/// Last logins. Key: account id (16 bytes). Value: beginning of the day (8 bytes, big-endian, Unix
+/// ms).
 pub(crate) const TABLE: StateTable = StateTable {
     shape: TableKeyValueTypes::IdToBytes,
     ..table(23, "last_logins", check_row)

@@ -19,7 +19,8 @@ use crate::{
     table,
 };
 
-/// Configuration of single sign-on. It has one row at most. Key: `configuration`. Value: `SsoConfiguration`.
+/// Configuration of single sign-on. It has one row at most. Key: `configuration`. Value:
+/// `SsoConfiguration`.
 pub(crate) const TABLE: StateTable = StateTable {
     shape: TableKeyValueTypes::TextToBytes,
     ..table(19, "sso", check_configuration)
@@ -55,7 +56,8 @@ struct Version {
     version: u64,
 }
 
-/// Version of the configuration. Each request of single sign-on reads it, so keys and images are not decoded.
+/// Version of the configuration. Each request of single sign-on reads it, so keys and images are
+/// not decoded.
 pub(crate) fn version(rows: &impl StateTableReader) -> Result<Option<Revision>, Fault> {
     rows.get(&TABLE, KEY, |value| {
         Ok(Revision(Version::decode(value).or_fault(READING)?.version))

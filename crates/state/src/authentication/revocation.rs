@@ -12,8 +12,9 @@ use crate::{
     proto, table,
 };
 
-/// Revoked TLS certificates. Key: role and common name of the holder, such as `operator/ana`. Value: time (8 bytes,
-/// big-endian, Unix ms). Certificates that were issued to the holder up to this time are refused.
+/// Revoked TLS certificates. Key: role and common name of the holder, such as `operator/ana`.
+/// Value: time (8 bytes, big-endian, Unix ms). Certificates that were issued to the holder up to
+/// this time are refused.
 pub(crate) const TABLE: StateTable = StateTable {
     shape: TableKeyValueTypes::TextToBytes,
     ..table(16, "revoked", |_, key, value| decode(key, value).map(drop))
@@ -57,7 +58,8 @@ pub(crate) fn put(
     batch.insert(&TABLE, key(&revocation.holder).as_bytes(), &until)
 }
 
-/// The issue time up to which all certificates of this holder are revoked; `None` if no certificate is revoked.
+/// The issue time up to which all certificates of this holder are revoked; `None` if no certificate
+/// is revoked.
 pub(crate) fn until(
     rows: &impl StateTableReader,
     holder: &HolderName,

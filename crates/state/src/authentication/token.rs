@@ -41,8 +41,8 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     Ok(())
 }
 
-/// Checks that a row of `tokens_of` (tokens by account) belongs to a token of this account. A snapshot loads the tokens
-/// first.
+/// Checks that a row of `tokens_of` (tokens by account) belongs to a token of this account. A
+/// snapshot loads the tokens first.
 fn check_of_account(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let (account, id) = account_and_id(key)?;
     let token = find(batch, &id)?;
@@ -52,8 +52,8 @@ fn check_of_account(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Re
     Ok(())
 }
 
-/// Checks that every API token has a row in `tokens_of`. `check_of_account` has checked that every row of `tokens_of`
-/// has a token.
+/// Checks that every API token has a row in `tokens_of`. `check_of_account` has checked that every
+/// row of `tokens_of` has a token.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let (tokens, of_accounts) = (view.count(&TABLE)?, view.count(&OF_ACCOUNT)?);
     if tokens != of_accounts {
@@ -97,8 +97,8 @@ fn listed(rows: &impl StateTableReader, key: &[u8]) -> Result<AccountToken, Faul
     find(rows, &id)?.ok_or_else(|| missing("token"))
 }
 
-/// Calls `row` for each API token after the position `after`, in the order of account id and token id, until `row`
-/// returns false.
+/// Calls `row` for each API token after the position `after`, in the order of account id and token
+/// id, until `row` returns false.
 pub(crate) fn scan(
     rows: &impl StateTableReader,
     after: Option<(ObjectId, TokenId)>,
@@ -142,7 +142,8 @@ fn decode(bytes: &[u8]) -> Result<AccountToken, Fault> {
     Ok(token)
 }
 
-/// Checks the OAuth grant that is stored with an app's token. Tokens with another purpose have no grant.
+/// Checks the OAuth grant that is stored with an app's token. Tokens with another purpose have no
+/// grant.
 fn check_grant(purpose: TokenPurpose, grant: Option<&OauthAppGrant>) -> Result<(), Fault> {
     let is_of_app = purpose == TokenPurpose::Grant;
     match grant {

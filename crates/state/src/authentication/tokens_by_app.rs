@@ -1,7 +1,7 @@
 //! Index of tokens by account and app, so that a login does not read the grants of other apps.
 //!
-//! **Invariant:** the index has all tokens of an account, or none. From feature level 14, an account enters it with the
-//! next token that is stored for it.
+//! **Invariant:** the index has all tokens of an account, or none. From feature level 14, an
+//! account enters it with the next token that is stored for it.
 
 use quorid_directory::{AccountToken, ObjectId};
 use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWriteBatch};
@@ -13,7 +13,8 @@ use crate::{
     table,
 };
 
-/// Key: account id and app id (16 bytes each; zeros if the token is no grant), and token id (8 bytes). Value: empty.
+/// Key: account id and app id (16 bytes each; zeros if the token is no grant), and token id (8
+/// bytes). Value: empty.
 pub(crate) const TABLE: StateTable = StateTable {
     check_whole,
     ..table(40, "tokens_by_app", check_row)

@@ -1,5 +1,5 @@
-//! Table of password hashes, by account id. The hashes are not part of the objects, so that code that reads accounts
-//! never reads them.
+//! Table of password hashes, by account id. The hashes are not part of the objects, so that code
+//! that reads accounts never reads them.
 
 use quorid_directory::{ObjectId, StoredHash};
 use quorid_storage::{
@@ -13,14 +13,16 @@ use crate::{
     table,
 };
 
-/// Password hashes. Key: account id (16 bytes). Value: hash with the name of its scheme in ASCII, such as a PHC string.
+/// Password hashes. Key: account id (16 bytes). Value: hash with the name of its scheme in ASCII,
+/// such as a PHC string.
 pub(crate) const TABLE: StateTable = StateTable {
     shape: TableKeyValueTypes::IdToBytes,
     check_whole,
     ..table(6, "verifiers", check_row)
 };
 
-/// Checks that a password hash belongs to an account with a password. A snapshot loads the objects first.
+/// Checks that a password hash belongs to an account with a password. A snapshot loads the objects
+/// first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     decode(value)?;
     let account = object::find(batch, &object_id(key)?)?;
@@ -30,8 +32,8 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     Ok(())
 }
 
-/// Checks that every account with a password has a stored password hash. `check_row` has checked that every hash
-/// belongs to such an account.
+/// Checks that every account with a password has a stored password hash. `check_row` has checked
+/// that every hash belongs to such an account.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let mut passwords = 0;
     view.scan(&object::TABLE, None, |_, object| {

@@ -19,11 +19,13 @@ use crate::{
     table,
 };
 
-/// Ends of memberships. Key: group id and member id (16 bytes each). Value: time (8 bytes, big-endian, Unix ms).
+/// Ends of memberships. Key: group id and member id (16 bytes each). Value: time (8 bytes,
+/// big-endian, Unix ms).
 pub(crate) const ENDS: StateTable =
     table(35, "membership_ends", |_, _, value| number(value).map(drop));
 
-/// Deadlines. Key: time (8 bytes, big-endian, Unix ms), kind of the task (1 byte) and its subject. Value: empty.
+/// Deadlines. Key: time (8 bytes, big-endian, Unix ms), kind of the task (1 byte) and its subject.
+/// Value: empty.
 pub(crate) const TABLE: StateTable = StateTable {
     check_whole,
     ..table(36, "deadlines", check_row)

@@ -1,4 +1,5 @@
-//! Comparison of the stored state with the in-memory model of `quorid_directory`, for tests and simulations.
+//! Comparison of the stored state with the in-memory model of `quorid_directory`, for tests and
+//! simulations.
 
 use quorid_directory::{
     DirectoryHistoryReader as _, DirectorySetting, MemoryState, ObjectView as _, StateView as _,

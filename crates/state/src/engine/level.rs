@@ -6,8 +6,8 @@ use quorid_storage::{Fault, IntoStorageFault as _};
 
 use crate::proto;
 
-/// The feature level of a new directory whose first membership is this one. The membership is encoded as in a log
-/// entry.
+/// The feature level of a new directory whose first membership is this one. The membership is
+/// encoded as in a log entry.
 pub fn level_of_membership(membership: &[u8]) -> Result<FeatureLevel, Fault> {
     let membership = proto::Membership::decode(membership).or_fault("reading a membership")?;
     Ok(first_level(

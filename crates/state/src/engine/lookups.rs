@@ -28,7 +28,8 @@ macro_rules! table_lookups {
 }
 pub(crate) use table_lookups;
 
-/// Implements the readers for a type that has a field `schema` and the methods `rows`, `level` and `direct_groups`.
+/// Implements the readers for a type that has a field `schema` and the methods `rows`, `level` and
+/// `direct_groups`.
 macro_rules! implement_readers {
     ($Type:ty) => {
         impl ObjectView for $Type {
@@ -110,8 +111,9 @@ impl StateWriteBatch<'_, '_> {
     }
 }
 
-/// The methods of `StateView` that only read tables, for a type with the methods `rows` and `group_texts`. The other methods
-/// differ, because a write batch has caches for them. The caller imports the types and modules that are named here.
+/// The methods of `StateView` that only read tables, for a type with the methods `rows` and
+/// `group_texts`. The other methods differ, because a write batch has caches for them. The caller
+/// imports the types and modules that are named here.
 macro_rules! uncached_lookups {
     () => {
         fn stored_change(

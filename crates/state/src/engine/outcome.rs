@@ -79,8 +79,8 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<CommandOutcome, Fault> {
     load(proto::Outcome::decode(bytes).or_fault("reading a stored outcome")?)
 }
 
-/// Encodes the reply to a forwarded command for another server: the outcome, and the changed object. The object is
-/// empty if the reply has none.
+/// Encodes the reply to a forwarded command for another server: the outcome, and the changed
+/// object. The object is empty if the reply has none.
 pub fn encode_reply(reply: &CommandReply) -> (Vec<u8>, Vec<u8>) {
     let object = reply.object.as_ref().map(object::encode);
     (encode(&reply.outcome), object.unwrap_or_default())

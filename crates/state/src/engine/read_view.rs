@@ -104,9 +104,10 @@ impl ReadView {
         single_values::read_lease(self.rows())
     }
 
-    /// One page of the API tokens for which `is_wanted` returns true, in the order of account and id, after the
-    /// position `after`. The page has at most `limit` tokens, and at most `looked_at` tokens are read for the page.
-    /// Also returns the position after which the next page begins, if there may be more tokens.
+    /// One page of the API tokens for which `is_wanted` returns true, in the order of account and
+    /// id, after the position `after`. The page has at most `limit` tokens, and at most `looked_at`
+    /// tokens are read for the page. Also returns the position after which the next page begins, if
+    /// there may be more tokens.
     pub fn tokens(
         &self,
         after: Option<ApiTokenCursor>,
@@ -143,14 +144,16 @@ impl ReadView {
         change::scan(&*self.rows, after, row)
     }
 
-    /// The revision of the last change in the history at or before the revision `until`. Not every revision has a change.
+    /// The revision of the last change in the history at or before the revision `until`. Not every
+    /// revision has a change.
     pub fn last_change_until(&self, until: Revision) -> Result<Option<Revision>, Fault> {
         change::last_until(&*self.rows, until)
     }
 
-    /// One page of the changes of an account or group, the newest first. The page ends after `limit` changes, or once
-    /// their stored size exceeds `bytes_max`. `from` is the end of the previous page, or `None` for the newest changes.
-    /// Also works for a deleted object, as long as its last change is stored.
+    /// One page of the changes of an account or group, the newest first. The page ends after
+    /// `limit` changes, or once their stored size exceeds `bytes_max`. `from` is the end of the
+    /// previous page, or `None` for the newest changes. Also works for a deleted object, as long as
+    /// its last change is stored.
     pub fn history(
         &self,
         id: &ObjectId,
@@ -203,7 +206,8 @@ impl ReadView {
         Ok((changes, self.rows.number(CHANGES_BYTES)?))
     }
 
-    /// The account or group that the selector names. Returns a rejection if it does not exist or is of the other kind.
+    /// The account or group that the selector names. Returns a rejection if it does not exist or is
+    /// of the other kind.
     pub fn find(
         &self,
         named: &ObjectSelector,
@@ -225,8 +229,8 @@ impl ReadView {
         holder.map_or(Ok(None), |id| self.object(&id))
     }
 
-    /// The deleted account or group that the selector names. Returns a rejection if it cannot be restored or is of the
-    /// other kind.
+    /// The deleted account or group that the selector names. Returns a rejection if it cannot be
+    /// restored or is of the other kind.
     pub fn find_deleted(
         &self,
         named: &ObjectSelector,
@@ -234,9 +238,9 @@ impl ReadView {
         named.find_deleted(self)
     }
 
-    /// One page of the deleted accounts and groups that can be restored, in the order of their ids, after the id
-    /// `after`; and whether there are more objects. The page ends after `limit` objects, or once their stored size
-    /// exceeds `bytes_max`.
+    /// One page of the deleted accounts and groups that can be restored, in the order of their ids,
+    /// after the id `after`; and whether there are more objects. The page ends after `limit`
+    /// objects, or once their stored size exceeds `bytes_max`.
     pub fn deleted(
         &self,
         after: Option<&ObjectId>,
@@ -260,8 +264,9 @@ impl ReadView {
         self.rows.count(&tombstone::TABLE)
     }
 
-    /// One page of the usernames that are reserved because an account had them earlier, with the end of each
-    /// reservation. Begins after the name `after` and has at most `limit` names. Also returns whether there are more.
+    /// One page of the usernames that are reserved because an account had them earlier, with the
+    /// end of each reservation. Begins after the name `after` and has at most `limit` names. Also
+    /// returns whether there are more.
     pub fn reserved(
         &self,
         after: Option<&UsernameReservation>,
@@ -278,8 +283,9 @@ impl ReadView {
         Ok((found, more))
     }
 
-    /// One page of the objects of `source` for which `fits` returns true, in the order of their ids, after the id
-    /// `after`. Also returns the id after which the next page begins, if there may be more objects.
+    /// One page of the objects of `source` for which `fits` returns true, in the order of their
+    /// ids, after the id `after`. Also returns the id after which the next page begins, if there
+    /// may be more objects.
     pub fn objects(
         &self,
         source: &SearchCandidateSource,
@@ -299,8 +305,9 @@ impl ReadView {
         object::list(&*self.rows, source, after, stretch, fits)
     }
 
-    /// Objects that have a value with this prefix, at most `limit`. The attribute must be unique or indexed, and the case
-    /// of ASCII letters is ignored. An object may occur twice, or may have had a unique value only earlier.
+    /// Objects that have a value with this prefix, at most `limit`. The attribute must be unique or
+    /// indexed, and the case of ASCII letters is ignored. An object may occur twice, or may have
+    /// had a unique value only earlier.
     pub fn holders_with_prefix(
         &self,
         attribute: AttributeNumber,
@@ -319,8 +326,8 @@ impl ReadView {
         }
     }
 
-    /// Up to `limit` usernames that follow `after` in the order of their bytes, each with its account. The account may
-    /// have been deleted, or have another name now.
+    /// Up to `limit` usernames that follow `after` in the order of their bytes, each with its
+    /// account. The account may have been deleted, or have another name now.
     pub fn usernames(&self, after: &str, limit: usize) -> Result<Vec<(String, ObjectId)>, Fault> {
         let after = UniqueValueKey {
             attribute: LOGIN_NAME,
@@ -336,8 +343,9 @@ impl ReadView {
         &self.rows
     }
 
-    /// One page of the groups for which `is_wanted` returns true, in the order of their names, after the name `after`,
-    /// and whether there are more. The page ends after `limit` groups, or once their stored size exceeds `bytes_max`.
+    /// One page of the groups for which `is_wanted` returns true, in the order of their names,
+    /// after the name `after`, and whether there are more. The page ends after `limit` groups, or
+    /// once their stored size exceeds `bytes_max`.
     pub fn groups(
         &self,
         after: Option<&UniqueValueKey>,
@@ -360,7 +368,8 @@ impl ReadView {
         Ok((groups, more))
     }
 
-    /// All groups of which the object is a member, directly or through other groups. The nearest groups are first.
+    /// All groups of which the object is a member, directly or through other groups. The nearest
+    /// groups are first.
     pub fn all_groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
         all_groups_of(member, |id| self.groups_of(id))
     }
@@ -374,8 +383,8 @@ impl ReadView {
         object::text_of(&*self.rows, id, attribute)
     }
 
-    /// The ids of all accounts and groups that are members of a group, directly or through other groups, in order. `None`
-    /// if that takes reading more than `limit` memberships.
+    /// The ids of all accounts and groups that are members of a group, directly or through other
+    /// groups, in order. `None` if that takes reading more than `limit` memberships.
     pub(crate) fn members_at_any_depth(
         &self,
         group: &ObjectId,
@@ -408,7 +417,8 @@ impl ReadView {
         Ok(Some(found))
     }
 
-    /// Reads at most `limit` direct members of a group that follow `after`. The limit must not be 0.
+    /// Reads at most `limit` direct members of a group that follow `after`. The limit must not
+    /// be 0.
     pub fn members_step(
         &self,
         group: &ObjectId,
@@ -423,7 +433,8 @@ impl ReadView {
         Ok(self.count_accounts_and_groups()?.0)
     }
 
-    /// Number of accounts and number of groups in the directory. Below feature level 14, reads each group.
+    /// Number of accounts and number of groups in the directory. Below feature level 14, reads each
+    /// group.
     pub fn count_accounts_and_groups(&self) -> Result<(u64, u64), Fault> {
         counts::accounts_and_groups(&*self.rows)
     }
@@ -453,7 +464,8 @@ impl ReadView {
         revocation::all(&*self.rows)
     }
 
-    /// Revision of the last change of the configuration of single sign-on; `None` if it was never set up.
+    /// Revision of the last change of the configuration of single sign-on; `None` if it was never
+    /// set up.
     pub fn sso_version(&self) -> Result<Option<Revision>, Fault> {
         sso::version(&*self.rows)
     }
@@ -473,7 +485,8 @@ impl ReadView {
         single_values::level(&*self.rows)
     }
 
-    /// The value of a setting that applies now. Below the setting's feature level, that need not be its default.
+    /// The value of a setting that applies now. Below the setting's feature level, that need not be
+    /// its default.
     pub fn setting_in_effect(&self, setting: DirectorySetting) -> Result<u64, Fault> {
         Ok(setting.value_at(self.level()?, self.stored_setting(setting)?))
     }
@@ -483,9 +496,10 @@ impl ReadView {
         self.rows.number(SERVER_ID_MAX)
     }
 
-    /// SHA-256 of all replicated rows: objects, indexes, password hashes, memberships, deleted objects, reservations,
-    /// outcomes, changes, settings, revoked certificates, tokens, schema, clock, next POSIX number and feature level.
-    /// Two servers have the same digest at the same revision. Reads the whole state.
+    /// SHA-256 of all replicated rows: objects, indexes, password hashes, memberships, deleted
+    /// objects, reservations, outcomes, changes, settings, revoked certificates, tokens, schema,
+    /// clock, next POSIX number and feature level. Two servers have the same digest at the same
+    /// revision. Reads the whole state.
     pub fn digest(&self) -> Result<[u8; 32], Fault> {
         self.rows.digest()
     }

@@ -28,8 +28,8 @@ pub(crate) const CHANGES_BYTES: &str = "changes_bytes";
 /// The smallest POSIX user or group number that the directory may assign next; 0 before the first
 /// assignment.
 pub(crate) const NEXT_NUMBER: &str = "next_number";
-/// Time up to which outcomes of commands may have been deleted, in Unix ms. Applies to request ids that are UUIDs of
-/// version 7.
+/// Time up to which outcomes of commands may have been deleted, in Unix ms. Applies to request ids
+/// that are UUIDs of version 7.
 pub(crate) const TIMED_REQUESTS_FLOOR: &str = "timed_requests_floor";
 /// Revision at which an admin last replaced the keys of single sign-on.
 pub(crate) const LOGIN_EPOCH: &str = "login_epoch";
@@ -92,7 +92,8 @@ pub(crate) const TABLE: StateTable = StateTable {
     check_whole,
 };
 
-/// The feature level of the directory. A state without a cluster membership, as in tests, has the highest level.
+/// The feature level of the directory. A state without a cluster membership, as in tests, has the
+/// highest level.
 pub(crate) fn level(rows: &impl StateTableReader) -> Result<FeatureLevel, Fault> {
     Ok(match rows.number(LEVEL)? {
         0 => FeatureLevel::default(),
@@ -139,7 +140,8 @@ pub(crate) fn setting(
     Ok(stored.checked_sub(1))
 }
 
-/// The length of read leases; `None` if the directory has never had any. A reset leaves the row of a setting.
+/// The length of read leases; `None` if the directory has never had any. A reset leaves the row of
+/// a setting.
 pub(crate) fn read_lease(rows: &impl StateTableReader) -> Result<Option<Duration>, Fault> {
     let lease = DirectorySetting::ReadLease;
     if rows.value(lease.stored_name(), |_| Ok(()))?.is_none() {

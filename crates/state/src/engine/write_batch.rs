@@ -65,12 +65,13 @@ pub struct StateWriteBatch<'b, 't> {
     added_groups: i64,
     /// The oldest request ids that have a stored outcome, read ahead as a cache.
     oldest: VecDeque<RequestId>,
-    /// Number of outcomes that the next prefetch reads. The first one is small, because many batches have one command.
+    /// Number of outcomes that the next prefetch reads. The first one is small, because many
+    /// batches have one command.
     outcomes_ahead: usize,
     outcome_count: u64,
     recorded: HistoryExtent,
-    /// The tombstone or reserved value that expires first, as a cache: `None` if it has to be read, `Some(None)` if
-    /// there is none.
+    /// The tombstone or reserved value that expires first, as a cache: `None` if it has to be read,
+    /// `Some(None)` if there is none.
     first_due: Option<Option<Expiry>>,
     rules: LazyRules,
     rule_cache: RuleCache,
@@ -88,14 +89,15 @@ struct HistoryExtent {
     /// True if the write batch has changed the total size of the history, or the revision up to
     /// which the history was deleted.
     changed: bool,
-    /// True if the write batch has deleted the record of a change because the record was too old or the history too
-    /// large.
+    /// True if the write batch has deleted the record of a change because the record was too old or
+    /// the history too large.
     has_deleted: bool,
     /// The oldest records of changes, read ahead as a cache.
     oldest: VecDeque<HistoryRecordSummary>,
 }
 
-/// Maximum number of rows that a write batch prefetches from the oldest outcomes, and from the oldest history records.
+/// Maximum number of rows that a write batch prefetches from the oldest outcomes, and from the
+/// oldest history records.
 const OLDEST_AHEAD: usize = 64;
 /// Number of cached request ids below which a write batch reads ahead again.
 const OUTCOMES_AHEAD_MIN: usize = 8;
@@ -177,7 +179,8 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         Ok(self.command_with_impact(at, command)?.0)
     }
 
-    /// Like [`command`](Self::command). In a directory that has never had read leases, each command counts as a change.
+    /// Like [`command`](Self::command). In a directory that has never had read leases, each command
+    /// counts as a change.
     pub fn command_with_impact(
         &mut self,
         at: RaftLogPosition,
@@ -252,8 +255,8 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         single_values::add_restore(self.batch, restore)
     }
 
-    /// Records that the change history of all objects begins after this revision, and that earlier changes are not
-    /// stored.
+    /// Records that the change history of all objects begins after this revision, and that earlier
+    /// changes are not stored.
     pub fn begin_history(&mut self, after: Revision) {
         self.recorded.floor = after;
         self.recorded.changed = true;
@@ -265,8 +268,8 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         self.batch.record_applied(at);
     }
 
-    /// Stores the effect of one event, such as a created object. [`command`](Self::command) calls this for all events
-    /// of a command.
+    /// Stores the effect of one event, such as a created object. [`command`](Self::command) calls
+    /// this for all events of a command.
     pub fn record(&mut self, event: &StateChangeEvent) -> Result<(), Fault> {
         self.rules.follow(event);
         self.touched.extend(touched::subject(event));
@@ -504,8 +507,9 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             self.first_due = Some(expirations::first(self.batch, 1)?.pop());
         }
         if self.recorded.oldest.is_empty() {
-            // Reading the oldest record of the change history is enough to see whether it must be deleted. After the
-            // first deletion, more deletions are likely, so more records are read ahead.
+            // Reading the oldest record of the change history is enough to see whether it must be
+            // deleted. After the first deletion, more deletions are likely, so more records are
+            // read ahead.
             let ahead = if self.recorded.has_deleted {
                 OLDEST_AHEAD
             } else {

@@ -19,8 +19,8 @@ const GROUP: ObjectId = ObjectId::from_bytes([4; 16]);
 const CLIENT_KEY: &str = "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAEf83OJ3D2xF1Bg8vub9tLe1gHMzV7\
     6e8Tus9uPHvRVEXH8UTNG72bfocs3+257rn0s2ldbqkLJK2KRiMohYjlrQ==";
 
-/// Returns commands for an empty directory, from revision 1 on: an app gets a user's grant for an API, and uses client
-/// assertions.
+/// Returns commands for an empty directory, from revision 1 on: an app gets a user's grant for an
+/// API, and uses client assertions.
 pub(super) fn commands() -> Vec<Command> {
     let user = [("login_name", "ana"), ("real_name", "Ana")];
     let api = [

@@ -1,5 +1,5 @@
-//! Commands of second factors, as an initial input for the fuzz target `log_entries`. The fuzzer would hardly find them
-//! alone, because each needs ids from an earlier one.
+//! Commands of second factors, as an initial input for the fuzz target `log_entries`. The fuzzer
+//! would hardly find them alone, because each needs ids from an earlier one.
 
 use quorid_directory::{
     AttributeEdit, Command, FactorCredential, FirstPasskey, FullName, NewSecondFactor,
@@ -18,8 +18,9 @@ const TOTP: u8 = 2;
 const PASSKEY: u8 = 3;
 const RECOVERY_CODE: u8 = 4;
 
-/// Returns commands that an empty directory accepts from revision 1 on: a user adds a second factor of each kind,
-/// enters a wrong code, logs in with each factor, and removes one. Then an admin resets the others.
+/// Returns commands that an empty directory accepts from revision 1 on: a user adds a second factor
+/// of each kind, enters a wrong code, logs in with each factor, and removes one. Then an admin
+/// resets the others.
 pub(super) fn commands() -> Vec<Command> {
     let account = || ObjectSelector::AccountId(USER);
     let hash = StoredHash::parse("$argon2id$v=19$m=8,t=1,p=1$c2FsdA$aGFzaA");

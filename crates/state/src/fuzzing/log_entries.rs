@@ -1,5 +1,5 @@
-//! Fuzz target for the encoding of stored records: log entries, commands, objects, outcomes and changes. The first byte
-//! of the input selects the kind of record.
+//! Fuzz target for the encoding of stored records: log entries, commands, objects, outcomes and
+//! changes. The first byte of the input selects the kind of record.
 
 use std::{fmt::Debug, sync::Arc};
 
@@ -93,14 +93,15 @@ fn commands(mut bytes: &[u8]) {
     );
 }
 
-/// Whether an encoded command states a feature level that this version supports. The store refuses others by that level,
-/// which the model does not see.
+/// Whether an encoded command states a feature level that this version supports. The store refuses
+/// others by that level, which the model does not see.
 fn is_supported(command: &[u8]) -> bool {
     PartlyDecodedLogCommand::read(command)
         .is_ok_and(|command| command.level() <= FeatureLevel::SUPPORTED)
 }
 
-/// Initial inputs for the fuzzer: log entries, and the commands, objects, outcomes and changes that they contain.
+/// Initial inputs for the fuzzer: log entries, and the commands, objects, outcomes and changes that
+/// they contain.
 pub fn seeds() -> Vec<Vec<u8>> {
     let name = |text: &str| Username::parse(text).expect("a login name");
     let full_name = || FullName::parse("Some One").expect("a real name");
@@ -176,7 +177,8 @@ pub fn seeds() -> Vec<Vec<u8>> {
         .collect()
 }
 
-/// Returns fuzz inputs with a sequence of commands, and with the objects, outcomes and changes that it produces.
+/// Returns fuzz inputs with a sequence of commands, and with the objects, outcomes and changes that
+/// it produces.
 fn seeds_of(commands: &[Command]) -> Vec<Vec<u8>> {
     let mut memory = MemoryState::new();
     let replies: Vec<CommandReply> = (1..)

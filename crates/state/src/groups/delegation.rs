@@ -18,8 +18,8 @@ use crate::{
     table,
 };
 
-/// Requests. Key: ids of the user and of the group (16 bytes each). An open request has a second row, with the group
-/// first. Value: `MembershipRequest`.
+/// Requests. Key: ids of the user and of the group (16 bytes each). An open request has a second
+/// row, with the group first. Value: `MembershipRequest`.
 pub(crate) const REQUESTS: StateTable = table(42, "membership_requests", |_, key, value| {
     let request = decode(value)?;
     let is_open = request.state == RequestState::Open;

@@ -1,5 +1,5 @@
-//! Texts and parents of the groups that readers of one view have met. Lists of users, logins and tokens need the same
-//! groups again and again.
+//! Texts and parents of the groups that readers of one view have met. Lists of users, logins and
+//! tokens need the same groups again and again.
 
 use std::collections::HashMap;
 
@@ -66,7 +66,8 @@ impl ReadView {
         known.fill(member, size_of_val(&*parents), |group| {
             group.parents = Some(parents.clone());
         });
-        // Only ids that turn out to be groups get an entry, so that a list of users does not fill the cache.
+        // Only ids that turn out to be groups get an entry, so that a list of users does not fill
+        // the cache.
         for parent in &parents {
             if known.bytes < BYTES_MAX {
                 known.by_id.entry(*parent).or_insert_with(|| {

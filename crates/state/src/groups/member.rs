@@ -1,11 +1,12 @@
-//! Memberships of groups. Each membership has two rows, so that it can be found both from the group and from the
-//! member.
+//! Memberships of groups. Each membership has two rows, so that it can be found both from the group
+//! and from the member.
 //!
-//! **Invariant:** a large group that was deleted keeps its membership rows. `groups_of` leaves it out, and every reader
-//! of a group's members checks first that the group exists.
+//! **Invariant:** a large group that was deleted keeps its membership rows. `groups_of` leaves it
+//! out, and every reader of a group's members checks first that the group exists.
 //!
-//! **Invariant:** the staged members of a committed change override the membership rows of their group. Readers get
-//! memberships only from `groups_of` and `list`, and the rules from `CurrentGroupMembers`.
+//! **Invariant:** the staged members of a committed change override the membership rows of their
+//! group. Readers get memberships only from `groups_of` and `list`, and the rules from
+//! `CurrentGroupMembers`.
 
 use std::collections::BTreeMap;
 
@@ -29,14 +30,16 @@ const MERGED_ROWS_MIN: usize = 256;
 /// Result of one step through the direct members of a group.
 #[derive(Debug)]
 pub struct GroupMembersStep {
-    /// Memberships in the order of kind and id. The list may be short or empty although more follow.
+    /// Memberships in the order of kind and id. The list may be short or empty although more
+    /// follow.
     pub members: Vec<GroupMembership>,
-    /// Position after which the next step begins, which need not be a member; `None` if no members follow.
+    /// Position after which the next step begins, which need not be a member; `None` if no members
+    /// follow.
     pub next: Option<GroupMembership>,
 }
 
-/// Memberships by group. Key: group id (16 bytes), kind of the member (1 byte, see `ObjectKind::byte`)
-/// and id of the member (16 bytes). Value: empty.
+/// Memberships by group. Key: group id (16 bytes), kind of the member (1 byte, see
+/// `ObjectKind::byte`) and id of the member (16 bytes). Value: empty.
 pub(crate) const TABLE: StateTable = table(7, "members", check_row);
 
 /// Memberships by member. Key: id of the member (16 bytes) and group id (16 bytes). Value: empty.
@@ -46,15 +49,16 @@ pub(crate) const GROUPS_OF: StateTable = StateTable {
     ..table(8, "groups_of", check_group_of)
 };
 
-/// Deleted groups whose memberships are suspended: they stay in the other two tables, and have no effect. Key: group id
-/// (16 bytes). Value: empty.
+/// Deleted groups whose memberships are suspended: they stay in the other two tables, and have no
+/// effect. Key: group id (16 bytes). Value: empty.
 pub(crate) const SUSPENDED: StateTable = StateTable {
     check_whole: check_groups,
     ..table(21, "suspended", check_suspended)
 };
 
-/// Checks that the member of a membership exists, and that its group is no account. A snapshot loads the objects first.
-/// `check_groups` checks the memberships of accounts whose group is missing.
+/// Checks that the member of a membership exists, and that its group is no account. A snapshot
+/// loads the objects first. `check_groups` checks the memberships of accounts whose group is
+/// missing.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let membership = membership(key)?;
     let kind_of =
@@ -91,8 +95,8 @@ fn check_group_of(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
     Ok(())
 }
 
-/// Checks that every row of `members` has a matching row in `groups_of`. `check_group_of` has checked that every row of
-/// `groups_of` has one in `members`.
+/// Checks that every row of `members` has a matching row in `groups_of`. `check_group_of` has
+/// checked that every row of `groups_of` has one in `members`.
 fn check_sides(view: &StateReadView) -> Result<(), Fault> {
     let (of_groups, of_members) = (view.count(&TABLE)?, view.count(&GROUPS_OF)?);
     if of_groups != of_members {
@@ -126,7 +130,8 @@ fn check_groups(view: &StateReadView) -> Result<(), Fault> {
     })
 }
 
-/// Ids of the deleted groups whose memberships are suspended, in ascending order. Usually there are none.
+/// Ids of the deleted groups whose memberships are suspended, in ascending order. Usually there are
+/// none.
 pub(crate) fn suspended_groups(rows: &impl StateTableReader) -> Result<Vec<ObjectId>, Fault> {
     first_rows(rows, &SUSPENDED, None, usize::MAX, |key, _| object_id(key))
 }
@@ -155,8 +160,8 @@ pub(crate) fn remove(
     batch.remove(&GROUPS_OF, &group_of_key(membership))
 }
 
-/// Groups that have the object as a direct member, in the order of group ids. Suspended memberships do not
-/// count, and the staged members of committed changes do.
+/// Groups that have the object as a direct member, in the order of group ids. Suspended memberships
+/// do not count, and the staged members of committed changes do.
 pub(crate) fn groups_of(
     rows: &impl StateTableReader,
     member: &ObjectId,
@@ -181,8 +186,8 @@ pub(crate) fn groups_of(
     Ok(groups)
 }
 
-/// Stored direct members of a group that are of one kind, either accounts or groups. They are in the order
-/// of their ids, and at most `limit`.
+/// Stored direct members of a group that are of one kind, either accounts or groups. They are in
+/// the order of their ids, and at most `limit`.
 pub(crate) fn of_kind(
     rows: &impl StateTableReader,
     group: &ObjectId,
@@ -200,8 +205,8 @@ pub(crate) fn of_kind(
     Ok(members)
 }
 
-/// Reads at most `limit` direct members of a group that follow `after`. The limit must not be 0. Of each table, it
-/// reads about `limit` rows, or [`MERGED_ROWS_MIN`] if that is more.
+/// Reads at most `limit` direct members of a group that follow `after`. The limit must not be 0. Of
+/// each table, it reads about `limit` rows, or [`MERGED_ROWS_MIN`] if that is more.
 pub(crate) fn step(
     rows: &impl StateTableReader,
     group: &ObjectId,

@@ -6,7 +6,8 @@ use parking_lot::Mutex;
 use quorid_directory::RuleSet;
 use quorid_storage::StateRowHashSum;
 
-/// The rules of one state. The sum over its rows names that state, so neither a failed batch nor a snapshot can make them wrong.
+/// The rules of one state. The sum over its rows names that state, so neither a failed batch nor a
+/// snapshot can make them wrong.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RuleCache(Arc<Mutex<Option<(StateRowHashSum, RuleSet)>>>);
 

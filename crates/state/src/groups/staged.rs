@@ -1,4 +1,5 @@
-//! Staged changes of groups, and their members. `member.rs` combines them with the stored memberships.
+//! Staged changes of groups, and their members. `member.rs` combines them with the stored
+//! memberships.
 
 use prost::Message as _;
 use quorid_directory::{
@@ -19,11 +20,13 @@ use crate::{
 /// Staged changes. Key: id of the change (8 bytes, big-endian). Value: `StagedChange`.
 pub(crate) const TABLE: StateTable = table(24, "staged_changes", check_row);
 
-/// Members of staged changes. Key: id of the change (8 bytes, big-endian), kind of the account (1 byte, see
-/// `ObjectKind::byte`) and its id (16 bytes). Value: 1 if the account is added, 0 if it is removed (1 byte).
+/// Members of staged changes. Key: id of the change (8 bytes, big-endian), kind of the account (1
+/// byte, see `ObjectKind::byte`) and its id (16 bytes). Value: 1 if the account is added, 0 if it
+/// is removed (1 byte).
 pub(crate) const MEMBERS: StateTable = table(25, "staged_members", check_member);
 
-/// Checks that a committed change has a group that exists, and that no earlier row is committed for the same group.
+/// Checks that a committed change has a group that exists, and that no earlier row is committed for
+/// the same group.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let change = decode(value)?;
     if key != change_key(change.id) {
@@ -43,7 +46,8 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     }
 }
 
-/// Checks that a staged member is an existing account, and that its change exists. A snapshot loads both first.
+/// Checks that a staged member is an existing account, and that its change exists. A snapshot loads
+/// both first.
 fn check_member(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let GroupMemberChange { kind, member, .. } = decode_member(key, value)?;
     let (change, _) = key.split_at_checked(size_of::<u64>()).unwrap_or_default();
@@ -80,7 +84,8 @@ pub(crate) fn member(
     rows.get(&MEMBERS, &key, |value| decode_member(&key, value))
 }
 
-/// At most `limit` members of a staged change, in the order of kind and id. Begins after the member `after`.
+/// At most `limit` members of a staged change, in the order of kind and id. Begins after the member
+/// `after`.
 pub(crate) fn members(
     rows: &impl StateTableReader,
     change: StagedChangeId,

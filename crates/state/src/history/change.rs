@@ -31,10 +31,10 @@ pub(crate) const TABLE: StateTable = StateTable {
     ..table(13, "changes", check_row)
 };
 
-/// Index of mentions: for each object, the changes of other objects that concern it, and its own deletion. Key: object
-/// id (16 bytes) and `u64::MAX` minus the revision of the change (8 bytes, big-endian), so that the newest change is
-/// first. Value: empty. The other changes of an object are found by its version, which is the revision of the latest
-/// one.
+/// Index of mentions: for each object, the changes of other objects that concern it, and its own
+/// deletion. Key: object id (16 bytes) and `u64::MAX` minus the revision of the change (8 bytes,
+/// big-endian), so that the newest change is first. Value: empty. The other changes of an object
+/// are found by its version, which is the revision of the latest one.
 pub(crate) const MENTIONS: StateTable = StateTable {
     check_whole: check_mentions,
     is_scattered: true,
@@ -47,8 +47,8 @@ fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fa
     Ok(())
 }
 
-/// Checks a row of the index `mentions`, which lists the changes that concern an object: the change exists and concerns
-/// this object. A snapshot loads the changes first.
+/// Checks a row of the index `mentions`, which lists the changes that concern an object: the change
+/// exists and concerns this object. A snapshot loads the changes first.
 fn check_mention(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let (id, revision) = mention_of(key)?;
     let record = find(batch, revision)?;
@@ -148,7 +148,8 @@ pub(crate) fn last_until(
     Ok((last > 0).then_some(Revision(last)))
 }
 
-/// The revision of the last change in `own`, if `other` has a history of that revision without this change.
+/// The revision of the last change in `own`, if `other` has a history of that revision without this
+/// change.
 pub(crate) fn last_missing_in(
     own: &StateReadView,
     other: &StateReadView,

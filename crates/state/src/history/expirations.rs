@@ -19,9 +19,9 @@ use crate::{
 /// (8 bytes, big-endian, Unix ms).
 pub(crate) const RESERVED: StateTable = table(11, "reserved", check_reserved);
 
-/// Index of tombstones (deleted objects) and reserved values by expiry time. Key: time (8 bytes, big-endian, Unix ms),
-/// then 1 and the id of a deleted object, or 2 and a key of the table `reserved`. Value: empty. The first row expires
-/// first.
+/// Index of tombstones (deleted objects) and reserved values by expiry time. Key: time (8 bytes,
+/// big-endian, Unix ms), then 1 and the id of a deleted object, or 2 and a key of the table
+/// `reserved`. Value: empty. The first row expires first.
 pub(crate) const TABLE: StateTable = StateTable {
     check_whole,
     ..table(12, "due", check_row)
@@ -98,8 +98,8 @@ pub(crate) fn reserved_of(
     })
 }
 
-/// Calls `row` for each reserved value after the key `after`, with the time at which the reservation ends, until `row`
-/// returns false.
+/// Calls `row` for each reserved value after the key `after`, with the time at which the
+/// reservation ends, until `row` returns false.
 pub(crate) fn scan_reserved(
     rows: &impl StateTableReader,
     after: Option<&UsernameReservation>,

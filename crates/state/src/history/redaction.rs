@@ -1,4 +1,5 @@
-//! Purged objects whose history records are not all rewritten yet. Readers get these records in redacted form.
+//! Purged objects whose history records are not all rewritten yet. Readers get these records in
+//! redacted form.
 
 use quorid_directory::{HistoryRecord, ObjectId, Revision};
 use quorid_storage::{Fault, StateTable, StateTableReader, TableWriteBatch};
@@ -11,8 +12,8 @@ use crate::{
     table,
 };
 
-/// Deferred redactions. Key: object id (16 bytes). Value: revision at which the redaction continues (8 bytes,
-/// big-endian).
+/// Deferred redactions. Key: object id (16 bytes). Value: revision at which the redaction continues
+/// (8 bytes, big-endian).
 pub(crate) const TABLE: StateTable = table(22, "redactions", check_row);
 
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {

@@ -1,5 +1,5 @@
-//! Tables of tombstones, which keep deleted accounts and groups until they expire, and of the memberships that ended
-//! with the deletion.
+//! Tables of tombstones, which keep deleted accounts and groups until they expire, and of the
+//! memberships that ended with the deletion.
 
 use prost::Message as _;
 use quorid_directory::{GroupMembership, ObjectId, Schema, Tombstone};
@@ -25,8 +25,9 @@ pub(crate) const TABLE: StateTable = StateTable {
     ..table(9, "tombstones", check_row)
 };
 
-/// Group memberships that ended because an object was deleted. Key: id of the deleted object (16 bytes) and the key of
-/// a membership in the table `members`, in which the object was the member or the group. Value: empty.
+/// Group memberships that ended because an object was deleted. Key: id of the deleted object (16
+/// bytes) and the key of a membership in the table `members`, in which the object was the member or
+/// the group. Value: empty.
 pub(crate) const FORMER: StateTable = table(10, "former", check_former);
 
 /// Checks a tombstone: no existing object has its id, and the index of unique values still maps the
@@ -59,7 +60,8 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     Ok(())
 }
 
-/// Checks that a stored former membership belongs to a deleted object. A snapshot loads the tombstones first.
+/// Checks that a stored former membership belongs to a deleted object. A snapshot loads the
+/// tombstones first.
 fn check_former(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let (gone, membership) = former_of(key)?;
     let is_of_it = [membership.group, membership.member].contains(&gone);

@@ -1,6 +1,7 @@
 //! The numbers of accounts and of groups, which share a table.
 //!
-//! The number of groups is stored from feature level 14. Below it, an earlier version may have changed the state.
+//! The number of groups is stored from feature level 14. Below it, an earlier version may have
+//! changed the state.
 
 use quorid_directory::{FeatureLevel, GROUP_NAME};
 use quorid_storage::{Fault, StateReadView, StateTableReader, TableWriteBatch};
@@ -8,7 +9,8 @@ use quorid_storage::{Fault, StateReadView, StateTableReader, TableWriteBatch};
 use super::{object, unique};
 use crate::{engine::single_values, field::inconsistent};
 
-/// Name of the single value: the number of groups plus 1, or 0 if it is not stored. The digest covers the groups themselves.
+/// Name of the single value: the number of groups plus 1, or 0 if it is not stored. The digest
+/// covers the groups themselves.
 const GROUPS: &str = "groups";
 
 pub(crate) fn accounts_and_groups(rows: &impl StateTableReader) -> Result<(u64, u64), Fault> {
@@ -16,7 +18,8 @@ pub(crate) fn accounts_and_groups(rows: &impl StateTableReader) -> Result<(u64, 
     Ok((rows.count(&object::TABLE)?.saturating_sub(groups), groups))
 }
 
-/// Stores the number of groups after a batch that has added so many, or has raised the feature level.
+/// Stores the number of groups after a batch that has added so many, or has raised the feature
+/// level.
 pub(crate) fn update(batch: &mut TableWriteBatch<'_>, added: i64) -> Result<(), Fault> {
     let groups = match stored(batch)? {
         Some(before) => before.saturating_add_signed(added),

@@ -42,8 +42,8 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     Ok(())
 }
 
-/// Checks that every indexed attribute value of every object has a row in the index. `check_row` has checked that every
-/// row belongs to a value.
+/// Checks that every indexed attribute value of every object has a row in the index. `check_row`
+/// has checked that every row belongs to a value.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let schema = schema::read(view)?;
     let mut expected = 0;
@@ -59,8 +59,8 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Replaces the rows of an object in the index of attribute values. `after` is the changed object, or `None` if the
-/// object is removed.
+/// Replaces the rows of an object in the index of attribute values. `after` is the changed object,
+/// or `None` if the object is removed.
 pub(crate) fn keep(
     batch: &mut TableWriteBatch<'_>,
     schema: &Schema,
@@ -92,8 +92,8 @@ pub(crate) fn all(rows: &impl StateTableReader, key: &SearchKey) -> Result<Vec<O
     })
 }
 
-/// All objects that have a value of this attribute, in the order of their ids. `None` if the attribute has more than
-/// `rows_max` values.
+/// All objects that have a value of this attribute, in the order of their ids. `None` if the
+/// attribute has more than `rows_max` values.
 pub(crate) fn all_with(
     rows: &impl StateTableReader,
     attribute: AttributeNumber,
@@ -119,8 +119,8 @@ pub(crate) fn all_with(
     Ok((!has_more).then_some(ids))
 }
 
-/// The objects that have a value whose key begins with `begins`, at most `limit`. Those with shorter values are first,
-/// and an object occurs once for each such value.
+/// The objects that have a value whose key begins with `begins`, at most `limit`. Those with
+/// shorter values are first, and an object occurs once for each such value.
 pub(crate) fn holders_with_prefix(
     rows: &impl StateTableReader,
     begins: &SearchKey,
@@ -128,7 +128,8 @@ pub(crate) fn holders_with_prefix(
 ) -> Result<Vec<ObjectId>, Fault> {
     let attribute = begins.attribute.0.to_be_bytes();
     let mut holders = Vec::new();
-    // The rows are sorted by the length of the value first, so each length that occurs has a range of its own.
+    // The rows are sorted by the length of the value first, so each length that occurs has a range
+    // of its own.
     let mut next_length = u16::try_from(begins.key.len()).ok();
     while let Some(length) = next_length.take() {
         let range = [&attribute[..], &length.to_be_bytes(), &begins.key].concat();

@@ -66,7 +66,8 @@ pub(crate) fn after(
     })
 }
 
-/// The ids of all accounts, in ascending order. It decodes no object: the index of group names tells the others apart.
+/// The ids of all accounts, in ascending order. It decodes no object: the index of group names
+/// tells the others apart.
 pub(crate) fn account_ids(rows: &impl StateTableReader) -> Result<Vec<ObjectId>, Fault> {
     let mut groups = BTreeSet::new();
     unique::scan(rows, GROUP_NAME, None, |id| {
@@ -86,8 +87,9 @@ pub(crate) fn is_there(rows: &impl StateTableReader, id: &ObjectId) -> Result<bo
     Ok(found.is_some())
 }
 
-/// The texts of some attributes of an object; `None` if there is no such object. Decodes only the attributes, because the
-/// groups of an account are read in this way, and an account may be in a thousand groups.
+/// The texts of some attributes of an object; `None` if there is no such object. Decodes only the
+/// attributes, because the groups of an account are read in this way, and an account may be in a
+/// thousand groups.
 pub(crate) fn texts_of<const N: usize>(
     rows: &impl StateTableReader,
     id: &ObjectId,
@@ -126,7 +128,8 @@ pub(crate) fn text_of(
         .transpose()
 }
 
-/// Stores an account or group, and updates its rows in the index of attribute values. Returns whether it is new.
+/// Stores an account or group, and updates its rows in the index of attribute values. Returns
+/// whether it is new.
 pub(crate) fn put(
     batch: &mut TableWriteBatch<'_>,
     schema: &Schema,
@@ -168,7 +171,8 @@ pub struct SearchPageLimits {
     pub bytes: usize,
     /// Maximum number of objects that a search may read for one page.
     pub objects_read: usize,
-    /// Maximum size of the objects that a search may read for one page, in bytes. The search reads at least one object.
+    /// Maximum size of the objects that a search may read for one page, in bytes. The search reads
+    /// at least one object.
     pub bytes_read: usize,
 }
 
@@ -182,8 +186,9 @@ impl SearchPageLimits {
     };
 }
 
-/// One page of the objects of `source` for which `fits` returns true, in the order of their ids, after the id `after`.
-/// Also returns the id after which the next page begins, if there may be more objects.
+/// One page of the objects of `source` for which `fits` returns true, in the order of their ids,
+/// after the id `after`. Also returns the id after which the next page begins, if there may be more
+/// objects.
 pub(crate) fn list(
     rows: &impl StateTableReader,
     source: &SearchCandidateSource,
@@ -250,8 +255,8 @@ impl SearchPageBuilder {
         }
     }
 
-    /// Returns true if the page of a search result has reached a limit. Call it only when there is another object to
-    /// read, because then the result has another page.
+    /// Returns true if the page of a search result has reached a limit. Call it only when there is
+    /// another object to read, because then the result has another page.
     fn is_full(&mut self) -> bool {
         self.more = self.looked_at == self.stretch.objects_read
             || self.bytes_looked_at >= self.stretch.bytes_read
@@ -259,8 +264,8 @@ impl SearchPageBuilder {
         self.more
     }
 
-    /// Adds an object to the page of a search result if `fits` returns true for the object. Returns true if the page
-    /// has room for another one.
+    /// Adds an object to the page of a search result if `fits` returns true for the object. Returns
+    /// true if the page has room for another one.
     fn take(
         &mut self,
         object: DirectoryObject,

@@ -16,8 +16,8 @@ use crate::{
     proto, table,
 };
 
-/// Attributes that admins have added to the schema. Key: number of the attribute (4 bytes, big-endian). Value:
-/// `AttributeRow`.
+/// Attributes that admins have added to the schema. Key: number of the attribute (4 bytes,
+/// big-endian). Value: `AttributeRow`.
 pub(crate) const TABLE: StateTable = StateTable {
     check_whole: |view: &StateReadView| read(view).map(drop),
     ..table(2, "schema", check_row)
@@ -50,8 +50,8 @@ pub(crate) fn read(rows: &impl StateTableReader) -> Result<Schema, Fault> {
     }
 }
 
-/// Returns the current schema. Reads it only if the cached schema `known` has another number of attributes than the
-/// directory.
+/// Returns the current schema. Reads it only if the cached schema `known` has another number of
+/// attributes than the directory.
 pub(crate) fn as_of(rows: &impl StateTableReader, known: Schema) -> Result<Schema, Fault> {
     if rows.count(&TABLE)? == known.site_attributes().len() as u64 {
         Ok(known)
@@ -60,8 +60,8 @@ pub(crate) fn as_of(rows: &impl StateTableReader, known: Schema) -> Result<Schem
     }
 }
 
-/// Reads the part of the schema that is needed to check this object: of the attributes that admins have added, only
-/// those that the object has.
+/// Reads the part of the schema that is needed to check this object: of the attributes that admins
+/// have added, only those that the object has.
 pub(crate) fn for_object(
     rows: &impl StateTableReader,
     object: &DirectoryObject,

@@ -1,12 +1,12 @@
 //! Index in memory for searches by parts of names, and for changes since a time or revision.
 //!
-//! It is derived from the objects, and is no part of the format or the digest. The first search that
-//! needs it fills it in place of its scan, so it costs nothing at a start, or where nobody searches.
-//! Writes only note the ids that they change, and the next search reads those objects.
+//! It is derived from the objects, and is no part of the format or the digest. The first search
+//! that needs it fills it in place of its scan, so it costs nothing at a start, or where nobody
+//! searches. Writes only note the ids that they change, and the next search reads those objects.
 //!
-//! **Invariant:** it only proposes candidates, and misses no match at the reader's revision. It follows
-//! the newest reader, so it adds the objects that have changed since that revision. A reader that is too
-//! old for that scans.
+//! **Invariant:** it only proposes candidates, and misses no match at the reader's revision. It
+//! follows the newest reader, so it adds the objects that have changed since that revision. A
+//! reader that is too old for that scans.
 
 mod block;
 mod prefilter;
@@ -188,7 +188,8 @@ impl SearchIndex {
         Ok(is_usable.then(|| read(&content, revision)))
     }
 
-    /// Applies up to `limit` of the pending changes that the view has. Returns false if more are left.
+    /// Applies up to `limit` of the pending changes that the view has. Returns false if more are
+    /// left.
     fn catch_up(&self, view: &ReadView, revision: Revision, limit: usize) -> Result<bool, Fault> {
         let content = self.content.read();
         let due = content

@@ -13,9 +13,9 @@ use crate::engine::read_view::ReadView;
 /// reads all objects, page by page.
 const IDS_MAX: usize = 100_000;
 
-/// Maximum number of values of an attribute for which a search uses the index to find the objects that have the
-/// attribute at all, or a value with a prefix. Reading more of them for each page would take longer than it
-/// saves.
+/// Maximum number of values of an attribute for which a search uses the index to find the objects
+/// that have the attribute at all, or a value with a prefix. Reading more of them for each page
+/// would take longer than it saves.
 const HOLDERS_MAX: usize = 4_096;
 
 /// Number of candidates that are faster to read than the search index is to scan.
@@ -45,10 +45,11 @@ impl ReadView {
     /// Finds a set of objects that contains every match of a search filter, by the indexes. The
     /// filter must be [resolved](SearchFilter::resolved).
     ///
-    /// Uses only the indexes of attributes for which `is_visible` returns true. Whether a page has a successor depends on
-    /// the candidates, so it would reveal hidden values.
+    /// Uses only the indexes of attributes for which `is_visible` returns true. Whether a page has
+    /// a successor depends on the candidates, so it would reveal hidden values.
     ///
-    /// It may rewrite the filter into one that has the same result in this view, and is cheaper to evaluate.
+    /// It may rewrite the filter into one that has the same result in this view, and is cheaper to
+    /// evaluate.
     pub fn plan_search(
         &self,
         filter: &mut SearchFilter,
@@ -63,7 +64,8 @@ impl ReadView {
         Ok(source)
     }
 
-    /// Replaces conditions on membership by the ids of the members, which saves reading each candidate's groups.
+    /// Replaces conditions on membership by the ids of the members, which saves reading each
+    /// candidate's groups.
     fn list_members(&self, filter: &mut SearchFilter, left: &mut usize) -> Result<(), Fault> {
         if let SearchFilter::And(filters) | SearchFilter::Or(filters) = filter {
             return filters
@@ -289,7 +291,8 @@ impl ReadView {
         })
     }
 
-    /// The ids of all objects with a unique attribute, in order. `None` if there are more than `limit`.
+    /// The ids of all objects with a unique attribute, in order. `None` if there are more than
+    /// `limit`.
     fn holders_of_unique(
         &self,
         attribute: AttributeNumber,
@@ -303,8 +306,8 @@ impl ReadView {
         if ids.len() > limit {
             return Ok(None);
         }
-        // The index of unique values also has earlier values and those of deleted objects, so an id may be missing in
-        // the table of objects or occur twice.
+        // The index of unique values also has earlier values and those of deleted objects, so an id
+        // may be missing in the table of objects or occur twice.
         ids.sort_unstable();
         ids.dedup();
         Ok(Some(ids))
@@ -335,7 +338,8 @@ fn required_lookup<'f>(
     is_lookup.then_some(filter)
 }
 
-/// The search reads these ids. With `None` there were too many, so the search reads all objects and collects no more ids.
+/// The search reads these ids. With `None` there were too many, so the search reads all objects and
+/// collects no more ids.
 fn candidates_of(ids: Option<Vec<ObjectId>>, left: &mut usize) -> SearchCandidateSource {
     match ids {
         Some(ids) => SearchCandidateSource::Ids(charge_budget(ids, left)),

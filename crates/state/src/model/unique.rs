@@ -1,9 +1,10 @@
 //! Index of objects by their unique values, such as usernames.
 //!
-//! **Invariant:** one index maps each unique value to its object. A deleted object keeps its rows there while it can be
-//! restored, and so does the last owner of a reserved username. So a row may lead to an object that does not have the
-//! value, and readers check. See docs/decisions/objects.md. The index has each value as it is spelled. The exact
-//! spelling decides, and `spelling.rs` in `directory` finds the others.
+//! **Invariant:** one index maps each unique value to its object. A deleted object keeps its rows
+//! there while it can be restored, and so does the last owner of a reserved username. So a row may
+//! lead to an object that does not have the value, and readers check. See
+//! docs/decisions/objects.md. The index has each value as it is spelled. The exact spelling
+//! decides, and `spelling.rs` in `directory` finds the others.
 
 use quorid_directory::{
     AttributeNumber, AttributeValue, LOGIN_NAME, ObjectId, Schema, UniqueValueKey,
@@ -19,8 +20,8 @@ use crate::{
     table,
 };
 
-/// Unique attribute values, such as usernames. Key: number of the attribute (4 bytes, big-endian) and the value's
-/// key. Value: id of the object that has the value.
+/// Unique attribute values, such as usernames. Key: number of the attribute (4 bytes, big-endian)
+/// and the value's key. Value: id of the object that has the value.
 pub(crate) const TABLE: StateTable = StateTable {
     shape: TableKeyValueTypes::BytesToId,
     check_whole,
@@ -28,8 +29,9 @@ pub(crate) const TABLE: StateTable = StateTable {
     ..table(4, "unique", check_row)
 };
 
-/// Checks a row of the index of unique values: the object has this value. A snapshot loads the objects first. Rows of
-/// deleted objects, reserved names and earlier POSIX numbers are also valid; `check_whole` counts them.
+/// Checks a row of the index of unique values: the object has this value. A snapshot loads the
+/// objects first. Rows of deleted objects, reserved names and earlier POSIX numbers are also valid;
+/// `check_whole` counts them.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let id = object_id(value)?;
     let is_kept =
@@ -115,7 +117,8 @@ pub(crate) fn scan(
     })
 }
 
-/// The objects that have a unique value whose key begins with `begins`, in the order of the keys, at most `limit`.
+/// The objects that have a unique value whose key begins with `begins`, in the order of the keys,
+/// at most `limit`.
 pub(crate) fn holders_with_prefix(
     rows: &impl StateTableReader,
     begins: &UniqueValueKey,
@@ -133,7 +136,8 @@ pub(crate) fn holders_with_prefix(
     Ok(holders)
 }
 
-/// Up to `limit` keys of an attribute's unique values that follow `after`, in their order, each with its holder.
+/// Up to `limit` keys of an attribute's unique values that follow `after`, in their order, each
+/// with its holder.
 pub(crate) fn following(
     rows: &impl StateTableReader,
     after: &UniqueValueKey,

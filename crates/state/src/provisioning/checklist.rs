@@ -48,7 +48,8 @@ pub(crate) fn set(
 type Departures = Vec<(Time, ObjectId)>;
 
 impl ReadView {
-    /// Reads up to `limit` checklists after the user `after`. Returns the users among them who have left, and the last user if more may follow.
+    /// Reads up to `limit` checklists after the user `after`. Returns the users among them who have
+    /// left, and the last user if more may follow.
     pub fn departures(
         &self,
         after: Option<ObjectId>,

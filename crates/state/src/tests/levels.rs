@@ -63,7 +63,8 @@ fn a_command_above_the_feature_level_is_refused_and_changes_nothing() {
         })
         .expect("written");
     let before = store.read().expect("a view");
-    // A command that has the directory's current time, and an operation that this version does not know.
+    // A command that has the directory's current time, and an operation that this version does not
+    // know.
     let mut newer = proto::Command {
         time_ms: NOW_MS + 1,
         level: NEWER.0,

@@ -21,7 +21,8 @@ use super::{
 };
 use crate::{DirectoryStore, ReadView, SearchCandidateSource, SearchPageLimits, encode_command};
 
-/// Includes letters whose lower case is longer, depends on the position, or has a compatibility form.
+/// Includes letters whose lower case is longer, depends on the position, or has a compatibility
+/// form.
 const SYLLABLES: [&str; 22] = [
     "an", "Na", "li", "ma", "İ", "i", "ß", "Σ", "ος", "ª", "ﬁ", "Ü", "Ян", "王", "o", "x", "ss",
     "fi", "  ", "\u{a0}", "-", "'",

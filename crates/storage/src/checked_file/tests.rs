@@ -68,7 +68,8 @@ impl RandomAccessStateFile for InMemoryTestStateFile {
 /// Total size of all copies of the first content block of a file with checksums, in bytes.
 pub(crate) const FIRST_BLOCKS: usize = HEADS as usize * BLOCK;
 
-/// Damages both copies of the newer version of the file's first block. Returns whether an older version exists.
+/// Damages both copies of the newer version of the file's first block. Returns whether an older
+/// version exists.
 pub(crate) fn damage_last_pair(file: &mut [u8]) -> bool {
     let version = |copy: usize, file: &[u8]| {
         let bytes = file[copy * BLOCK..][..BLOCK].try_into();
@@ -117,7 +118,8 @@ fn written_blocks_are_read_back_across_groups_and_after_reopening() {
         expected
     );
     let file = memory.open().expect("opened");
-    // Each byte range covers a part of the first block, a part of other blocks, or the end of a group of blocks.
+    // Each byte range covers a part of the first block, a part of other blocks, or the end of a
+    // group of blocks.
     for (offset, len) in [
         (64, 128),
         (BLOCK + 4000, 200),

@@ -1,6 +1,7 @@
 //! An ordered map of rows whose clones share memory until one of them changes.
 //!
-//! Rows lie side by side in leaves. The persistent maps of libraries allocate each key, so half as many rows would fit.
+//! Rows lie side by side in leaves. The persistent maps of libraries allocate each key, so half as
+//! many rows would fit.
 
 use std::{ops::Range, sync::Arc};
 
@@ -10,7 +11,8 @@ pub(crate) const LEAF_BYTES: usize = 4096;
 const LEAF_ROWS: usize = 80;
 /// Size of the keys and values in a full leaf, in bytes.
 const CONTENT_BYTES: usize = LEAF_BYTES - LEAF_ROWS * size_of::<Slot>();
-/// Maximum size of a row's key and value, in bytes. Each half of a leaf has room for one more such row.
+/// Maximum size of a row's key and value, in bytes. Each half of a leaf has room for one more such
+/// row.
 pub(crate) const ROW_BYTES_MAX: usize = CONTENT_BYTES / 4;
 
 /// Number of a table, and a key in it.
@@ -27,7 +29,8 @@ pub(crate) struct RowMap {
 
 #[derive(Clone)]
 struct Entry {
-    /// The [`prefix`] of the leaf's first key. A search that read each leaf would spend its time on cache misses.
+    /// The [`prefix`] of the leaf's first key. A search that read each leaf would spend its time on
+    /// cache misses.
     prefix: u128,
     leaf: Arc<Leaf>,
 }
@@ -35,7 +38,8 @@ struct Entry {
 struct Leaf {
     /// Sorted by key.
     slots: Vec<Slot>,
-    /// Keys and values in the order of their insertion. Those of removed rows stay until the leaf is full.
+    /// Keys and values in the order of their insertion. Those of removed rows stay until the leaf
+    /// is full.
     content: Vec<u8>,
 }
 
@@ -212,7 +216,8 @@ impl Leaf {
         self.slots.len() == LEAF_ROWS || self.content.len() + bytes > CONTENT_BYTES
     }
 
-    /// Divides the rows between two new leaves. The second one is empty if the first has room for all.
+    /// Divides the rows between two new leaves. The second one is empty if the first has room for
+    /// all.
     fn split(&self) -> [Self; 2] {
         let mut bytes = 0;
         let in_first = self.slots.iter().take(LEAF_ROWS - 1).take_while(|slot| {

@@ -166,7 +166,8 @@ fn a_failed_batch_leaves_the_deferred_rows_as_they_were_and_no_filter() {
     assert_shows(&store.view().unwrap(), &model);
 }
 
-/// Number of changes in each record of the journal after a checkpoint; `None` if there is no journal.
+/// Number of changes in each record of the journal after a checkpoint; `None` if there is no
+/// journal.
 fn records(store: &StateStore) -> Option<Vec<usize>> {
     store.checkpoint().unwrap();
     let reading = store.database().begin_read().unwrap();

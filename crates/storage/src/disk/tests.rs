@@ -99,7 +99,8 @@ fn cluster_secrets_are_private_and_a_damaged_file_is_named() {
 fn an_inaccessible_file_is_reported_with_its_owner() {
     let folder = TempDir::new().expect("a folder");
     let this = geteuid().as_raw();
-    // Only root can change the owner of a file. For other users, the test checks `/`, which belongs to root.
+    // Only root can change the owner of a file. For other users, the test checks `/`, which belongs
+    // to root.
     let (path, owner) = if geteuid().is_root() {
         let file = folder.path().join("log");
         fs::write(&file, "").expect("a file");

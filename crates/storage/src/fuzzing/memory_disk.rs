@@ -7,7 +7,8 @@ use redb::{StorageBackend as _, backends::InMemoryBackend};
 
 use crate::{Disk, DurableRaftLog, LogOptions, RandomAccessStateFile, ServerIdentity};
 
-/// An in-memory disk that stores only the names of its files. The content of a file is lost when it is closed.
+/// An in-memory disk that stores only the names of its files. The content of a file is lost when it
+/// is closed.
 #[derive(Debug, Default)]
 pub struct InMemoryFuzzDisk(Mutex<BTreeSet<String>>);
 

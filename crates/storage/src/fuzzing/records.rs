@@ -1,4 +1,5 @@
-//! Fuzz inputs for the decoder of log records. The first byte of an input selects how it is decoded.
+//! Fuzz inputs for the decoder of log records. The first byte of an input selects how it is
+//! decoded.
 
 use bytes::Bytes;
 
@@ -7,8 +8,8 @@ use crate::{LogPayload, RaftLogPosition, RaftLogSummary, StoredRaftVote, wal::re
 /// Number of ways of decoding that the first byte of a fuzz input can select.
 pub const KINDS: u8 = 4;
 
-/// Decodes an input as a record and checks that encoding the result returns the same bytes. The log must have only one
-/// encoding of each value.
+/// Decodes an input as a record and checks that encoding the result returns the same bytes. The log
+/// must have only one encoding of each value.
 pub fn check(kind: u8, bytes: &[u8]) {
     // A correct checksum lets the fuzzer get past the checksum test.
     let with_checksum = |head: &[u8]| {

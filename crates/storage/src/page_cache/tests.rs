@@ -1,4 +1,5 @@
-//! Tests with the real page cache, on ext4 in an image file. `make disk-test` runs them in a mount namespace.
+//! Tests with the real page cache, on ext4 in an image file. `make disk-test` runs them in a mount
+//! namespace.
 
 use std::{
     fs,
@@ -20,7 +21,8 @@ struct Image(TempDir);
 impl Image {
     fn new() -> Self {
         let image = Self(TempDir::new().expect("a folder"));
-        // The image is on a tmpfs, which can be made too small for it. A journal would make a failed write final.
+        // The image is on a tmpfs, which can be made too small for it. A journal would make a
+        // failed write final.
         image.run(
             "mkdir disk mounted && mount -t tmpfs none disk && truncate -s 16M disk/image &&
              mkfs.ext4 -q -b 4096 -O ^has_journal -E lazy_itable_init=0 disk/image && mount -o loop disk/image mounted",

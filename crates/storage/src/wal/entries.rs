@@ -79,7 +79,8 @@ impl LogEntryIndex {
         Ok(())
     }
 
-    /// Evicts the oldest payloads while the cache is too large, if their records end at the offset `synced` or earlier.
+    /// Evicts the oldest payloads while the cache is too large, if their records end at the offset
+    /// `synced` or earlier.
     pub(super) fn shrink_cache(&mut self, synced: u64) {
         while self.cached_bytes > self.cached_bytes_max && self.oldest_cached().bytes.end <= synced
         {
@@ -123,7 +124,8 @@ impl LogEntryIndex {
         })
     }
 
-    /// The existing entries with these indexes. None may be before [`first_cached`](Self::first_cached).
+    /// The existing entries with these indexes. None may be before
+    /// [`first_cached`](Self::first_cached).
     pub(super) fn cached(
         &self,
         indexes: Range<u64>,

@@ -11,7 +11,8 @@ use std::{
 
 use crate::disk;
 
-/// A file of an open log. The handle stays open, so that a read cannot fail because clients hold all file descriptors.
+/// A file of an open log. The handle stays open, so that a read cannot fail because clients hold
+/// all file descriptors.
 #[derive(Debug)]
 pub(super) struct LogFile {
     /// Offset in the log at which the file begins.

@@ -27,17 +27,19 @@ pub struct RaftLogFilesSummary {
     pub purged: Option<RaftLogPosition>,
     /// Position of the last log entry. If all entries were purged, position of the last purged one.
     pub last: Option<RaftLogPosition>,
-    /// Position of the last log entry that was recorded as committed. Later entries may be committed too.
+    /// Position of the last log entry that was recorded as committed. Later entries may be
+    /// committed too.
     pub committed: Option<RaftLogPosition>,
     /// The last vote of this server in a Raft election.
     pub vote: Option<StoredRaftVote>,
-    /// Number of bytes at the end of the log that a power cut or a crash has left half written. The next start of the
-    /// server removes them.
+    /// Number of bytes at the end of the log that a power cut or a crash has left half written. The
+    /// next start of the server removes them.
     pub torn: u64,
 }
 
-/// Reads all records of the log in `folder` in order, without changing the files. `each` gets the offset of a record's
-/// file in the log, the offsets of the record in the log, and the record. Fails at any damage but a torn end.
+/// Reads all records of the log in `folder` in order, without changing the files. `each` gets the
+/// offset of a record's file in the log, the offsets of the record in the log, and the record.
+/// Fails at any damage but a torn end.
 pub(crate) fn read_each(
     folder: &Path,
     mut each: impl FnMut(u64, Range<u64>, &LogRecord) -> io::Result<()>,
@@ -95,8 +97,9 @@ pub(crate) fn read_each(
     })
 }
 
-/// The number of files up to the last one that begins with a complete record. Only that one and later ones can be torn:
-/// a file gets its first record after the previous file is on disk, although version 0.1.0 creates it earlier.
+/// The number of files up to the last one that begins with a complete record. Only that one and
+/// later ones can be torn: a file gets its first record after the previous file is on disk,
+/// although version 0.1.0 creates it earlier.
 fn begun_files(files: &[(u64, PathBuf)]) -> io::Result<usize> {
     for (n, (start, path)) in files.iter().enumerate().rev() {
         if LogRecord::decode(&LogFileContent::read(*start, path)?.bytes, 0).is_ok() {
@@ -149,8 +152,9 @@ impl LogFileContent {
         }
     }
 
-    /// Calls `each` for the readable records from the offset `at` of the file on, with their offsets in the log. Returns
-    /// the offset at which they end, and the unreadable record after them unless the file ends there.
+    /// Calls `each` for the readable records from the offset `at` of the file on, with their
+    /// offsets in the log. Returns the offset at which they end, and the unreadable record after
+    /// them unless the file ends there.
     pub(super) fn read_records(
         &self,
         mut at: usize,
@@ -168,8 +172,8 @@ impl LogFileContent {
         Ok((at, None))
     }
 
-    /// All log records with a valid checksum after this offset, each with its own offset. The length of an unreadable
-    /// record is unknown, so the search tries every byte.
+    /// All log records with a valid checksum after this offset, each with its own offset. The
+    /// length of an unreadable record is unknown, so the search tries every byte.
     pub(super) fn records_after(&self, at: usize) -> impl Iterator<Item = (usize, LogRecord)> {
         (at + 1..self.zeros_from)
             .filter(|from| LogRecord::may_begin(&self.bytes[*from..]))

@@ -1,7 +1,7 @@
 //! Records of the log, and their encoding.
 //!
-//! A record is its type (4 bytes), its fields, and the CRC-32 of both (8 bytes). Numbers are big-endian. An optional
-//! field begins with the byte 0 or 1. Every value has one encoding only.
+//! A record is its type (4 bytes), its fields, and the CRC-32 of both (8 bytes). Numbers are
+//! big-endian. An optional field begins with the byte 0 or 1. Every value has one encoding only.
 
 use std::io;
 
@@ -11,7 +11,8 @@ use crate::log::{LogPayload, RaftLogPosition, RaftLogSummary, StoredRaftVote};
 
 /// Size of the type at the beginning of each record. Its first three bytes are always 0.
 pub(super) const TYPE_BYTES: usize = 4;
-/// Size of the largest record without a payload, a summary. The fields before an entry's payload are shorter.
+/// Size of the largest record without a payload, a summary. The fields before an entry's payload
+/// are shorter.
 pub(super) const HEAD_BYTES_MAX: usize = 91;
 
 const VOTE: u32 = 0;
@@ -24,7 +25,8 @@ const SUMMARY: u32 = 5;
 /// The first field of a summary.
 const SUMMARY_VERSION: u8 = 1;
 
-/// Maximum size of a log entry in bytes. Commands are much smaller, because the size of requests is limited.
+/// Maximum size of a log entry in bytes. Commands are much smaller, because the size of requests is
+/// limited.
 const PAYLOAD_BYTES_MAX: usize = 16 << 20;
 
 /// A record of the log.
@@ -40,8 +42,9 @@ pub(crate) enum LogRecord {
     /// The effect of all earlier records.
     Summary {
         summary: RaftLogSummary,
-        /// Sync mark: all bytes of the log before this offset were on disk when the record was written. If a record
-        /// before the offset is unreadable, it was damaged later, and not by a power cut.
+        /// Sync mark: all bytes of the log before this offset were on disk when the record was
+        /// written. If a record before the offset is unreadable, it was damaged later, and not by a
+        /// power cut.
         synced: Option<u64>,
     },
 }
@@ -55,7 +58,8 @@ pub(crate) struct UnreadableLogRecord {
 }
 
 impl LogRecord {
-    /// Adds the effect of this record to the summary of the records before it. Fails if it contradicts them.
+    /// Adds the effect of this record to the summary of the records before it. Fails if it
+    /// contradicts them.
     pub(super) fn apply_to(&self, log: &mut RaftLogSummary) -> io::Result<()> {
         let before = *log;
         let is_valid = match self {
@@ -149,7 +153,8 @@ impl LogRecord {
         Ok((to.len() - start) as u64)
     }
 
-    /// Decodes the record at the offset `start` of `content`. Also returns the offset at which it ends.
+    /// Decodes the record at the offset `start` of `content`. Also returns the offset at which it
+    /// ends.
     pub(crate) fn decode(
         content: &Bytes,
         start: usize,

@@ -1,4 +1,5 @@
-//! Reads the files of an open log from the disk again, one at a time, to find damage before a start needs them.
+//! Reads the files of an open log from the disk again, one at a time, to find damage before a start
+//! needs them.
 
 use std::{
     io,
@@ -40,7 +41,8 @@ pub(super) fn next_file(log: &Mutex<OpenLog>) -> io::Result<Option<LogDamage>> {
 }
 
 impl OpenLog {
-    /// The first file after the scrubbed part of the log, and the offset in the log up to which it is synced.
+    /// The first file after the scrubbed part of the log, and the offset in the log up to which it
+    /// is synced.
     fn file_to_scrub(&self) -> (Arc<LogFile>, u64) {
         let full = self.full_files.iter().map(|(file, _)| file);
         let mut files = full

@@ -1,8 +1,9 @@
 //! The file `synced`, which says how far the log is on disk.
 //!
-//! The log cannot prove this for its own end: zeros in place of its last records look like unused space. The mark is
-//! written after each sync of the log and before the acknowledgement, without a sync of its own. So it is exact
-//! after the process has ended, and may be behind after a power cut. It is never ahead.
+//! The log cannot prove this for its own end: zeros in place of its last records look like unused
+//! space. The mark is written after each sync of the log and before the acknowledgement, without a
+//! sync of its own. So it is exact after the process has ended, and may be behind after a power
+//! cut. It is never ahead.
 
 use std::{
     fs::{self, File},
@@ -30,7 +31,8 @@ pub(super) struct SyncMark {
 }
 
 impl SyncMark {
-    /// Reads the mark of the log in `folder`. A missing or damaged one proves nothing, and has the offset 0.
+    /// Reads the mark of the log in `folder`. A missing or damaged one proves nothing, and has the
+    /// offset 0.
     pub(super) fn read(folder: &Path) -> Self {
         let content = fs::read(folder.join(NAME)).unwrap_or_default();
         if let Ok((LogRecord::Summary { summary, synced }, _)) =

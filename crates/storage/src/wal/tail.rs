@@ -1,7 +1,9 @@
-//! Reads the entries after a checkpoint from a log that may be damaged, for `quorid recover` and `quorid salvage`.
+//! Reads the entries after a checkpoint from a log that may be damaged, for `quorid recover` and
+//! `quorid salvage`.
 //!
-//! The reader skips what is unreadable, a *gap*. A gap is harmless once a later record names a position that the
-//! checkpoint or an entry before the gap has: logs that share an entry are equal up to it (Raft, section 5.3).
+//! The reader skips what is unreadable, a *gap*. A gap is harmless once a later record names a
+//! position that the checkpoint or an entry before the gap has: logs that share an entry are equal
+//! up to it (Raft, section 5.3).
 
 use std::{io, path::Path};
 
@@ -144,10 +146,12 @@ impl LogTail {
         }
     }
 
-    /// Makes `last` the end of the entries, if the checkpoint or one of them has it. Returns whether that is so.
+    /// Makes `last` the end of the entries, if the checkpoint or one of them has it. Returns
+    /// whether that is so.
     fn continue_from(&mut self, last: Option<RaftLogPosition>) -> bool {
         let index = |at: Option<RaftLogPosition>| at.map(|at| at.index);
-        // Entries of an earlier term than a received snapshot's were never committed if they lie beyond it.
+        // Entries of an earlier term than a received snapshot's were never committed if they lie
+        // beyond it.
         let kept = if last <= self.checkpoint || index(last) <= index(self.checkpoint) {
             0
         } else if let Ok(n) = self

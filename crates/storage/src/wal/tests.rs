@@ -120,12 +120,14 @@ fn written_log(
     (path, bytes)
 }
 
-/// Removes the sync mark beside a log file. After a power cut, it may say nothing about the last records.
+/// Removes the sync mark beside a log file. After a power cut, it may say nothing about the last
+/// records.
 fn lose_sync_mark(path: &Path) {
     crate::disk::remove_file(&path.with_file_name(sync_mark::NAME)).expect("removed");
 }
 
-/// Replaces the content of the last log file, opens the log as after a power cut, and returns its number of entries.
+/// Replaces the content of the last log file, opens the log as after a power cut, and returns its
+/// number of entries.
 fn reopened(folder: &TempDir, path: &Path, bytes: &[u8]) -> io::Result<usize> {
     fs::write(path, bytes).expect("written");
     lose_sync_mark(path);
@@ -142,8 +144,8 @@ fn sector(at: usize) -> Range<usize> {
 #[test]
 fn a_log_whose_tail_lost_sectors_keeps_every_entry_before_them() {
     let folder = TempDir::new().expect("folder");
-    // Write the log with a single append. Otherwise a later log record would prove that the first entries had been
-    // synced.
+    // Write the log with a single append. Otherwise a later log record would prove that the first
+    // entries had been synced.
     let (path, written) = written_log(&folder, |log| append(log, 0, 20));
     for at in (512..written.len()).step_by(512) {
         let mut torn = written.clone();
@@ -202,8 +204,8 @@ fn a_log_with_entries_behind_a_damaged_length_is_not_opened() {
         .windows(100)
         .position(|bytes| bytes == [b'x'; 100])
         .expect("a payload");
-    // Change the second byte of the log entry's length field. The entry then seems to end far beyond the end of the log
-    // file.
+    // Change the second byte of the log entry's length field. The entry then seems to end far
+    // beyond the end of the log file.
     written[payload - 3] = 0x10;
     let error = reopened(&folder, &path, &written).expect_err("refused");
     assert!(error.to_string().contains("a power failure"), "{error}");

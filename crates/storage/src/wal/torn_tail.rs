@@ -1,8 +1,9 @@
-//! Repairs the end of the Raft log after a power cut: removes half-written records, which were never acknowledged.
+//! Repairs the end of the Raft log after a power cut: removes half-written records, which were
+//! never acknowledged.
 //!
-//! A disk writes sectors of 512 bytes, each one completely or not at all, in any order. Data that was written but not
-//! synced before a power cut may be complete, missing, or have gaps of zeros. docs/decisions/storage.md explains the
-//! rule that decides which records are removed.
+//! A disk writes sectors of 512 bytes, each one completely or not at all, in any order. Data that
+//! was written but not synced before a power cut may be complete, missing, or have gaps of zeros.
+//! docs/decisions/storage.md explains the rule that decides which records are removed.
 
 use std::{
     fs::{self, OpenOptions},
@@ -23,7 +24,8 @@ use crate::{disk, fsync, log::LogOptions};
 /// Size of a disk sector in bytes. A disk writes a sector completely or not at all.
 const SECTOR_BYTES: usize = 512;
 
-/// Cuts the log in `folder` off at the offset `end`. Bytes other than zeros are kept in a file of their own first.
+/// Cuts the log in `folder` off at the offset `end`. Bytes other than zeros are kept in a file of
+/// their own first.
 pub(super) fn cut(folder: &Path, end: u64) -> io::Result<()> {
     for (start, path) in files::list(folder)?.into_iter().rev() {
         let file = LogFileContent::read(start, &path)?;
@@ -39,8 +41,8 @@ pub(super) fn cut(folder: &Path, end: u64) -> io::Result<()> {
 }
 
 impl LogFileContent {
-    /// Returns an error if a power cut does not explain the damage of the record at the offset `at`, or if the record had
-    /// been synced. `synced` is the offset of the log's sync mark.
+    /// Returns an error if a power cut does not explain the damage of the record at the offset
+    /// `at`, or if the record had been synced. `synced` is the offset of the log's sync mark.
     pub(super) fn check_is_torn(
         &self,
         at: usize,
@@ -55,9 +57,9 @@ impl LogFileContent {
         if at >= self.zeros_from {
             return Ok(());
         }
-        // The zeros after the written part were preallocated, so they count as the end of the file. They may begin within
-        // a sector, if its page reached the disk while a record was being copied into it. Fewer than four missing bytes
-        // look like a checksum that ends in zeros.
+        // The zeros after the written part were preallocated, so they count as the end of the file.
+        // They may begin within a sector, if its page reached the disk while a record was being
+        // copied into it. Fewer than four missing bytes look like a checksum that ends in zeros.
         let written_end = self.zeros_from.next_multiple_of(SECTOR_BYTES);
         let passes_end = error.kind() == io::ErrorKind::UnexpectedEof
             || *read_to > written_end
@@ -71,8 +73,9 @@ impl LogFileContent {
         Err(self.refused(at, &why))
     }
 
-    /// Whether the record at this offset is valid with one bit of its head changed. With another type, length or flag, a
-    /// record may be longer, so it would look cut off. A bit in a sector that may be unwritten does not count.
+    /// Whether the record at this offset is valid with one bit of its head changed. With another
+    /// type, length or flag, a record may be longer, so it would look cut off. A bit in a sector
+    /// that may be unwritten does not count.
     fn has_flipped_bit(&self, at: usize) -> bool {
         let flip = |bytes: Bytes, bit: usize| {
             let mut bytes = BytesMut::from(bytes);
@@ -91,7 +94,8 @@ impl LogFileContent {
         false
     }
 
-    /// Number of bytes from this offset on, without zeros at the end that may have been preallocated.
+    /// Number of bytes from this offset on, without zeros at the end that may have been
+    /// preallocated.
     pub(super) fn written_bytes_from(&self, at: usize) -> usize {
         let zeros = self.bytes.len() - self.zeros_from.max(at);
         if zeros as u64 > LogOptions::default().preallocated_bytes {
@@ -101,8 +105,8 @@ impl LogFileContent {
         }
     }
 
-    /// Whether a later log record contains a synced position beyond this offset. Then the log record at this offset had
-    /// been on disk.
+    /// Whether a later log record contains a synced position beyond this offset. Then the log
+    /// record at this offset had been on disk.
     fn was_synced(&self, at: usize) -> bool {
         let offset = self.start + at as u64;
         self.records_after(at).any(
@@ -110,8 +114,9 @@ impl LogFileContent {
         )
     }
 
-    /// Whether one of these sectors was never written: its bytes from the damaged record at the offset `at` on are all
-    /// zero. The first bytes of a record type are always zero, so they alone prove nothing.
+    /// Whether one of these sectors was never written: its bytes from the damaged record at the
+    /// offset `at` on are all zero. The first bytes of a record type are always zero, so they alone
+    /// prove nothing.
     fn lost_a_sector(&self, at: usize, mut sectors: Range<usize>) -> bool {
         sectors.any(|sector| {
             let from = at.max(sector * SECTOR_BYTES);
@@ -130,7 +135,8 @@ impl LogFileContent {
         fsync::sync_all(&file)
     }
 
-    /// Copies the written bytes from this offset on to another file in `folder`, and reports that they are cut off.
+    /// Copies the written bytes from this offset on to another file in `folder`, and reports that
+    /// they are cut off.
     fn keep_from(&self, offset: usize, folder: &Path) -> io::Result<()> {
         let bytes = self.written_bytes_from(offset);
         if bytes == 0 {

@@ -1,7 +1,8 @@
 //! The thread that writes the log. All flushes that wait share one sync.
 //!
-//! The last file is filled with zeros ahead of its records. A sync then writes only data, and not also the file's size
-//! and block map. A file is cut to its records before the next one is created, and when the log is closed.
+//! The last file is filled with zeros ahead of its records. A sync then writes only data, and not
+//! also the file's size and block map. A file is cut to its records before the next one is created,
+//! and when the log is closed.
 
 use std::{
     fs::File,
@@ -25,8 +26,8 @@ use crate::{
     log::{RaftLogFlushCallback, RaftLogSummary},
 };
 
-/// Zeros are written in pieces of this size. After a larger write, Linux keeps the range as one unit of its cache, and
-/// every sync has to walk through all of it.
+/// Zeros are written in pieces of this size. After a larger write, Linux keeps the range as one
+/// unit of its cache, and every sync has to walk through all of it.
 const PAGE_BYTES: u64 = 4096;
 
 /// Time without a flush after which the sync mark is synced itself.
@@ -97,7 +98,8 @@ impl LogWriterProgress {
 }
 
 impl LogWriter {
-    /// Starts the thread for a synced log whose last file ends at `mark`, without zeros. Creates that file if it is new.
+    /// Starts the thread for a synced log whose last file ends at `mark`, without zeros. Creates
+    /// that file if it is new.
     pub(super) fn start(
         file: Arc<LogFile>,
         mark: SyncMark,
@@ -131,7 +133,8 @@ impl LogWriter {
         })
     }
 
-    /// Queues a flush. `done` runs when its records are on disk, or with the first error of the log.
+    /// Queues a flush. `done` runs when its records are on disk, or with the first error of the
+    /// log.
     pub(super) fn send(&self, flush: LogFlush, done: RaftLogFlushCallback) -> io::Result<()> {
         match &self.running {
             Some((queue, _)) if queue.send((flush, done)).is_ok() => Ok(()),

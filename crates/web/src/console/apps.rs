@@ -1,7 +1,8 @@
-//! Web console pages with which admins register apps, APIs and machines, and replace their client secrets.
+//! Web console pages with which admins register apps, APIs and machines, and replace their client
+//! secrets.
 //!
-//! Each of them is a service account. `objects` changes, disables and deletes it like any other account, and `tokens`
-//! creates its client secrets.
+//! Each of them is a service account. `objects` changes, disables and deletes it like any other
+//! account, and `tokens` creates its client secrets.
 
 pub(super) mod access;
 mod catalog;
@@ -234,8 +235,8 @@ fn secret_page(visit: &Visit, app: &DirectoryObject, secret: &str) -> Result<Pag
     Ok(page)
 }
 
-/// Creates the page section with the settings that an admin copies into the program's configuration. An app has a
-/// second one, with each address.
+/// Creates the page section with the settings that an admin copies into the program's
+/// configuration. An app has a second one, with each address.
 fn settings(
     visit: &Visit,
     app: &DirectoryObject,

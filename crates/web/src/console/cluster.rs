@@ -1,5 +1,5 @@
-//! Web console pages about the Raft cluster: status of all servers, backups, charts and elections. Only admins see
-//! backup folders and backup errors. All visitors see the rest.
+//! Web console pages about the Raft cluster: status of all servers, backups, charts and elections.
+//! Only admins see backup folders and backup errors. All visitors see the rest.
 
 pub(crate) mod members;
 
@@ -178,7 +178,8 @@ fn role(
 ) -> &'static str {
     match status.role() {
         ServerRole::Leader if status.leader_id == 0 => "Leader without a majority",
-        // A server that has lost its connection to the other servers may still consider itself the Raft leader.
+        // A server that has lost its connection to the other servers may still consider itself the
+        // Raft leader.
         ServerRole::Leader if all.cluster.leader == Some(member.member.id) => "Leader",
         ServerRole::Leader => "Former leader (not yet aware)",
         ServerRole::Candidate => "Candidate",
@@ -221,8 +222,8 @@ pub(super) fn mebibytes(bytes: u64) -> String {
     }
 }
 
-/// Advice for admins about versions, feature levels, clocks, time-outs and disks of the servers. `None` if nothing needs
-/// attention.
+/// Advice for admins about versions, feature levels, clocks, time-outs and disks of the servers.
+/// `None` if nothing needs attention.
 fn differences(all: &ClusterStatusReport) -> Option<String> {
     let said = || {
         all.members

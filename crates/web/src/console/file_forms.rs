@@ -1,4 +1,5 @@
-//! Forms with a file. They may be larger than other forms, so they are read only after the visitor's role is known.
+//! Forms with a file. They may be larger than other forms, so they are read only after the
+//! visitor's role is known.
 
 use std::sync::Arc;
 
@@ -20,7 +21,8 @@ use crate::{
     html::{forms, page::Page, problem},
 };
 
-/// Maximum size in bytes of a form without its file: the other form fields and the multipart delimiters.
+/// Maximum size in bytes of a form without its file: the other form fields and the multipart
+/// delimiters.
 const REST_BYTES_MAX: usize = 16 * 1024;
 
 /// A form of the web console that takes a file.
@@ -52,8 +54,8 @@ fn kind(parts: &Parts) -> &str {
 }
 
 impl FileForm {
-    /// Authenticates the visitor and reads the form. The file is `None` if the visitor has chosen none. The error is the
-    /// response that refuses the form.
+    /// Authenticates the visitor and reads the form. The file is `None` if the visitor has chosen
+    /// none. The error is the response that refuses the form.
     pub(super) async fn read(
         &self,
         web: &Arc<Web>,

@@ -1,9 +1,9 @@
-//! Live pages of the web console: whenever the content of a page changes, the server sends the whole page as a
-//! server-sent event.
+//! Live pages of the web console: whenever the content of a page changes, the server sends the
+//! whole page as a server-sent event.
 //!
-//! Browsers request the events of a live page at the URL of the page. The stream of events ends with the session, when
-//! the server shuts down, and after five minutes. Browsers then reconnect by themselves, which counts as a use of the
-//! session.
+//! Browsers request the events of a live page at the URL of the page. The stream of events ends
+//! with the session, when the server shuts down, and after five minutes. Browsers then reconnect by
+//! themselves, which counts as a use of the session.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -26,15 +26,18 @@ use super::{Reply, navigation, plain, response, routes, visit::Visit};
 use crate::html::problem;
 
 const KIND: &str = "text/event-stream";
-/// Interval at which the server checks whether a live page has changed. A change of the Raft leader triggers this at once.
+/// Interval at which the server checks whether a live page has changed. A change of the Raft leader
+/// triggers this at once.
 const LOOK: Duration = Duration::from_secs(1);
 /// Maximum duration of a stream with live updates of a web console page.
 const LASTS: Duration = Duration::from_secs(5 * 60);
-/// Interval of keep-alive comments in the stream of a live page, with which both sides detect a broken connection.
+/// Interval of keep-alive comments in the stream of a live page, with which both sides detect a
+/// broken connection.
 const SILENCE: Duration = Duration::from_secs(15);
 /// Maximum number of live pages that one account may have open in the web console.
 const OF_ONE: usize = 8;
-/// Maximum number of live pages that are open at this server, because the server computes each of them once a second.
+/// Maximum number of live pages that are open at this server, because the server computes each of
+/// them once a second.
 const OF_ALL: usize = 256;
 
 /// Number of open live pages of the web console for each account.
@@ -54,7 +57,8 @@ impl LivePages {
         self.0.lock().values().sum()
     }
 
-    /// Counts a live page that a browser opens. `None` if the account or the server has too many open live pages.
+    /// Counts a live page that a browser opens. `None` if the account or the server has too many
+    /// open live pages.
     fn begin(&self, by: ObjectId) -> Option<OpenLivePageCountGuard> {
         let mut pages = self.0.lock();
         let own = pages.get(&by).copied().unwrap_or_default();
@@ -87,7 +91,8 @@ struct LivePageEventStream {
     /// HTML of the live page that was sent last.
     sent: String,
     sent_at: Instant,
-    /// Revision of the directory at which the page was computed last. `None` if the page depends on more than that.
+    /// Revision of the directory at which the page was computed last. `None` if the page depends on
+    /// more than that.
     revision: Option<Revision>,
     _counted: OpenLivePageCountGuard,
 }
@@ -142,7 +147,8 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
 }
 
 impl LivePageEventStream {
-    /// Returns the next event of a live page, after the page has changed. `None` ends the event stream.
+    /// Returns the next event of a live page, after the page has changed. `None` ends the event
+    /// stream.
     async fn next(&mut self) -> Option<String> {
         loop {
             if !self.sent.is_empty() {
@@ -185,8 +191,8 @@ impl LivePageEventStream {
             .ok()
     }
 
-    /// Whether the session is still valid. Also updates the visitor's roles. The check uses the state of this server,
-    /// so that live pages work without a Raft leader.
+    /// Whether the session is still valid. Also updates the visitor's roles. The check uses the
+    /// state of this server, so that live pages work without a Raft leader.
     fn is_let_in(&mut self) -> bool {
         let Some(LoginCredentials::Token { token, .. }) = self.visit.caller.login() else {
             return false;
@@ -202,8 +208,9 @@ impl LivePageEventStream {
     }
 }
 
-/// Encodes a web console page as a server-sent event. It also tells the browser to reconnect one second after the event
-/// stream has ended. In this format, a single carriage return also ends a line.
+/// Encodes a web console page as a server-sent event. It also tells the browser to reconnect one
+/// second after the event stream has ended. In this format, a single carriage return also ends a
+/// line.
 fn event(text: &str) -> String {
     let mut lines = "retry: 1000\n".to_owned();
     for line in text.replace("\r\n", "\n").split_terminator(['\n', '\r']) {

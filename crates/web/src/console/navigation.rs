@@ -80,7 +80,8 @@ pub(super) fn frame(visit: &Visit) -> NavigationBar {
     frame
 }
 
-/// Counts the requests that the visitor may answer. A page is worth showing without the number, so errors are ignored.
+/// Counts the requests that the visitor may answer. A page is worth showing without the number, so
+/// errors are ignored.
 pub(super) async fn count_requests(visit: &Visit) {
     if visit.waiting_requests.get().is_some() {
         return;
@@ -93,7 +94,8 @@ pub(super) async fn count_requests(visit: &Visit) {
     }
 }
 
-/// Creates an area from its pages, each with whether the visitor may open it. `None` if there is no such page.
+/// Creates an area from its pages, each with whether the visitor may open it. `None` if there is no
+/// such page.
 fn area(
     visit: &Visit,
     name: &'static str,

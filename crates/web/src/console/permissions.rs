@@ -62,8 +62,9 @@ pub(super) async fn groups(
         .await
 }
 
-/// Returns the group that makes the visitor an admin, if no other does. One click must not take that role away, or the
-/// last admin could lock everybody out. The form of the group can still do it.
+/// Returns the group that makes the visitor an admin, if no other does. One click must not take
+/// that role away, or the last admin could lock everybody out. The form of the group can still do
+/// it.
 async fn only_admin_group(
     visit: &Visit,
     reading: &Reader,

@@ -1,4 +1,5 @@
-//! The pages *Providers*, on which admins add, change and remove them, and the links on the page of an account.
+//! The pages *Providers*, on which admins add, change and remove them, and the links on the page of
+//! an account.
 
 mod form;
 

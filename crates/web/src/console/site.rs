@@ -23,7 +23,8 @@ use crate::{
 /// Form field of a secret, which no page shows.
 pub(super) const SECRET: &str = "secret";
 
-/// Refuses the form while there is no single sign-on, whose cluster secret would encrypt its secret.
+/// Refuses the form while there is no single sign-on, whose cluster secret would encrypt its
+/// secret.
 pub(super) fn without_sso(visit: &Visit, title: &str) -> Option<Page> {
     let lead = "These settings require single sign-on, which is not set up yet.";
     visit.web.issuer().is_none().then(|| {

@@ -35,7 +35,8 @@ pub(super) struct Visit {
     pub(super) visitor: SessionUser,
     /// URL path of the web console request, without `/console/`.
     pub(super) path: String,
-    /// The path as it is declared, with the id, name or code that it contains. `None` if there is no such page.
+    /// The path as it is declared, with the id, name or code that it contains. `None` if there is
+    /// no such page.
     pub(super) route: Option<(Path, String)>,
     /// Query parameters in the URL of the web console request.
     pub(super) query: FormValues,
@@ -48,8 +49,8 @@ pub(super) struct Visit {
     /// Proof that the browser has used a password link; empty if it has none.
     pub(super) receipt: String,
     pub(super) prefix: Option<ProxyPathPrefix>,
-    /// CSRF token, which is derived from the session and part of every form. Pages of other web sites cannot read the
-    /// token.
+    /// CSRF token, which is derived from the session and part of every form. Pages of other web
+    /// sites cannot read the token.
     pub(super) seal: String,
     /// Number of access requests that the visitor may answer, for the navigation.
     pub(super) waiting_requests: OnceLock<usize>,
@@ -141,8 +142,8 @@ impl Visit {
         self.has(Role::HelpDesk) || self.has(Role::Auditor)
     }
 
-    /// Returns the client of this web console request with another login of the same visitor, such as a password that
-    /// was entered again.
+    /// Returns the client of this web console request with another login of the same visitor, such
+    /// as a password that was entered again.
     pub(super) fn with(&self, login: Option<LoginCredentials>) -> Caller {
         self.caller.clone().with_login(login)
     }

@@ -29,7 +29,8 @@ pub(crate) struct BarChart {
 }
 
 impl BarChart {
-    /// Draws a bar chart with one value for each minute. The last value is that of the current minute.
+    /// Draws a bar chart with one value for each minute. The last value is that of the current
+    /// minute.
     fn new(name: &'static str, unit: &str, values: &[f64]) -> Self {
         let most = values.iter().copied().fold(0.0, f64::max);
         let now = values.last().copied().unwrap_or(0.0);
@@ -85,7 +86,8 @@ fn bars(values: &[f64], places: usize, top: f64) -> String {
     bars
 }
 
-/// Creates the chart of today's logins and those of the six days before, on one scale with the failed ones.
+/// Creates the chart of today's logins and those of the six days before, on one scale with the
+/// failed ones.
 pub(crate) fn of_logins(hours: &[LoginCounts], zone: &VisitorTimeZone) -> BarChart {
     let weekday = |hour: &LoginCounts| zone.weekday(hour.start);
     let days: Vec<_> = hours

@@ -5,9 +5,9 @@ use http::{HeaderMap, HeaderValue, header};
 
 /// Returns the names and values of a request's cookies.
 ///
-/// Other programs on the host or its parent domain set cookies with any bytes. So each cookie is decoded alone, and one
-/// that is not UTF-8 hides no other. Only ASCII white space is trimmed: browsers do not protect a name that has another
-/// kind of space before `__Host-`.
+/// Other programs on the host or its parent domain set cookies with any bytes. So each cookie is
+/// decoded alone, and one that is not UTF-8 hides no other. Only ASCII white space is trimmed:
+/// browsers do not protect a name that has another kind of space before `__Host-`.
 pub(crate) fn all(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
     let lines = headers.get_all(header::COOKIE).iter();
     lines

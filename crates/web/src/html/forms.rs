@@ -8,8 +8,8 @@ use zeroize::Zeroizing;
 /// Name of the field that tells the forms of one page apart.
 pub(crate) const ACTION: &str = "do";
 
-/// Form fields or query parameters of a web console request. Their values are wiped from memory after use, because some
-/// are passwords.
+/// Form fields or query parameters of a web console request. Their values are wiped from memory
+/// after use, because some are passwords.
 #[derive(Default)]
 pub(crate) struct FormValues(Vec<(String, Zeroizing<String>)>);
 
@@ -21,7 +21,8 @@ impl FormValues {
         Self(pairs.collect())
     }
 
-    /// Adds a form field. `parse` does not read forms with a file, so their fields are added one by one.
+    /// Adds a form field. `parse` does not read forms with a file, so their fields are added one by
+    /// one.
     pub(crate) fn put(&mut self, name: &str, value: &str) {
         self.0
             .push((name.to_owned(), Zeroizing::new(value.to_owned())));
@@ -48,8 +49,8 @@ impl FormValues {
     }
 }
 
-/// Computes a fingerprint of a text: 128 bits of a SHA-256 digest. `purpose` makes fingerprints for different uses
-/// differ.
+/// Computes a fingerprint of a text: 128 bits of a SHA-256 digest. `purpose` makes fingerprints for
+/// different uses differ.
 pub(crate) fn fingerprint(purpose: &[u8], text: &str) -> String {
     let digest = Sha256::new_with_prefix(purpose).chain_update(text);
     HEXLOWER.encode(&digest.finalize()[..16])
@@ -60,9 +61,9 @@ pub(crate) fn form_token(session: &str) -> String {
     fingerprint(b"quorid console form", session)
 }
 
-/// Whether a page of this web console sent the request, according to headers that browsers add. Every browser that runs
-/// scripts sends `Origin` with a form. Text browsers send `Referer` or nothing; their forms of a session are still
-/// protected by its CSRF token.
+/// Whether a page of this web console sent the request, according to headers that browsers add.
+/// Every browser that runs scripts sends `Origin` with a form. Text browsers send `Referer` or
+/// nothing; their forms of a session are still protected by its CSRF token.
 pub(crate) fn is_same_origin(headers: &HeaderMap, uri: &Uri) -> bool {
     if let Some(site) = headers.get("sec-fetch-site") {
         return site == "same-origin";

@@ -65,9 +65,11 @@ impl VisitorTimeZone {
         format!("{date} {}", local.strftime("%H:%M:%S %Z"))
     }
 
-    /// Converts the value of an attribute to that of a picker. Browsers send no seconds if they are 0.
+    /// Converts the value of an attribute to that of a picker. Browsers send no seconds if they
+    /// are 0.
     pub(crate) fn to_picker(&self, value: &str) -> String {
-        // `Timestamp` ends a day before the last time that can be stored. Later times mean "never", and stay in UTC.
+        // `Timestamp` ends a day before the last time that can be stored. Later times mean "never",
+        // and stay in UTC.
         let local = match value.parse::<Timestamp>() {
             Ok(timestamp) => Some(self.0.to_datetime(timestamp)),
             Err(_) => value.trim_end_matches('Z').parse::<DateTime>().ok(),
@@ -85,7 +87,8 @@ impl VisitorTimeZone {
         Some(Time(timestamp.as_millisecond().try_into().unwrap_or(0)))
     }
 
-    /// Converts the value of a picker to that of an attribute. A text with an offset of its own stays as it is.
+    /// Converts the value of a picker to that of an attribute. A text with an offset of its own
+    /// stays as it is.
     pub(crate) fn of_picker(&self, text: &str) -> String {
         if text.parse::<Timestamp>().is_ok() {
             return text.to_owned();

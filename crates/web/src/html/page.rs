@@ -1,5 +1,5 @@
-//! Content of web console pages, which one template converts to HTML. So all pages have labels, work by keyboard and
-//! fit a telephone. Values from the directory are escaped.
+//! Content of web console pages, which one template converts to HTML. So all pages have labels,
+//! work by keyboard and fit a telephone. Values from the directory are escaped.
 
 mod access_map;
 mod binding;
@@ -150,7 +150,8 @@ pub(crate) struct LabeledWebPageValue {
     pub(crate) tone: Option<Tone>,
 }
 
-/// Link to an app, as a tile with its icon, that of a known program of its name, or the first letter of its name.
+/// Link to an app, as a tile with its icon, that of a known program of its name, or the first
+/// letter of its name.
 #[derive(Debug, Default)]
 pub(crate) struct AppLinkTile {
     pub(crate) name: String,
@@ -186,7 +187,8 @@ pub(crate) struct PageLink {
     pub(crate) is_here: bool,
     /// Whether the link is the main action of its page.
     pub(crate) is_primary: bool,
-    /// Whether the link leads to the confirmation of a destructive action. The script shows that page as a dialog.
+    /// Whether the link leads to the confirmation of a destructive action. The script shows that
+    /// page as a dialog.
     pub(crate) is_danger: bool,
 }
 
@@ -432,7 +434,8 @@ struct WebConsolePageTemplate<'a> {
 }
 
 impl WebConsolePageTemplate<'_> {
-    /// Returns a URL as the browser must request it. Every URL in the templates passes through here.
+    /// Returns a URL as the browser must request it. Every URL in the templates passes through
+    /// here.
     fn url(&self, url: impl Display) -> String {
         let url = url.to_string();
         match self.prefix {

@@ -1,8 +1,8 @@
 //! The web console below a path of a reverse proxy, such as `https://example.org/id/console`.
 //!
-//! The proxy removes the path from each request, and names it in `X-Forwarded-Prefix`. Pages are made with paths from the
-//! root. The template and redirects add the prefix. The header affects only the response to its own request, so any client
-//! may send it.
+//! The proxy removes the path from each request, and names it in `X-Forwarded-Prefix`. Pages are
+//! made with paths from the root. The template and redirects add the prefix. The header affects
+//! only the response to its own request, so any client may send it.
 
 use axum::response::Response;
 use http::{HeaderMap, HeaderValue, header};
@@ -44,7 +44,8 @@ impl ProxyPathPrefix {
     }
 }
 
-/// Whether a text is a path such as `/id` or `/tools/id`, which needs no escaping and cannot name another host.
+/// Whether a text is a path such as `/id` or `/tools/id`, which needs no escaping and cannot name
+/// another host.
 pub fn is_plain_path(path: &str) -> bool {
     let is_plain = |step: &str| {
         let mut bytes = step.bytes();

@@ -21,7 +21,8 @@ use crate::url::Url;
 #[error("{0}")]
 pub(crate) struct InvalidInput(pub(crate) String);
 
-/// Whether the error means that the web console session has ended, so that the visitor must log in again.
+/// Whether the error means that the web console session has ended, so that the visitor must log in
+/// again.
 pub(crate) fn is_session_ended(error: &ServiceError) -> bool {
     matches!(
         error,
@@ -29,7 +30,8 @@ pub(crate) fn is_session_ended(error: &ServiceError) -> bool {
     )
 }
 
-/// Whether the error means that another client changed the object since the web console page was loaded.
+/// Whether the error means that another client changed the object since the web console page was
+/// loaded.
 pub(crate) fn is_conflict(error: &ServiceError) -> bool {
     matches!(error, ServiceError::Rejected { rejection, .. } if matches!(rejection, Rejection::VersionMismatch { .. }))
 }
@@ -50,8 +52,8 @@ pub(crate) fn page_in(language: Language, error: &ServiceError) -> Page {
         .link(language.text("problem-back"), Url::Console)
 }
 
-/// Formats an error message in a language. The server's own messages are English, so other languages get a message for
-/// the kind of error.
+/// Formats an error message in a language. The server's own messages are English, so other
+/// languages get a message for the kind of error.
 #[allow(
     clippy::wildcard_enum_match_arm,
     reason = "the other errors get the message for their status"
@@ -177,7 +179,8 @@ pub(crate) fn text(error: &ServiceError) -> String {
     format!("{what} {next}").trim_end().to_owned()
 }
 
-/// Returns the status and the text for the error of a plan. Fails if the visitor's session has ended.
+/// Returns the status and the text for the error of a plan. Fails if the visitor's session has
+/// ended.
 pub(crate) fn of_plan(error: &quorid_plans::Error) -> Result<(StatusCode, String), ServiceError> {
     let status = match &error.kind {
         ErrorKind::Request(request) => match &**request {
@@ -227,7 +230,8 @@ fn refusal_status(rejected: &Rejected) -> Result<StatusCode, AccessDenied> {
     })
 }
 
-/// Formats an error message as a sentence for a page, with quotation marks in place of pairs of backticks.
+/// Formats an error message as a sentence for a page, with quotation marks in place of pairs of
+/// backticks.
 pub(crate) fn sentence(message: &str) -> String {
     let message = plain_sentence(message);
     let mut rest = message.as_str();
@@ -257,8 +261,8 @@ pub(crate) fn sentences(messages: &[String]) -> Vec<String> {
     messages.iter().map(|message| sentence(message)).collect()
 }
 
-/// Formats an error message as a sentence. Error messages of the server begin in lower case and have no full stop,
-/// because other interfaces show them after a colon.
+/// Formats an error message as a sentence. Error messages of the server begin in lower case and
+/// have no full stop, because other interfaces show them after a colon.
 pub(crate) fn plain_sentence(message: &str) -> String {
     let mut chars = message.chars();
     let first = chars.next().map(|first| first.to_uppercase().to_string());

@@ -24,7 +24,8 @@ pub(crate) fn with_next(url: Url<'_>, next: &str) -> String {
     }
 }
 
-/// Tells a user how to get a confirmed second factor. After an emailed link, the browser continues at `next`.
+/// Tells a user how to get a confirmed second factor. After an emailed link, the browser continues
+/// at `next`.
 pub(crate) fn how_to_confirm(
     web: &Web,
     language: Language,

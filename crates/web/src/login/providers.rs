@@ -1,4 +1,5 @@
-//! The parts that all pages with providers share: their buttons, the cookies of attempts, and the page for a failure.
+//! The parts that all pages with providers share: their buttons, the cookies of attempts, and the
+//! page for a failure.
 
 use http::{HeaderMap, StatusCode};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
@@ -23,21 +24,24 @@ use crate::{
 
 /// Beginning of the name of an attempt's cookie. The `state` follows, so that each tab has its own.
 const COOKIE: &str = "__Host-quorid-provider-";
-/// Number of earlier attempts that a browser keeps beside a new one. Proxies limit the size of the header `Cookie`.
+/// Number of earlier attempts that a browser keeps beside a new one. Proxies limit the size of the
+/// header `Cookie`.
 const EARLIER_MAX: usize = 1;
-/// Beginning of the names of the cookies that carry a long URL path in parts. Only the latest attempt has them.
+/// Beginning of the names of the cookies that carry a long URL path in parts. Only the latest
+/// attempt has them.
 const NEXT_COOKIE: &str = "__Host-quorid-next-";
 /// Bytes in each of these cookies. Browsers keep 4,096 with the name.
 const PART_BYTES: usize = 3_900;
-/// Number of these cookies. They hold the longest `state`. With more, a link could make the header too large for a proxy.
+/// Number of these cookies. They hold the longest `state`. With more, a link could make the header
+/// too large for a proxy.
 const PARTS_MAX: usize = 4;
 /// The characters of a URL path that would end a cookie.
 const SEPARATORS: &AsciiSet = &CONTROLS.add(b';').add(b',').add(b'"').add(b'%');
 /// Parameter of a login for which the provider lets the user choose an account.
 pub(crate) const OTHER_ACCOUNT: &str = "other";
 
-/// Creates the buttons of a login page. They lead to the issuer's host, because the provider's answer arrives there, and
-/// needs the cookie.
+/// Creates the buttons of a login page. They lead to the issuer's host, because the provider's
+/// answer arrives there, and needs the cookie.
 pub(super) fn for_login(forms: &LoginForms<'_>) -> Option<PageSection> {
     let Ok(SsoAvailability::Ready(sso)) = forms.web.service.sso().availability() else {
         return None;
@@ -52,7 +56,8 @@ pub(super) fn for_login(forms: &LoginForms<'_>) -> Option<PageSection> {
     })
 }
 
-/// Creates a section with a button for each provider, if there are any. `url` makes its target from the provider's name.
+/// Creates a section with a button for each provider, if there are any. `url` makes its target from
+/// the provider's name.
 pub(crate) fn buttons(
     web: &Web,
     language: Language,
@@ -95,7 +100,8 @@ pub(crate) async fn depart(
     Ok((departure.url, cookies))
 }
 
-/// The values of `Set-Cookie` that store a new attempt, and delete those for which there is no room.
+/// The values of `Set-Cookie` that store a new attempt, and delete those for which there is no
+/// room.
 pub(crate) fn set_cookies(
     departure: &Departure,
     headers: &HeaderMap,
@@ -145,7 +151,8 @@ fn names_with<'a>(prefix: &'a str, headers: &'a HeaderMap) -> impl Iterator<Item
         .filter(move |name| name.starts_with(prefix))
 }
 
-/// Finds the attempt with this `state` in a browser's cookies. Returns it with the values that delete its cookies.
+/// Finds the attempt with this `state` in a browser's cookies. Returns it with the values that
+/// delete its cookies.
 pub(crate) fn attempt(
     web: &Web,
     keys: &CurrentIssuer,
@@ -177,7 +184,8 @@ pub(crate) fn concerns_account(error: &Error) -> bool {
         && !matches!(error, Error::SecondFactor(_) | Error::Service(_))
 }
 
-/// Tells admins of a failure: in the metrics, in the audit log, and in the server's log if they must act.
+/// Tells admins of a failure: in the metrics, in the audit log, and in the server's log if they
+/// must act.
 pub(crate) fn report(web: &Web, caller: &Caller, provider: &str, error: &Error) {
     let is_fault =
         status(error) == StatusCode::FAILED_DEPENDENCY || status(error).is_server_error();

@@ -6,15 +6,16 @@ use quorid_service::{DirectoryService, NewBrowserSession, ServiceError};
 
 use crate::html::cookies;
 
-/// Name of the web console's session cookie. Browsers accept the prefix `__Host-` only from the same host, and send the
-/// cookie only over TLS.
+/// Name of the web console's session cookie. Browsers accept the prefix `__Host-` only from the
+/// same host, and send the cookie only over TLS.
 const COOKIE: &str = "__Host-quorid";
-/// Beginning of the name of a remembered device's cookie. The id of the account follows, because several users may use
-/// one browser.
+/// Beginning of the name of a remembered device's cookie. The id of the account follows, because
+/// several users may use one browser.
 const DEVICE_COOKIE: &str = "__Host-quorid-device-";
 /// Name of the cookie that proves that this browser has used a password link.
 const RECEIPT_COOKIE: &str = "__Host-quorid-receipt";
-/// Name of the cookie with the URL path at which the browser continues after an emailed password link.
+/// Name of the cookie with the URL path at which the browser continues after an emailed password
+/// link.
 const RETURN_COOKIE: &str = "__Host-quorid-return";
 /// Name of the cookie with the remaining steps of a SAML logout. A `RelayState` has room for only
 /// 80 bytes.
@@ -75,8 +76,8 @@ pub(crate) fn return_path(headers: &HeaderMap) -> Option<&str> {
     cookies::get(headers, RETURN_COOKIE)
 }
 
-/// Returns the cookie that stores the URL path to open after a password link. Deletes the cookie if there is no path, or
-/// one that a cookie cannot hold.
+/// Returns the cookie that stores the URL path to open after a password link. Deletes the cookie if
+/// there is no path, or one that a cookie cannot hold.
 pub(crate) fn return_cookie(path: Option<&str>) -> String {
     match path.filter(|path| path.len() <= RETURN_BYTES_MAX && !path.contains(';')) {
         Some(path) => cookies::set_for(RETURN_COOKIE, path, LINK_COOKIE_MS),
@@ -84,7 +85,8 @@ pub(crate) fn return_cookie(path: Option<&str>) -> String {
     }
 }
 
-/// Returns the cookies that a browser gets at a login: its session and, if it is to be remembered, its device.
+/// Returns the cookies that a browser gets at a login: its session and, if it is to be remembered,
+/// its device.
 pub(crate) fn login_cookies(session: &NewBrowserSession) -> Vec<String> {
     let device = session.device.iter().map(|(token, lifetime_ms)| {
         let name = format!("{DEVICE_COOKIE}{}", session.account);

@@ -1,4 +1,5 @@
-//! Endpoints that apps, APIs and machines call: tokens, data of the user, introspection, revocation and registration.
+//! Endpoints that apps, APIs and machines call: tokens, data of the user, introspection, revocation
+//! and registration.
 
 use http::HeaderValue;
 use quorid_oidc::{
@@ -190,8 +191,8 @@ pub(super) async fn user_info(request: &SsoHttpRequest) -> Result<Json, GrantErr
     })
 }
 
-/// Waits for the current state of the directory, for a request that only checks a token. With `sso.stale_reads`, this
-/// server's own state is enough while no leader answers.
+/// Waits for the current state of the directory, for a request that only checks a token. With
+/// `sso.stale_reads`, this server's own state is enough while no leader answers.
 async fn keys_for_check(request: &SsoHttpRequest) -> Result<CurrentIssuer, ServiceError> {
     let sso = request.service().sso();
     if request.web.sso.stale_reads {
@@ -201,7 +202,8 @@ async fn keys_for_check(request: &SsoHttpRequest) -> Result<CurrentIssuer, Servi
     }
 }
 
-/// Introspection endpoint: tells a client whether a token that it got, or that is addressed to it, is still valid.
+/// Introspection endpoint: tells a client whether a token that it got, or that is addressed to it,
+/// is still valid.
 pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, GrantError> {
     const ACTION: &str = "introspect_token";
     let asked = TokenSubmission::parse(request.authorization(), request.parameters());

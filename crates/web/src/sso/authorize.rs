@@ -72,7 +72,8 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
     }
 }
 
-/// Lists the redirect URI of a migrated client that has none yet. Returns the page that refuses it, if it is listed.
+/// Lists the redirect URI of a migrated client that has none yet. Returns the page that refuses it,
+/// if it is listed.
 pub(super) async fn record_first_redirect_uri(
     request: &SsoHttpRequest,
     client_id: &str,
@@ -172,7 +173,8 @@ pub(super) async fn accept(
 pub(super) async fn resume(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     request.barrier().await?;
     match pending(request)? {
-        // The app would refuse the answer to a request that it has forgotten. Its start page makes a new one.
+        // The app would refuse the answer to a request that it has forgotten. Its start page makes
+        // a new one.
         Ok((pending, app)) if pending.is_stale(request.now_ms()) && !app.address.is_empty() => {
             Ok(BrowserReply::To(app.address))
         }
@@ -320,8 +322,8 @@ pub(super) async fn accepted_visitor(
     })
 }
 
-/// Returns a requirement that the user's login does not meet: of the app, of the user, of this request, or of
-/// one of its APIs. The second value is the app or the API at which it holds.
+/// Returns a requirement that the user's login does not meet: of the app, of the user, of this
+/// request, or of one of its APIs. The second value is the app or the API at which it holds.
 fn unmet_requirement(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
@@ -417,8 +419,8 @@ fn may_enroll(
     service.factors().is_receipt_of(receipt, &account.id)
 }
 
-/// Leads to the enrolment if a new factor is required, or would count at this app. Otherwise tells the user how to get
-/// one that counts.
+/// Leads to the enrolment if a new factor is required, or would count at this app. Otherwise tells
+/// the user how to get one that counts.
 fn second_factor_needed(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
@@ -454,8 +456,9 @@ fn second_factor_needed(
     Ok(with_exits(page, request, pending, app, &error))
 }
 
-/// Whether the logged-in user is the one in the app's `id_token_hint` or `Subject`. A hint that cannot be
-/// verified, for example after a key rotation, is ignored unless the request has `prompt=none`.
+/// Whether the logged-in user is the one in the app's `id_token_hint` or `Subject`. A hint that
+/// cannot be verified, for example after a key rotation, is ignored unless the request has
+/// `prompt=none`.
 fn is_expected(
     keys: &CurrentIssuer,
     pending: &PendingAuthorization,
@@ -534,7 +537,8 @@ async fn proceed(
     grant(request, pending, app, &visitor, apis).await
 }
 
-/// Sends the browser to the app with a code, which the app redeems for tokens, or with a SAML assertion.
+/// Sends the browser to the app with a code, which the app redeems for tokens, or with a SAML
+/// assertion.
 async fn grant(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
@@ -594,7 +598,8 @@ fn unmet_level(
     )
 }
 
-/// Adds the links that leave a refusal: to a login with another account, and back to the app with `error`.
+/// Adds the links that leave a refusal: to a login with another account, and back to the app with
+/// `error`.
 fn with_exits(
     page: Page,
     request: &SsoHttpRequest,

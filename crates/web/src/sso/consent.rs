@@ -57,7 +57,8 @@ pub(super) fn page(
     BrowserReply::Page(page)
 }
 
-/// Describes who receives the code. Any program can use the client id of an agent, so only this identifies it.
+/// Describes who receives the code. Any program can use the client id of an agent, so only this
+/// identifies it.
 fn destination(language: Language, redirect_uri: &str) -> String {
     let program = |address: &str| language.format("consent-local-program", &[("address", address)]);
     let (scheme, _) = redirect_uri.split_once(':').unwrap_or_default();

@@ -1,4 +1,5 @@
-//! Logins for devices without a browser (RFC 8628): the endpoint for the device, and the page for the user.
+//! Logins for devices without a browser (RFC 8628): the endpoint for the device, and the page for
+//! the user.
 
 use http::StatusCode;
 use quorid_directory::{LoginRequirement, OauthAppGrant, ZONE, client::Flow};

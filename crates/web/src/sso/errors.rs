@@ -11,7 +11,8 @@ use tracing::debug;
 use super::document_response;
 use crate::html::problem;
 
-/// Converts a refusal to the error that the client gets. `Err` means that the server could not execute the request.
+/// Converts a refusal to the error that the client gets. `Err` means that the server could not
+/// execute the request.
 pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceError> {
     let own_text = problem::plain_sentence(&error.to_string());
     let (code, text) = match error {

@@ -1,8 +1,10 @@
-//! Forward authentication, for applications without OpenID Connect. Their reverse proxy asks here before each request
-//! whether the browser may pass, and gives the application the name, email address and groups of the user.
+//! Forward authentication, for applications without OpenID Connect. Their reverse proxy asks here
+//! before each request whether the browser may pass, and gives the application the name, email
+//! address and groups of the user.
 //!
-//! Traefik and Caddy pass a redirect on to the browser. nginx cannot, so it gets the same address with status 401. The
-//! browser logs in like at any other app, and returns to a path of the application that the proxy sends here too.
+//! Traefik and Caddy pass a redirect on to the browser. nginx cannot, so it gets the same address
+//! with status 401. The browser logs in like at any other app, and returns to a path of the
+//! application that the proxy sends here too.
 
 mod target;
 
@@ -116,8 +118,8 @@ fn admit_response(active: &ActiveGrant) -> Response {
     response
 }
 
-/// Joins group names with commas. A comma within a name becomes `%2C`: otherwise the members of `x,admins` would look
-/// like members of `admins` to the application.
+/// Joins group names with commas. A comma within a name becomes `%2C`: otherwise the members of
+/// `x,admins` would look like members of `admins` to the application.
 fn groups_header(groups: &[String]) -> String {
     let escaped: Vec<_> = groups
         .iter()
@@ -134,7 +136,8 @@ fn begin(
     callback: &str,
     target: &Target,
 ) -> Response {
-    // Lines for nginx without this parameter turn every 401 into a redirect, so they always need an address.
+    // Lines for nginx without this parameter turn every 401 into a redirect, so they always need an
+    // address.
     let passes_refusals = target.passes_redirects || request.parameter("scripts") == "401";
     if passes_refusals && !is_navigation(&request.headers) {
         return (StatusCode::UNAUTHORIZED, "Log in first.\n").into_response();
@@ -177,7 +180,8 @@ fn begin(
     (status, headers).into_response()
 }
 
-/// Whether a browser opens a page, so that a user can log in. Scripts, images and sockets cannot follow a login.
+/// Whether a browser opens a page, so that a user can log in. Scripts, images and sockets cannot
+/// follow a login.
 fn is_navigation(headers: &HeaderMap) -> bool {
     let text = |name| headers.get(name)?.to_str().ok();
     let accept = text("accept").unwrap_or("*/*");
@@ -225,7 +229,8 @@ async fn finish(
         forward_auth.verifier(app, browser, &state).as_ref(),
     );
     let Some(code) = code.ok().filter(|code| code.nonce == expected) else {
-        // The page begins a new login. Tabs that open at the same moment get here, since each is given another secret.
+        // The page begins a new login. Tabs that open at the same moment get here, since each is
+        // given another secret.
         return Ok(onward.into_response());
     };
     // Another tab was faster, or the user went back. Redeeming a code again would revoke its grant.

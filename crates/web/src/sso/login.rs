@@ -65,8 +65,8 @@ pub(super) async fn visitor(
     }))
 }
 
-/// Returns the path of the login page for a user who opens an app. With `again`, a browser that has a session gets
-/// the page too.
+/// Returns the path of the login page for a user who opens an app. With `again`, a browser that has
+/// a session gets the page too.
 pub(super) fn path(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
@@ -86,7 +86,8 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let has_console = request.web.console;
     let language = request.language(None);
     let parameters = FormValues::parse(&request.parameters);
-    // A page that is reloaded, or reached by Back, may belong to a browser that has logged in meanwhile.
+    // A page that is reloaded, or reached by Back, may belong to a browser that has logged in
+    // meanwhile.
     let may_skip = !request.is_post && parameters.find(AGAIN).is_none();
     // The login of a device, or one that has been at a provider, has its way on in `next`.
     let next = request.parameter("next");
@@ -169,13 +170,14 @@ async fn page_or_login(
     }
 }
 
-/// Returns the path of the login page for a user who approves the login of a device at the path `next`. With `again`,
-/// a remembered browser does not skip the second factor.
+/// Returns the path of the login page for a user who approves the login of a device at the path
+/// `next`. With `again`, a remembered browser does not skip the second factor.
 pub(super) fn path_for_device(next: &str, again: bool) -> String {
     Url::Login.with_query(query(next, again))
 }
 
-/// Returns the answer for a user who needs a second factor and has none. After adding one, they continue at `next`.
+/// Returns the answer for a user who needs a second factor and has none. After adding one, they
+/// continue at `next`.
 pub(super) fn add_second_factor(
     request: &SsoHttpRequest,
     language: Language,

@@ -15,8 +15,9 @@ use crate::{
     url::Url,
 };
 
-/// Logout endpoint: ends the browser's session, and the one that the request's ID token names. A user who is logged in
-/// by another session than that must confirm, because any web site can link to this endpoint.
+/// Logout endpoint: ends the browser's session, and the one that the request's ID token names. A
+/// user who is logged in by another session than that must confirm, because any web site can link
+/// to this endpoint.
 pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let refused = |text: &str| {
         let page = Page::translated(request.language(None), "refusal-invalid-request");
@@ -123,8 +124,8 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     ))
 }
 
-/// A parameter that has failed its check. The user can still log out, but the browser must not return to the app
-/// (RP-Initiated Logout 1.0, section 4).
+/// A parameter that has failed its check. The user can still log out, but the browser must not
+/// return to the app (RP-Initiated Logout 1.0, section 4).
 enum Refusal<'a> {
     InvalidHint,
     UnknownApp { address: &'a str },

@@ -100,7 +100,8 @@ impl BrowserReply {
                     ..PageForm::new(action, language.text("login-continue"))
                 };
                 let section = PageSection::default().form(form);
-                // Browsers apply `form-action` also to the redirects with which the app answers, and these may lead anywhere.
+                // Browsers apply `form-action` also to the redirects with which the app answers,
+                // and these may lead anywhere.
                 shown(
                     Page::translated(language, "login-moment").section(section),
                     web,
@@ -172,7 +173,8 @@ pub(super) fn failed(error: &ServiceError, web: &Arc<Web>, language: Language) -
     shown(page, web, OWN_FORMS)
 }
 
-/// Returns the HTTP response with a logo or an icon. Its content type follows from the file's first bytes.
+/// Returns the HTTP response with a logo or an icon. Its content type follows from the file's first
+/// bytes.
 pub(super) fn image(file: &[u8]) -> Response {
     let kind = match file {
         [] => return StatusCode::NOT_FOUND.into_response(),
@@ -193,8 +195,8 @@ pub(super) fn image(file: &[u8]) -> Response {
     (headers, file.to_vec()).into_response()
 }
 
-/// Style sheet that sets the colour of buttons, and a similar colour for links that is readable on light and on dark
-/// pages.
+/// Style sheet that sets the colour of buttons, and a similar colour for links that is readable on
+/// light and on dark pages.
 pub(super) fn color(color: &str) -> Response {
     let style = RgbColor::parse(color).map_or_else(String::new, |accent| {
         let on_accent = accent.text_color();

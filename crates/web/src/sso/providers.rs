@@ -141,7 +141,8 @@ async fn finish(
     Ok(reply)
 }
 
-/// Creates the page for a callback without its cookie. It shows nothing of the query, which anybody can have written.
+/// Creates the page for a callback without its cookie. It shows nothing of the query, which anybody
+/// can have written.
 fn unknown_attempt(request: &SsoHttpRequest) -> Page {
     let language = request.language(None);
     let cause = format!(

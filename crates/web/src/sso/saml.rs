@@ -1,6 +1,8 @@
-//! The endpoints of the SAML identity provider. A login begins and ends here, and takes the steps of `authorize` between.
+//! The endpoints of the SAML identity provider. A login begins and ends here, and takes the steps
+//! of `authorize` between.
 //!
-//! A refusal is a page for the user. If it is the request that cannot be met, the app gets an unsigned response too.
+//! A refusal is a page for the user. If it is the request that cannot be met, the app gets an
+//! unsigned response too.
 
 use std::fmt::Display;
 
@@ -24,8 +26,8 @@ use crate::html::{
 /// Maximum number of characters of an unknown entity id that a page repeats.
 const SHOWN_MAX: usize = 200;
 
-/// The metadata, with all certificates or with the one that `key` names. For an `app`, it has its settings, and its certificate
-/// before the newer ones.
+/// The metadata, with all certificates or with the one that `key` names. For an `app`, it has its
+/// settings, and its certificate before the newer ones.
 pub(super) async fn metadata(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
     let name = request.parameter("app");
     let mut app = find_app(request, &name)?;
@@ -272,7 +274,8 @@ fn is_passive(asked: &AuthorizationRequest) -> bool {
     asked.prompt.contains(&OidcPromptParameter::None)
 }
 
-/// The answer to a valid request that logs nobody in. If it was passive, the user returns to the app as a visitor.
+/// The answer to a valid request that logs nobody in. If it was passive, the user returns to the
+/// app as a visitor.
 pub(super) fn denied(
     request: &SsoHttpRequest,
     asked: &AuthorizationRequest,
@@ -296,7 +299,8 @@ pub(super) fn denied(
     ))
 }
 
-/// The answer to a request that cannot be met. Few apps show the cause, so a page does, with a button that tells the app.
+/// The answer to a request that cannot be met. Few apps show the cause, so a page does, with a
+/// button that tells the app.
 pub(super) fn unmet(
     request: &SsoHttpRequest,
     app: &SsoApp,

@@ -17,8 +17,8 @@ use crate::operation::{
 };
 
 impl DirectoryModelFromCommittedLog {
-    /// Checks that the replayed log explains the answer to a request. `floor` is the highest revision that any client
-    /// had received before the request.
+    /// Checks that the replayed log explains the answer to a request. `floor` is the highest
+    /// revision that any client had received before the request.
     pub(super) fn explains(
         &self,
         operation: &RecordedClientOperation,
@@ -91,7 +91,8 @@ impl DirectoryModelFromCommittedLog {
         Ok(())
     }
 
-    /// Whether the log has purged an object up to this revision. A retry then gets its outcome without the values.
+    /// Whether the log has purged an object up to this revision. A retry then gets its outcome
+    /// without the values.
     fn was_purged(&self, id: &str, revision: u64) -> bool {
         let mut records = self
             .changes
@@ -134,8 +135,8 @@ impl DirectoryModelFromCommittedLog {
         if outcomes.is_empty() {
             return Err("an acknowledged change is lost".to_owned());
         }
-        // The answer to a change of settings lists all settings, which the server reads after the change. So the
-        // answer's revision can be later than that of the change.
+        // The answer to a change of settings lists all settings, which the server reads after the
+        // change. So the answer's revision can be later than that of the change.
         let reads_after = matches!(operation.request, TestClientRequest::ChangeRetention { .. })
             && matches!(answered, TestClientResponse::Directory { .. });
         let is_told = |outcome: &&ModelCommandOutcome| {
@@ -195,8 +196,8 @@ impl DirectoryModelFromCommittedLog {
 }
 
 impl DirectoryModelFromCommittedLog {
-    /// Checks the answer to a request to raise the feature level. The log must have the reported level at the
-    /// answer's revision.
+    /// Checks the answer to a request to raise the feature level. The log must have the reported
+    /// level at the answer's revision.
     fn explains_level(&self, answer: &TestClientResponse, floor: u64) -> Result<(), String> {
         match answer {
             TestClientResponse::Level { level, revision } => {
@@ -207,8 +208,9 @@ impl DirectoryModelFromCommittedLog {
                     .then_some(())
                     .ok_or_else(why)
             }
-            // The server may reject a new feature level at any time: another server is older or not reachable, or
-            // another change of the cluster's membership or feature level is in progress.
+            // The server may reject a new feature level at any time: another server is older or not
+            // reachable, or another change of the cluster's membership or feature level is in
+            // progress.
             TestClientResponse::Rejected {
                 reason: Reason::LevelNotSupported | Reason::ChangeInProgress,
                 ..
@@ -224,8 +226,8 @@ impl DirectoryModelFromCommittedLog {
         }
     }
 
-    /// Checks that the change which the log has at `revision` is the one that the client requested, of the right
-    /// object.
+    /// Checks that the change which the log has at `revision` is the one that the client requested,
+    /// of the right object.
     fn is_what_was_asked(
         &self,
         asked: &TestClientRequest,
@@ -259,8 +261,8 @@ impl DirectoryModelFromCommittedLog {
             (TestClientRequest::Delete { account, .. }, ObjectChangeKind::Deleted) => {
                 (Some(account), true)
             }
-            // A restored account did not exist just before the change, so it is identified by its state after the
-            // change.
+            // A restored account did not exist just before the change, so it is identified by its
+            // state after the change.
             (TestClientRequest::Restore { account, .. }, ObjectChangeKind::Restored) => (
                 None,
                 match account {

@@ -1,5 +1,5 @@
-//! Checks the change records of the directory: each change has exactly one, and each subscriber of the change stream
-//! receives every record once, in order.
+//! Checks the change records of the directory: each change has exactly one, and each subscriber of
+//! the change stream receives every record once, in order.
 
 use std::{
     collections::BTreeMap,
@@ -21,8 +21,8 @@ use super::replay::DirectoryModelFromCommittedLog;
 use crate::follower::{ChangesReceivedBySubscriber, TestSubscriberChangeSequence};
 
 impl DirectoryModelFromCommittedLog {
-    /// Checks that a command which changes something stores exactly one change record, and that other commands store
-    /// none. Returns a description of the violation.
+    /// Checks that a command which changes something stores exactly one change record, and that
+    /// other commands store none. Returns a description of the violation.
     pub(super) fn find_wrong_records(events: &[StateChangeEvent]) -> Option<String> {
         let changes = |event: &StateChangeEvent| {
             matches!(
@@ -52,7 +52,8 @@ impl DirectoryModelFromCommittedLog {
         (!holds).then(|| format!("wrong change records {records:?} for the events {events:?}"))
     }
 
-    /// Checks that a subscriber of the change stream received exactly the changes that the committed log has.
+    /// Checks that a subscriber of the change stream received exactly the changes that the
+    /// committed log has.
     pub(super) fn explains_followed(
         &self,
         followed: &ChangesReceivedBySubscriber,
@@ -81,7 +82,8 @@ impl DirectoryModelFromCommittedLog {
             let first = changes
                 .first()
                 .map_or(revision + 1, |change| change.revision);
-            // A subscriber that asks for all kept changes does not get changes whose records were already discarded.
+            // A subscriber that asks for all kept changes does not get changes whose records were
+            // already discarded.
             let is_gone = |revision: u64| {
                 let gone = self.forgotten.get(&revision);
                 gone.is_some_and(|at| *at <= given.committed)
@@ -102,8 +104,8 @@ impl DirectoryModelFromCommittedLog {
                 let schema = self.model.schema();
                 let given_as = without_present_names(change);
                 let told = expected_change(*at, record, schema);
-                // If the account or group was erased before the subscriber received the change, the server may send the
-                // change record in redacted form.
+                // If the account or group was erased before the subscriber received the change, the
+                // server may send the change record in redacted form.
                 let redacted = self.redacted.get(at).filter(|at| **at <= given.committed);
                 let is_redacted = |record: &ChangeRecord| {
                     let forms = [false, true].map(|keeps_permissions| {
@@ -139,8 +141,8 @@ impl DirectoryModelFromCommittedLog {
         }
     }
 
-    /// Checks that the change records of an account or group form a chain: each names the revision of the previous
-    /// change.
+    /// Checks that the change records of an account or group form a chain: each names the revision
+    /// of the previous change.
     fn is_next_of_its_objects(
         &self,
         since: u64,
@@ -155,8 +157,8 @@ impl DirectoryModelFromCommittedLog {
             let previous = previous.map(|previous| previous.0);
             let holds = match versions.insert(id, revision) {
                 Some(last) => previous == Some(last),
-                // The subscriber received no earlier change of this account or group. The previous change is older than
-                // the subscription, or its record was discarded.
+                // The subscriber received no earlier change of this account or group. The previous
+                // change is older than the subscription, or its record was discarded.
                 None => previous.is_none_or(|previous| {
                     previous <= since || self.forgotten.contains_key(&previous)
                 }),
@@ -178,8 +180,8 @@ fn recorded(event: &StateChangeEvent) -> Option<&HistoryRecord> {
     Some(record)
 }
 
-/// Converts a change record into the message that a subscriber of the change stream receives. Current names of other
-/// objects are left out.
+/// Converts a change record into the message that a subscriber of the change stream receives.
+/// Current names of other objects are left out.
 fn expected_change(revision: u64, recorded: &HistoryRecord, schema: &Schema) -> Change {
     match recorded {
         HistoryRecord::Object(record) => told_of_object(revision, record, schema),
@@ -359,8 +361,8 @@ fn told_of_object(revision: u64, record: &ChangeRecord, schema: &Schema) -> Chan
     }
 }
 
-/// Clears the fields of a change message that depend on the time of the request, such as the current names of other
-/// objects.
+/// Clears the fields of a change message that depend on the time of the request, such as the
+/// current names of other objects.
 fn without_present_names(change: &Change) -> Change {
     let mut change = change.clone();
     change.time = None;

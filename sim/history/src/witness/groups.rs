@@ -19,8 +19,8 @@ use crate::operation::{
 };
 
 impl DirectoryModelFromCommittedLog {
-    /// Checks that the directory never gives a POSIX number to a second account or group, even after its first owner
-    /// was deleted. Returns a description of the violation.
+    /// Checks that the directory never gives a POSIX number to a second account or group, even
+    /// after its first owner was deleted. Returns a description of the violation.
     pub(super) fn find_reused_number(&self, object: &DirectoryObject) -> Option<String> {
         numbers(object).find_map(|number| {
             let holder = self.numbers.get(&number)?;
@@ -61,7 +61,8 @@ impl DirectoryModelFromCommittedLog {
         as_of(self.objects.get(id), revision)
     }
 
-    /// Returns the UUIDs of a group's members at a revision of the directory. `None` if the group did not exist.
+    /// Returns the UUIDs of a group's members at a revision of the directory. `None` if the group
+    /// did not exist.
     fn members_at(&self, group: &GroupName, revision: u64) -> Option<Vec<String>> {
         let group = self.group_at(group, revision)?;
         let members = as_of(self.members.get(&group.id), revision);
@@ -103,7 +104,8 @@ impl DirectoryModelFromCommittedLog {
         Ok(())
     }
 
-    /// Checks the answer to a login with the correct password. The login must succeed unless the account was disabled.
+    /// Checks the answer to a login with the correct password. The login must succeed unless the
+    /// account was disabled.
     pub(super) fn explains_login(
         &self,
         account: &TestRequestAccountSelector,
@@ -123,8 +125,8 @@ impl DirectoryModelFromCommittedLog {
             {
                 Err("a disabled account logged in".to_owned())
             }
-            // The refusal of a login does not state the revision at which the server checked the account. So any
-            // revision during the request may explain it.
+            // The refusal of a login does not state the revision at which the server checked the
+            // account. So any revision during the request may explain it.
             TestClientResponse::Rejected {
                 reason: Reason::WrongPassword,
                 ..
@@ -151,7 +153,8 @@ impl DirectoryModelFromCommittedLog {
         }
     }
 
-    /// Checks that the change of a group which the log has at `revision` is the one that the client requested.
+    /// Checks that the change of a group which the log has at `revision` is the one that the client
+    /// requested.
     pub(super) fn is_group_as_asked(
         &self,
         asked: &TestClientRequest,
@@ -209,14 +212,15 @@ fn numbers(object: &DirectoryObject) -> impl Iterator<Item = u64> {
         })
 }
 
-/// Returns whether an attribute of an account or group has exactly this value. With `None`, the attribute must be
-/// empty.
+/// Returns whether an attribute of an account or group has exactly this value. With `None`, the
+/// attribute must be empty.
 pub(super) fn has(object: &DirectoryObject, name: &str, value: Option<&str>) -> bool {
     let row = Schema::builtin().by_name(name);
     row.is_ok_and(|attribute| object.text(attribute.number) == value.unwrap_or(""))
 }
 
-/// Returns all attributes of an account or group except its names, which [`AccountOrGroupSeenByTestClient`] has in separate fields.
+/// Returns all attributes of an account or group except its names, which
+/// [`AccountOrGroupSeenByTestClient`] has in separate fields.
 pub(super) fn other_attributes(object: &DirectoryObject) -> BTreeMap<String, Vec<String>> {
     let shown_apart = [LOGIN_NAME, REAL_NAME, GROUP_NAME];
     let rest = object.attributes.iter();

@@ -1,5 +1,6 @@
-//! Independent model of the retention rules: deleted accounts and groups can be restored for some time, and released
-//! usernames stay reserved for their last owner. Until then, no other account or group may get their unique values.
+//! Independent model of the retention rules: deleted accounts and groups can be restored for some
+//! time, and released usernames stay reserved for their last owner. Until then, no other account or
+//! group may get their unique values.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +9,15 @@ use quorid_directory::{
     Retention, Schema, StateChangeEvent, Time, UniqueValueKey,
 };
 
-/// Deleted accounts and groups and reserved usernames, with the times at which their retention ends.
+/// Deleted accounts and groups and reserved usernames, with the times at which their retention
+/// ends.
 #[derive(Default)]
 pub(super) struct DeletedObjectRetentionModel {
     settings: BTreeMap<DirectorySetting, u64>,
     clock: Time,
     objects: BTreeMap<ObjectId, DirectoryObject>,
-    /// Deleted accounts and groups that can still be restored, each with the time at which that ends.
+    /// Deleted accounts and groups that can still be restored, each with the time at which that
+    /// ends.
     deleted: BTreeMap<ObjectId, (DirectoryObject, Time)>,
     /// Released usernames, each with its last owner and the time at which the reservation ends.
     reserved: BTreeMap<UniqueValueKey, (ObjectId, Time)>,
@@ -26,19 +29,20 @@ impl DeletedObjectRetentionModel {
         set.unwrap_or(setting.default_value())
     }
 
-    /// Advances the clock of the retention model to the time of a command, and ends the retentions that expire by then.
-    /// Call this before the events of the command are applied. `refused` tells whether the command was rejected.
+    /// Advances the clock of the retention model to the time of a command, and ends the retentions
+    /// that expire by then. Call this before the events of the command are applied. `refused` tells
+    /// whether the command was rejected.
     pub(super) fn begin(&mut self, command: &Command, refused: bool) {
-        // The directory's clock does not go back if a command's time is a little behind it. If the command is far
-        // behind, the clock was wrong, and the command sets it back.
+        // The directory's clock does not go back if a command's time is a little behind it. If the
+        // command is far behind, the clock was wrong, and the command sets it back.
         let behind = self.clock.0.saturating_sub(command.time.0);
         self.clock = if behind > Retention::STANDARD.behind_max_ms {
             command.time
         } else {
             self.clock.max(command.time)
         };
-        // A deleted object or reserved username whose retention has expired stays expired, even if a wrong clock
-        // ended the retention.
+        // A deleted object or reserved username whose retention has expired stays expired, even if
+        // a wrong clock ended the retention.
         let deleted = self.deleted.values_mut().map(|(_, until)| until);
         let reserved = self.reserved.values_mut().map(|(_, until)| until);
         for until in deleted.chain(reserved) {
@@ -56,8 +60,8 @@ impl DeletedObjectRetentionModel {
         self.deleted.contains_key(id)
     }
 
-    /// Checks that a unique value which `holder` gets is not reserved for a deleted account or group, or for the last
-    /// owner of a username. Returns a description of the violation.
+    /// Checks that a unique value which `holder` gets is not reserved for a deleted account or
+    /// group, or for the last owner of a username. Returns a description of the violation.
     pub(super) fn breaks_a_rule(
         &self,
         schema: &Schema,

@@ -19,8 +19,8 @@ const HELP_DESK: &[&str] = &["help_desk", "user_manager", "operator"];
 const ANY: &[&str] = &["reader", "help_desk", "user_manager", "operator"];
 
 impl DirectoryModelFromCommittedLog {
-    /// Returns whether an account has one of the roles at a revision of the directory. Nested groups are ignored,
-    /// because no test client creates any.
+    /// Returns whether an account has one of the roles at a revision of the directory. Nested
+    /// groups are ignored, because no test client creates any.
     fn has_role(&self, id: &ObjectId, roles: &[&str], revision: u64) -> bool {
         let row = Schema::builtin().by_name("role").expect("it is built in");
         self.members.iter().any(|(group, members)| {
@@ -30,9 +30,9 @@ impl DirectoryModelFromCommittedLog {
         })
     }
 
-    /// Checks that the account which requested a change was allowed to make it, by the state just before the change: it
-    /// could still log in with its password, and had the right to make the change. Returns a description of the
-    /// violation.
+    /// Checks that the account which requested a change was allowed to make it, by the state just
+    /// before the change: it could still log in with its password, and had the right to make the
+    /// change. Returns a description of the violation.
     pub(super) fn find_unauthorized_change(
         &self,
         command: &Command,
@@ -87,7 +87,8 @@ impl DirectoryModelFromCommittedLog {
             }
             Asks::LogIn(login) => login.account == *id && is_own(&login.proof.token),
             Asks::CountWrongCode { factor } => is_own(factor),
-            // No test client sends these commands when it is logged in as an account, so they count as not allowed.
+            // No test client sends these commands when it is logged in as an account, so they count
+            // as not allowed.
             Asks::Delete { .. }
             | Asks::StageMembers { .. }
             | Asks::CommitStaged(_)
@@ -136,8 +137,9 @@ impl DirectoryModelFromCommittedLog {
         (!may).then(|| format!("account {id} made a change without the right to it: {command:?}"))
     }
 
-    /// Checks whether the server refused the request of a logged-in client correctly: the account lacked the right at
-    /// some moment of the request, its password was set meanwhile, or the log has the same refusal.
+    /// Checks whether the server refused the request of a logged-in client correctly: the account
+    /// lacked the right at some moment of the request, its password was set meanwhile, or the log
+    /// has the same refusal.
     pub(super) fn explains_refusal(
         &self,
         operation: &RecordedClientOperation,
@@ -160,7 +162,8 @@ impl DirectoryModelFromCommittedLog {
             refused.as_ref() == Some(told) && outcome.revision.0 > floor
         });
         let until = operation.committed.min(self.last);
-        // Setting a password ends the logins that are under way, even if the new password equals the old one.
+        // Setting a password ends the logins that are under way, even if the new password equals
+        // the old one.
         let login_ended = *told == Reason::WrongPassword
             && (floor + 1..=until).any(|at| self.sets_password(&by, at));
         let lacked_right =
@@ -176,8 +179,8 @@ impl DirectoryModelFromCommittedLog {
         needed_mfa || of_permissions && (in_log || login_ended || lacked_right())
     }
 
-    /// Whether a logged-in client had a role at the revision of its change, and none at some moment before the answer.
-    /// The answer then has only the attributes that the client may still see.
+    /// Whether a logged-in client had a role at the revision of its change, and none at some moment
+    /// before the answer. The answer then has only the attributes that the client may still see.
     pub(super) fn lost_all_roles(&self, operation: &RecordedClientOperation, changed: u64) -> bool {
         let Some(id) = operation.login.and_then(|by| self.id_of(&by, changed)) else {
             return false;

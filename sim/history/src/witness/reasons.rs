@@ -1,5 +1,5 @@
-//! Maps each rejection by the directory's rules to the reason that a client must receive. This mapping is written
-//! independently of the server's own mapping, to check it.
+//! Maps each rejection by the directory's rules to the reason that a client must receive. This
+//! mapping is written independently of the server's own mapping, to check it.
 
 use quorid_api::Reason;
 use quorid_directory::{LOGIN_NAME, ObjectKind, Rejection};

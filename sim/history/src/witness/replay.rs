@@ -50,14 +50,17 @@ pub(super) struct DirectoryModelFromCommittedLog {
     pub(super) app_logins: BTreeMap<TokenId, TokenId>,
     /// Session that each one-time code began, by the id of its authenticator app and its time step.
     pub(super) sessions_by_code: BTreeMap<(TokenId, u64), TokenId>,
-    /// Ids of all client assertions that were accepted, including those that the directory has removed.
+    /// Ids of all client assertions that were accepted, including those that the directory has
+    /// removed.
     pub(super) used_assertions: BTreeSet<TokenId>,
-    /// All change records of the directory by revision, in their original form, including discarded ones.
+    /// All change records of the directory by revision, in their original form, including discarded
+    /// ones.
     pub(super) changes: BTreeMap<u64, HistoryRecord>,
-    /// Redacted change records: the revision of the change, and the log index at which its record was redacted. A
-    /// redacted record shows only that there was a change.
+    /// Redacted change records: the revision of the change, and the log index at which its record
+    /// was redacted. A redacted record shows only that there was a change.
     pub(super) redacted: BTreeMap<u64, u64>,
-    /// Discarded change records: the revision of the change, and the log index at which its record was discarded.
+    /// Discarded change records: the revision of the change, and the log index at which its record
+    /// was discarded.
     pub(super) forgotten: BTreeMap<u64, u64>,
     /// Index of the last replayed log entry.
     pub(super) last: u64,
@@ -67,7 +70,8 @@ pub(super) struct DirectoryModelFromCommittedLog {
 #[derive(Debug)]
 pub(super) struct ModelCommandOutcome {
     pub(super) revision: Revision,
-    /// Account or group that the command changed. `None` if the command changed the directory as a whole.
+    /// Account or group that the command changed. `None` if the command changed the directory as a
+    /// whole.
     pub(super) result: Result<Option<ModelObjectChange>, Rejection>,
 }
 
@@ -96,8 +100,8 @@ impl ModelCommandOutcome {
     }
 }
 
-/// Values over time, each with the first revision at which it holds. It holds until the revision of the next element.
-/// `None` means that there is no value.
+/// Values over time, each with the first revision at which it holds. It holds until the revision of
+/// the next element. `None` means that there is no value.
 pub(super) type ValuesByRevision<T> = Vec<(u64, Option<T>)>;
 
 /// Returns the value that held at a revision of the directory, from a list of values over time.
@@ -161,8 +165,8 @@ impl DirectoryModelFromCommittedLog {
                 .begin(&command, decision.outcome.result.is_err());
             for event in &decision.events {
                 if let Some(why) = replay.find_broken_rule(event) {
-                    // The replay stops at a log entry that breaks a rule, because everything after it would be wrong
-                    // too.
+                    // The replay stops at a log entry that breaks a rule, because everything after
+                    // it would be wrong too.
                     checked.violations.push(format!("entry {index}: {why}"));
                     return None;
                 }
@@ -331,7 +335,8 @@ impl DirectoryModelFromCommittedLog {
             }
         };
         let object = as_of(self.objects.get(&id), revision);
-        // The index of usernames can still map a reserved name to its last owner, which has another name now.
+        // The index of usernames can still map a reserved name to its last owner, which has another
+        // name now.
         object.filter(|object| match which {
             TestRequestAccountSelector::Id(_) => true,
             TestRequestAccountSelector::Name(name) => object.username() == name.login_name.as_str(),

@@ -1,4 +1,5 @@
-//! Independent checks of the events that a directory command produces: unique values, group memberships and outcomes.
+//! Independent checks of the events that a directory command produces: unique values, group
+//! memberships and outcomes.
 
 use quorid_directory::{
     AccountToken, DirectoryObject, GroupMembership, LOGIN_NAME, OauthAppGrant, ObjectId,
@@ -11,7 +12,8 @@ use super::{
     replay::{DirectoryModelFromCommittedLog, as_of},
 };
 
-/// Event of a directory command that could break a rule for ids, unique values, group memberships or request outcomes.
+/// Event of a directory command that could break a rule for ids, unique values, group memberships
+/// or request outcomes.
 enum EventForInvariantCheck<'e> {
     /// New content of an account or group. `None` if it was deleted.
     Object(ObjectId, Option<&'e DirectoryObject>),
@@ -99,8 +101,8 @@ impl<'e> EventForInvariantCheck<'e> {
 }
 
 impl DirectoryModelFromCommittedLog {
-    /// Checks an event of a directory command against the rules for ids, unique values, group memberships and outcomes.
-    /// Returns a description of the violation.
+    /// Checks an event of a directory command against the rules for ids, unique values, group
+    /// memberships and outcomes. Returns a description of the violation.
     pub(super) fn find_broken_rule(&self, event: &StateChangeEvent) -> Option<String> {
         match EventForInvariantCheck::from_event(event)? {
             EventForInvariantCheck::Object(id, Some(object)) => {
@@ -171,8 +173,9 @@ impl DirectoryModelFromCommittedLog {
         }
     }
 
-    /// Records the session that a login with a one-time code begins. Returns a description of the violation if the same
-    /// time step has begun a session before, even one whose cookie no browser received.
+    /// Records the session that a login with a one-time code begins. Returns a description of the
+    /// violation if the same time step has begun a session before, even one whose cookie no browser
+    /// received.
     pub(super) fn record_code_use(
         &mut self,
         operation: &Operation,
@@ -195,8 +198,9 @@ impl DirectoryModelFromCommittedLog {
         ))
     }
 
-    /// Records an accepted client assertion. Returns a description of the violation if it was accepted before, even if no
-    /// machine received that token. Test clients never give two assertions the same `jti`.
+    /// Records an accepted client assertion. Returns a description of the violation if it was
+    /// accepted before, even if no machine received that token. Test clients never give two
+    /// assertions the same `jti`.
     pub(super) fn record_assertion_use(
         &mut self,
         operation: &Operation,
@@ -210,8 +214,9 @@ impl DirectoryModelFromCommittedLog {
             .then(|| format!("the client assertion {} is accepted again", assertion.id))
     }
 
-    /// Checks the directory after all events of a command: an account or group owns its unique values, and a deleted
-    /// one owns none and is in no group. Returns a description of the violation.
+    /// Checks the directory after all events of a command: an account or group owns its unique
+    /// values, and a deleted one owns none and is in no group. Returns a description of the
+    /// violation.
     pub(super) fn find_incomplete_change(&self, events: &[StateChangeEvent]) -> Option<String> {
         let holder = |key: &UniqueValueKey| as_of(self.unique.get(key), u64::MAX);
         events
@@ -225,8 +230,8 @@ impl DirectoryModelFromCommittedLog {
                     })
                 }
                 EventForInvariantCheck::Object(id, None) => {
-                    // After a deletion, the index of unique values still has a reserved username, and all values of
-                    // an account or group that can be restored.
+                    // After a deletion, the index of unique values still has a reserved username,
+                    // and all values of an account or group that can be restored.
                     let all_kept = self.retention.has(&id);
                     let mut held = self.unique.keys().filter(|key| {
                         let kept =

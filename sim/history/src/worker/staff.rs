@@ -1,5 +1,5 @@
-//! Requests that test clients send when they are logged in as accounts with roles. Admins give and remove these
-//! roles at the same time.
+//! Requests that test clients send when they are logged in as accounts with roles. Admins give and
+//! remove these roles at the same time.
 
 use quorid_api::Client;
 use quorid_directory::{GroupName, Username};
@@ -10,8 +10,8 @@ use crate::operation::{
     UsernameWithAlternateSpelling,
 };
 
-/// Usernames of the test accounts that get roles. These accounts are created, disabled and get new passwords, but are
-/// never renamed or deleted.
+/// Usernames of the test accounts that get roles. These accounts are created, disabled and get new
+/// passwords, but are never renamed or deleted.
 pub const STAFF: [&str; 3] = ["mona", "hedy", "paul"];
 
 /// Passwords of the test accounts. Every account starts with the first one.
@@ -29,8 +29,8 @@ pub struct LoggedInTestClient {
 }
 
 impl<W: TestClientEnvironment> TestClient<W> {
-    /// Chooses an account as which the test client logs in, and returns its index. Most of the time, the login has the
-    /// account's initial password.
+    /// Chooses an account as which the test client logs in, and returns its index. Most of the
+    /// time, the login has the account's initial password.
     fn any_acting(&mut self) -> usize {
         loop {
             let number = self.chance.in_range(0..=self.acting.len() as u64 - 1);
@@ -41,8 +41,8 @@ impl<W: TestClientEnvironment> TestClient<W> {
         }
     }
 
-    /// Chooses a request about the accounts with roles. If the returned index is `None`, an admin sends it;
-    /// otherwise the account with that index does.
+    /// Chooses a request about the accounts with roles. If the returned index is `None`, an admin
+    /// sends it; otherwise the account with that index does.
     pub(super) fn choose_role_request(&mut self) -> (TestClientRequest, Option<usize>) {
         let request = self.request_id();
         let staff = |worker: &mut Self| {

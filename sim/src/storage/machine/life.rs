@@ -36,8 +36,8 @@ impl StorageSimulationHarness {
                 Ok(())
             }
             SimPowerCutTiming::InSnapshot => {
-                // The installation of a snapshot replaces the state file in its last two disk operations. With
-                // `in_swap`, the power is cut in one of these.
+                // The installation of a snapshot replaces the state file in its last two disk
+                // operations. With `in_swap`, the power is cut in one of these.
                 let in_swap = self.chance.percent(30);
                 if !in_swap {
                     self.disk.schedule_power_cut(self.chance.in_range(0..=40));
@@ -120,7 +120,8 @@ impl StorageSimulationHarness {
         self.write_log(opened, vec![SimRaftLogWrite::Vote(vote)], wait)
     }
 
-    /// Removes uncommitted entries from the end of the Raft log, as a follower does for a new leader.
+    /// Removes uncommitted entries from the end of the Raft log, as a follower does for a new
+    /// leader.
     fn truncate(
         &mut self,
         opened: &mut ServerStorageUnderTest,
@@ -140,8 +141,8 @@ impl StorageSimulationHarness {
         &mut self,
         opened: &mut ServerStorageUnderTest,
     ) -> Result<(), SimStorageStopReason> {
-        // Usually a server applies entries after they are synced to its own disk. But they may be committed earlier, by
-        // a majority of other servers.
+        // Usually a server applies entries after they are synced to its own disk. But they may be
+        // committed earlier, by a majority of other servers.
         if self.chance.percent(80) {
             self.wait_for_log(opened)?;
         }
@@ -250,7 +251,8 @@ impl StorageSimulationHarness {
         Ok(())
     }
 
-    /// Removes old entries from the Raft log, up to the last durable checkpoint of the state at most.
+    /// Removes old entries from the Raft log, up to the last durable checkpoint of the state at
+    /// most.
     fn purge(
         &mut self,
         opened: &mut ServerStorageUnderTest,
@@ -283,8 +285,8 @@ impl StorageSimulationHarness {
         Ok(())
     }
 
-    /// Receives a snapshot from a server that has applied more entries. With `cut_in_swap`, the power is cut while the
-    /// snapshot replaces the state.
+    /// Receives a snapshot from a server that has applied more entries. With `cut_in_swap`, the
+    /// power is cut while the snapshot replaces the state.
     fn receive_snapshot(
         &mut self,
         opened: &mut ServerStorageUnderTest,
@@ -308,7 +310,8 @@ impl StorageSimulationHarness {
         if cut_in_swap {
             self.disk.schedule_power_cut(self.chance.in_range(0..=1));
         }
-        // From the installation of the snapshot on, a power cut may leave either the old state or the snapshot.
+        // From the installation of the snapshot on, a power cut may leave either the old state or
+        // the snapshot.
         let durable = opened
             .store
             .install(loaded)
@@ -325,8 +328,8 @@ impl StorageSimulationHarness {
         }
     }
 
-    /// Lets the other servers of the cluster commit entries that the tested server does not receive. Its own
-    /// uncommitted entries are removed.
+    /// Lets the other servers of the cluster commit entries that the tested server does not
+    /// receive. Its own uncommitted entries are removed.
     fn lead_elsewhere(
         &mut self,
         opened: &mut ServerStorageUnderTest,

@@ -7,8 +7,8 @@ use quorid_storage::{LogPayload, RaftLogFlushCallback, RaftLogPosition};
 use super::{ServerStorageUnderTest, SimStorageStopReason, StorageSimulationHarness};
 use crate::{disk::SimRaftLogWrite, mutant::SimInjectedBug};
 
-/// A flush of the Raft log. The log starts the next flush only after this value is dropped. So the order of events
-/// depends on what the test waits for, and not on the speed of threads.
+/// A flush of the Raft log. The log starts the next flush only after this value is dropped. So the
+/// order of events depends on what the test waits for, and not on the speed of threads.
 pub(super) struct PendingSimRaftLogFlush {
     told: mpsc::Receiver<io::Result<()>>,
     /// Length of the Raft log in bytes when the flush was requested.
@@ -36,7 +36,8 @@ impl PendingSimRaftLogFlush {
 }
 
 impl StorageSimulationHarness {
-    /// Writes the Raft log records of one operation. With `wait`, it returns after they are flushed.
+    /// Writes the Raft log records of one operation. With `wait`, it returns after they are
+    /// flushed.
     pub(super) fn write_log(
         &mut self,
         opened: &mut ServerStorageUnderTest,

@@ -45,8 +45,8 @@ impl StorageSimulationHarness {
         })
     }
 
-    /// Cuts the power while the server opens its Raft log or state. Returns false if the opening finished before the
-    /// cut.
+    /// Cuts the power while the server opens its Raft log or state. Returns false if the opening
+    /// finished before the cut.
     fn cut_opening(&mut self) -> Result<bool, SimStorageStopReason> {
         let before = self.folder.contents()?;
         let powered = self.disk.power_on();
@@ -127,9 +127,9 @@ impl StorageSimulationHarness {
         Ok(())
     }
 
-    /// Continues as a server does after its start. First it applies the entries that the Raft log marks as committed,
-    /// and discards a log that ends before the state. Then the leader removes uncommitted entries and sends missing
-    /// ones.
+    /// Continues as a server does after its start. First it applies the entries that the Raft log
+    /// marks as committed, and discards a log that ends before the state. Then the leader removes
+    /// uncommitted entries and sends missing ones.
     fn catch_up(
         &mut self,
         opened: &mut ServerStorageUnderTest,

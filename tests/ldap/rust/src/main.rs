@@ -1,4 +1,5 @@
-//! Logs a person in as docs/integrations/examples/log_in.rs does, or tries each operation of the library ldap3.
+//! Logs a person in as docs/integrations/examples/log_in.rs does, or tries each operation of the
+//! library ldap3.
 //!
 //! ```text
 //! with-ldap3 log-in NAME PASSWORD                 prints the groups, or `refused`

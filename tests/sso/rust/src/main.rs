@@ -1,9 +1,11 @@
-//! Web application that logs one person at a time in with the crate `openidconnect`, as its documentation shows.
+//! Web application that logs one person at a time in with the crate `openidconnect`, as its
+//! documentation shows.
 //!
 //!     with-openidconnect PORT ISSUER
 //!
-//! The client id and secret are in `$QUORID_CLIENT_ID` and `$QUORID_CLIENT_SECRET`, and the issuer's authority is in the
-//! file `$SSL_CERT_FILE`. The application accepts only ID tokens that are signed by ES256.
+//! The client id and secret are in `$QUORID_CLIENT_ID` and `$QUORID_CLIENT_SECRET`, and the
+//! issuer's authority is in the file `$SSL_CERT_FILE`. The application accepts only ID tokens that
+//! are signed by ES256.
 
 use std::{
     collections::HashMap,

@@ -1,4 +1,5 @@
-//! `quorid app preview`: prints the claims that somebody would get from an app, or why they get none.
+//! `quorid app preview`: prints the claims that somebody would get from an app, or why they get
+//! none.
 
 use clap::Args;
 use quorid_api::{Read, proto::PreviewClaimsRequest};

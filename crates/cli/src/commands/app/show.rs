@@ -1,6 +1,7 @@
 //! `quorid app show`: prints an app, and the settings of its preset.
 //!
-//! The directory does not store the preset. It is recognised by the addresses that it has registered.
+//! The directory does not store the preset. It is recognised by the addresses that it has
+//! registered.
 
 use clap::Args;
 use quorid_api::{Account, Read};

@@ -36,7 +36,8 @@ const NOTE_EVERY: Duration = Duration::from_secs(10);
 
 #[derive(Args, Debug, Default)]
 pub(crate) struct ArchiveOptions {
-    /// Restore the state at this time, such as 2027-01-04T09:30:00Z, or at this revision [default: the latest point]
+    /// Restore the state at this time, such as 2027-01-04T09:30:00Z, or at this revision [default:
+    /// the latest point]
     #[arg(long, value_name = "TIME|REVISION", value_parser = until)]
     until: Option<Until>,
     /// Cluster to restore if the location holds backups of several clusters; `quorid backup list`

@@ -8,14 +8,15 @@ use tokio::time::{Instant, sleep};
 
 use crate::shared::{context::Context, terminal::escape};
 
-/// Time-out of one request. It is longer than the 30 s after which the leader reports that the server is still catching
-/// up.
+/// Time-out of one request. It is longer than the 30 s after which the leader reports that the
+/// server is still catching up.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// Interval of the notes about the progress of a new server.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Adds a server to the cluster, and waits until it has caught up or `timeout` is over. A request for a learner is not
-/// repeated, because the leader would refuse it: the server is a learner already.
+/// Adds a server to the cluster, and waits until it has caught up or `timeout` is over. A request
+/// for a learner is not repeated, because the leader would refuse it: the server is a learner
+/// already.
 pub(crate) async fn add(
     request: AddServerRequest,
     timeout: Option<Duration>,
@@ -52,8 +53,8 @@ pub(crate) async fn replace(
     with_progress(repeated(replace, timeout), name, context).await
 }
 
-/// Repeats a request while the leader answers that the new server is catching up, at most for `timeout`. The argument of
-/// `request` is its own time-out.
+/// Repeats a request while the leader answers that the new server is catching up, at most for
+/// `timeout`. The argument of `request` is its own time-out.
 async fn repeated(
     request: impl AsyncFn(Duration) -> Result<ClusterView, Error>,
     timeout: Option<Duration>,
@@ -72,7 +73,8 @@ async fn repeated(
     }
 }
 
-/// Whether a change of members was refused only because the new server, a learner by now, has not caught up yet.
+/// Whether a change of members was refused only because the new server, a learner by now, has not
+/// caught up yet.
 pub(crate) fn is_catching_up(error: &Error) -> bool {
     matches!(error, Error::Rejected(why) if why.metadata.contains_key("catching_up"))
 }
@@ -94,8 +96,8 @@ async fn print_progress(name: &str, context: &Context) -> Infallible {
     }
 }
 
-/// Describes how far the learner `name` is. Its revision stands still during a snapshot, but its disk fills. `None` if
-/// the learner or the leader does not answer.
+/// Describes how far the learner `name` is. Its revision stands still during a snapshot, but its
+/// disk fills. `None` if the learner or the leader does not answer.
 async fn progress_note(client: &Client, name: &str) -> Option<String> {
     let view = client.cluster().await.ok()?;
     let learner = view

@@ -15,8 +15,9 @@ use crate::shared::{
     terminal::escape,
 };
 
-/// Maximum number of times that all servers are asked for digests of the directory. A server that has just started does
-/// not know the digests of earlier revisions, so the next attempt asks for a later revision.
+/// Maximum number of times that all servers are asked for digests of the directory. A server that
+/// has just started does not know the digests of earlier revisions, so the next attempt asks for a
+/// later revision.
 const TRIES: u32 = 20;
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -24,11 +25,13 @@ const PAUSE: Duration = Duration::from_millis(200);
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct DirectoryDigestsByServer {
     revision: u64,
-    /// Name of each server that answered, with the digest of its copy of the directory. The digest is the one that
-    /// `quorid check` prints. If clients changed the directory during the comparison, it is a checksum over all rows
-    /// instead, which servers remember for earlier revisions.
+    /// Name of each server that answered, with the digest of its copy of the directory. The digest
+    /// is the one that `quorid check` prints. If clients changed the directory during the
+    /// comparison, it is a checksum over all rows instead, which servers remember for earlier
+    /// revisions.
     of: Vec<(String, String)>,
-    /// Whether the servers were compared by checksums over all rows, and not by the digests that `quorid check` prints.
+    /// Whether the servers were compared by checksums over all rows, and not by the digests that
+    /// `quorid check` prints.
     are_sums: bool,
     /// Whether two servers that were both past the requested revision reported different digests
     /// for the same later revision.
@@ -37,7 +40,8 @@ pub(crate) struct DirectoryDigestsByServer {
     missing: Vec<(String, String)>,
 }
 
-/// Asks all servers for digests of the directory, until all reachable servers answer for the same revision.
+/// Asks all servers for digests of the directory, until all reachable servers answer for the same
+/// revision.
 pub(super) async fn compare(
     view: &ClusterView,
     members: &[ClusterMemberStatus],
@@ -69,8 +73,8 @@ pub(super) async fn compare(
     }))
 }
 
-/// Asks the servers for their digests again and returns the first refusal, for example because the client is not an
-/// admin. None if a server sends its digest.
+/// Asks the servers for their digests again and returns the first refusal, for example because the
+/// client is not an admin. None if a server sends its digest.
 async fn refusal(view: &ClusterView, context: &Context, revision: u64) -> Option<CommandFailure> {
     for server in &view.servers {
         let status = context

@@ -1,8 +1,8 @@
-//! `quorid cluster invite` and `quorid admin invite`: print an invitation token, and sign a certificate for the
-//! machine that uses it.
+//! `quorid cluster invite` and `quorid admin invite`: print an invitation token, and sign a
+//! certificate for the machine that uses it.
 //!
-//! The command runs until the invitation has been used, because only this machine has the key that signs certificates.
-//! See docs/decisions/certificates.md.
+//! The command runs until the invitation has been used, because only this machine has the key that
+//! signs certificates. See docs/decisions/certificates.md.
 
 mod inviter;
 
@@ -84,7 +84,8 @@ pub(crate) struct InviteCommandOptions {
     days: u32,
 }
 
-/// How an invited server becomes a member of the cluster: as an additional server, or in place of a lost one.
+/// How an invited server becomes a member of the cluster: as an additional server, or in place of a
+/// lost one.
 enum JoinMode {
     Added { learner: bool },
     InPlaceOf(String),
@@ -171,8 +172,8 @@ pub(crate) async fn server(args: InviteServerArgs, context: &Context) -> Command
             inviter.end(&refused(Refusal::Over, why)).await;
             return Err(failure);
         }
-        // The invitation stays open after a failure, because the user may start the server again with another address,
-        // or open a firewall for it.
+        // The invitation stays open after a failure, because the user may start the server again
+        // with another address, or open a firewall for it.
         context.out.warn(&failure.message);
         let answer = refused(Refusal::NotReady, failure.message);
         inviter.answer(&answer).await;

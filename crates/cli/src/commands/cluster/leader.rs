@@ -1,4 +1,5 @@
-//! `quorid cluster leader`: shows the leader of the cluster and, with `--watch`, each change of leader.
+//! `quorid cluster leader`: shows the leader of the cluster and, with `--watch`, each change of
+//! leader.
 
 use std::pin::pin;
 
@@ -79,7 +80,8 @@ enum LeaderInformationSource {
     AfterLossOf(String),
 }
 
-/// One line of output of `quorid cluster leader`: the leader at a given time, and the server that reported it.
+/// One line of output of `quorid cluster leader`: the leader at a given time, and the server that
+/// reported it.
 #[derive(Debug, Serialize)]
 struct LeaderCommandOutputLine {
     #[serde(skip_serializing_if = "Option::is_none")]

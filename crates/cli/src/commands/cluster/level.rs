@@ -1,4 +1,5 @@
-//! `quorid cluster raise-level`: raises the feature level after an upgrade, so that changes can use new features.
+//! `quorid cluster raise-level`: raises the feature level after an upgrade, so that changes can use
+//! new features.
 
 use clap::Args;
 use quorid_api::Client;
@@ -79,7 +80,8 @@ async fn note_visible_attributes(context: &Context) {
     }
 }
 
-/// Whether the level of the directory is below the wanted one, and the leader supports that. True if that is unknown.
+/// Whether the level of the directory is below the wanted one, and the leader supports that. True
+/// if that is unknown.
 async fn would_rise(wanted: Option<u32>, context: &Context) -> CommandResult<bool> {
     let Some((level, supported)) = of_leader(&context.client).await? else {
         return Ok(true);
@@ -87,8 +89,8 @@ async fn would_rise(wanted: Option<u32>, context: &Context) -> CommandResult<boo
     Ok((level + 1..=supported).contains(&wanted.unwrap_or(supported)))
 }
 
-/// Returns the level of the directory, and the highest one that the leader supports. `None` if no leader answers, which
-/// is no error: it may have just stopped, and requests wait for the next one.
+/// Returns the level of the directory, and the highest one that the leader supports. `None` if no
+/// leader answers, which is no error: it may have just stopped, and requests wait for the next one.
 async fn of_leader(client: &Client) -> CommandResult<Option<(u32, u32)>> {
     let view = client.cluster().await?;
     let Some(leader) = view

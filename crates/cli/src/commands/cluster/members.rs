@@ -1,5 +1,5 @@
-//! `quorid cluster add`, `remove`, `replace`, `move` and `transfer`: change the members of the cluster, their addresses
-//! and the leader.
+//! `quorid cluster add`, `remove`, `replace`, `move` and `transfer`: change the members of the
+//! cluster, their addresses and the leader.
 
 use std::time::Duration;
 
@@ -180,7 +180,8 @@ pub(crate) async fn confirm_replacement(
     confirmation.require(&consequence, context).await
 }
 
-/// Whether a voter of this name answers under its server id. An empty server that waits at the same address does not.
+/// Whether a voter of this name answers under its server id. An empty server that waits at the same
+/// address does not.
 async fn is_working(name: &str, context: &Context) -> CommandResult<bool> {
     let view = context.client.cluster().await?;
     let Some(server) = view
@@ -270,7 +271,8 @@ mod tests {
 
     use super::*;
 
-    /// Test data: a cluster with `voters` voting servers and one learner, in which server 2 is the leader.
+    /// Test data: a cluster with `voters` voting servers and one learner, in which server 2 is the
+    /// leader.
     fn view(voters: u64) -> ClusterView {
         let server = |id| Server {
             id,

@@ -104,8 +104,8 @@ pub(super) async fn outwait_second(revoked_ms: u64) {
     }
 }
 
-/// Time in ms just before the certificate in a file was issued. Fails if the certificate belongs to another server or
-/// admin.
+/// Time in ms just before the certificate in a file was issued. Fails if the certificate belongs to
+/// another server or admin.
 fn issued_before(file: &Path, holder: &str) -> CommandResult<u64> {
     let chain = pem::certificates("the --except certificate", file)
         .map_err(|error| CommandFailure::usage(error.to_string()))?;

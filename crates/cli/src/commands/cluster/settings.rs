@@ -1,4 +1,5 @@
-//! `quorid cluster settings`: shows and changes the settings of the directory, which apply to all servers.
+//! `quorid cluster settings`: shows and changes the settings of the directory, which apply to all
+//! servers.
 
 use clap::Args;
 use quorid_api::{Setting, SettingChange};
@@ -63,7 +64,8 @@ pub(super) async fn run(args: SettingsArgs, context: &Context) -> CommandResult 
     context.out.line(table.to_string())
 }
 
-/// Parses the new values of directory settings, each in the unit that the servers report for its setting.
+/// Parses the new values of directory settings, each in the unit that the servers report for its
+/// setting.
 fn changes(args: SettingsArgs, known: &[Setting]) -> CommandResult<Vec<SettingChange>> {
     let mut changes = Vec::new();
     for (name, text) in args.set {

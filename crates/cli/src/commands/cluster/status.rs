@@ -29,7 +29,8 @@ Examples:
 LAG is the number of committed log entries that a server has not applied yet. The feature level determines which
 features are enabled: see `quorid cluster raise-level`.";
 
-/// Round-trip time from which read leases are suggested. They then take a tenth of a second off a login.
+/// Round-trip time from which read leases are suggested. They then take a tenth of a second off a
+/// login.
 const FAR_APART_MS: u64 = 20;
 
 /// Time after which an overview reports a server as starting. It may be waiting to be replaced.
@@ -59,8 +60,8 @@ pub(crate) struct ClusterStatusArgs {
 pub(crate) struct ClusterMemberStatus {
     pub(crate) server: Server,
     pub(crate) status: Result<ServerStatus, String>,
-    /// Whether the server is reachable but its certificate is not valid: it has expired or was issued by another
-    /// certificate authority.
+    /// Whether the server is reachable but its certificate is not valid: it has expired or was
+    /// issued by another certificate authority.
     pub(crate) is_untrusted: bool,
 }
 
@@ -89,7 +90,8 @@ pub(super) async fn run(args: ClusterStatusArgs, context: &Context) -> CommandRe
 }
 
 impl ClusterMemberStatus {
-    /// Text in the ROLE column of `quorid cluster status` for a server that did not report its status.
+    /// Text in the ROLE column of `quorid cluster status` for a server that did not report its
+    /// status.
     fn silence(&self) -> &'static str {
         if self.is_untrusted {
             "untrusted"
@@ -149,7 +151,8 @@ async fn request_status(
     }
 }
 
-/// Explains from the members' answers why the cluster has no known leader. None if a leader is known.
+/// Explains from the members' answers why the cluster has no known leader. None if a leader is
+/// known.
 pub(super) fn explain_missing_leader(
     view: &ClusterView,
     members: &[ClusterMemberStatus],
@@ -217,8 +220,8 @@ fn committed(members: &[ClusterMemberStatus]) -> u64 {
     indexes.max().unwrap_or(0)
 }
 
-/// Formats the output of `quorid cluster status`: a table of the servers, then warnings. `ca_dir` is the
-/// directory where the private key of the cluster's certificate authority is expected.
+/// Formats the output of `quorid cluster status`: a table of the servers, then warnings. `ca_dir`
+/// is the directory where the private key of the cluster's certificate authority is expected.
 pub(crate) fn to_text(
     view: &ClusterView,
     members: &[ClusterMemberStatus],
@@ -228,7 +231,8 @@ pub(crate) fn to_text(
     let versions: BTreeSet<_> = answers(members)
         .map(|(_, status)| version_text(status))
         .collect();
-    // If all servers have the same version, it is shown above the table of servers, which then fits into 80 columns.
+    // If all servers have the same version, it is shown above the table of servers, which then fits
+    // into 80 columns.
     let version = if versions.len() == 1 {
         versions.first()
     } else {
@@ -328,7 +332,8 @@ fn lease_line(members: &[ClusterMemberStatus]) -> Option<String> {
     })
 }
 
-/// Warning about time-outs that are too short for the distance between the servers, with the preset to take.
+/// Warning about time-outs that are too short for the distance between the servers, with the preset
+/// to take.
 fn timing_warning(members: &[ClusterMemberStatus]) -> Option<String> {
     let advising = answers(members).filter(|(_, status)| !status.advised_timing.is_empty());
     let (server, status) = advising.max_by_key(|(_, status)| status.round_trip_ms)?;
@@ -341,8 +346,8 @@ fn timing_warning(members: &[ClusterMemberStatus]) -> Option<String> {
     ))
 }
 
-/// Warnings about servers with too little free disk space, and about requests that the cluster refuses for this reason.
-/// Empty if all disks have space.
+/// Warnings about servers with too little free disk space, and about requests that the cluster
+/// refuses for this reason. Empty if all disks have space.
 fn disk_warnings(members: &[ClusterMemberStatus]) -> Vec<String> {
     let mut warnings = Vec::new();
     for (server, status) in answers(members).filter(|(_, status)| status.disk_is_low) {
@@ -364,8 +369,8 @@ fn disk_warnings(members: &[ClusterMemberStatus]) -> Vec<String> {
     warnings
 }
 
-/// Warnings about server certificates that expire soon, with the commands that make new ones. Empty if no certificate
-/// expires soon.
+/// Warnings about server certificates that expire soon, with the commands that make new ones. Empty
+/// if no certificate expires soon.
 fn expiry_warnings(members: &[ClusterMemberStatus], ca_dir: &Path) -> Vec<String> {
     let mut warnings = Vec::new();
     let mut ca_ends = None;
@@ -387,8 +392,8 @@ fn expiry_warnings(members: &[ClusterMemberStatus], ca_dir: &Path) -> Vec<String
             continue;
         }
         let at = time_of_ms(own);
-        // `quorid cert server --force` takes the host names from the existing certificate. If that file is missing, the
-        // suggested command must name the hosts.
+        // `quorid cert server --force` takes the host names from the existing certificate. If that
+        // file is missing, the suggested command must name the hosts.
         let made = CertPaths::named(ca_dir, &server.name);
         let ca = CertPaths::authority(ca_dir);
         let is_first = ca.key.exists() && !made.certificate.exists();
@@ -439,7 +444,8 @@ impl FeatureLevels {
         })
     }
 
-    /// Explains how the directory can get a higher feature level. None if no server supports a higher one.
+    /// Explains how the directory can get a higher feature level. None if no server supports a
+    /// higher one.
     fn to_text(self, members: &[ClusterMemberStatus]) -> Option<String> {
         let answered = members.iter().all(|member| member.status.is_ok());
         if self.all > self.level && answered {
@@ -464,8 +470,8 @@ impl FeatureLevels {
     }
 }
 
-/// Formats a time from a server's status, in ms since 1970. None for 0, which means that the server did not report the
-/// time.
+/// Formats a time from a server's status, in ms since 1970. None for 0, which means that the server
+/// did not report the time.
 fn optional_time(ms: u64) -> Option<String> {
     (ms > 0).then(|| time_of_ms(ms))
 }

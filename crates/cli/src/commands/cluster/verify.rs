@@ -1,4 +1,5 @@
-//! `quorid cluster verify`: has every server check its copy of the directory, and compares the copies.
+//! `quorid cluster verify`: has every server check its copy of the directory, and compares the
+//! copies.
 
 use super::{
     digest,

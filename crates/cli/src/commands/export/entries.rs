@@ -27,8 +27,8 @@ use crate::{
 const NEEDS_SCHEMA: &str = "sshPublicKey";
 /// LDAP attributes for which other LDAP servers accept only ASCII values.
 const ASCII: [&str; 3] = ["mail", "homeDirectory", "loginShell"];
-/// LDAP attributes of the object class `posixAccount`. An account without a number for POSIX systems has the class
-/// `extensibleObject` instead, which allows them.
+/// LDAP attributes of the object class `posixAccount`. An account without a number for POSIX
+/// systems has the class `extensibleObject` instead, which allows them.
 const OF_POSIX: [&str; 3] = ["homeDirectory", "loginShell", "gecos"];
 
 /// Writes accounts and groups as LDIF entries below a base DN.
@@ -38,10 +38,11 @@ pub(super) struct LdifExporter<'a> {
     schema: &'static Schema,
     tree: LdapTreeLayout,
     text: LdifWriter,
-    /// DN of each account that another LDAP entry refers to, by account id. None if the account does not exist.
+    /// DN of each account that another LDAP entry refers to, by account id. None if the account
+    /// does not exist.
     referenced: HashMap<String, Option<String>>,
-    /// Usernames of all service accounts, which are needed for the DNs of group members. A directory has few service
-    /// accounts.
+    /// Usernames of all service accounts, which are needed for the DNs of group members. A
+    /// directory has few service accounts.
     services: HashSet<String>,
 }
 
@@ -72,7 +73,8 @@ impl<'a> LdifExporter<'a> {
         Ok(entries)
     }
 
-    /// Writes all accounts and groups as LDIF. Returns the number of accounts and the number of groups.
+    /// Writes all accounts and groups as LDIF. Returns the number of accounts and the number of
+    /// groups.
     pub(super) async fn write(
         mut self,
         to: &mut CliOutputDestination,
@@ -96,8 +98,8 @@ impl<'a> LdifExporter<'a> {
         Ok(counts)
     }
 
-    /// Writes the LDIF entries of the base DN and of the organizational units, which LDAP servers need before the
-    /// entries below them.
+    /// Writes the LDIF entries of the base DN and of the organizational units, which LDAP servers
+    /// need before the entries below them.
     fn units(&mut self, base: &str) -> Result<(), CommandFailure> {
         let dn = Dn::parse(base).ok();
         let own = dn.as_ref().and_then(|dn| dn.parts().first());
@@ -229,8 +231,8 @@ impl<'a> LdifExporter<'a> {
         self.text.end();
     }
 
-    /// Converts attributes of an account or group to LDAP attributes. Returns the ones that other LDAP servers know,
-    /// then the ones that they may not know.
+    /// Converts attributes of an account or group to LDAP attributes. Returns the ones that other
+    /// LDAP servers know, then the ones that they may not know.
     async fn ldap_attributes<'v>(
         &mut self,
         kind: ObjectKind,
@@ -238,8 +240,8 @@ impl<'a> LdifExporter<'a> {
     ) -> Result<(Vec<AttributeLine>, Vec<AttributeLine>), CommandFailure> {
         let (mut said, mut own) = (Vec::new(), Vec::new());
         for (name, values) in attributes {
-            // An attribute that only newer servers know has no syntax in this program's schema, so the LDIF export
-            // leaves it out.
+            // An attribute that only newer servers know has no syntax in this program's schema, so
+            // the LDIF export leaves it out.
             let Ok(row) = self.schema.by_name(name) else {
                 continue;
             };
@@ -270,7 +272,8 @@ impl<'a> LdifExporter<'a> {
         Ok((said, own))
     }
 
-    /// Converts an attribute value to its form in LDAP. None if the value refers to an account that no longer exists.
+    /// Converts an attribute value to its form in LDAP. None if the value refers to an account that
+    /// no longer exists.
     async fn value(
         &mut self,
         row: &SchemaAttribute,

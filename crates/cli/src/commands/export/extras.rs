@@ -72,7 +72,8 @@ impl<'a> Extras<'a> {
                 let group = with_members(group, read, context)
                     .await?
                     .unwrap_or_default();
-                // An import would add the members to the groups that the parts of the name stand for.
+                // An import would add the members to the groups that the parts of the name stand
+                // for.
                 if is_csv && group.group_name.contains(';') {
                     let name = escape(&group.group_name);
                     context.out.warn(&format!(

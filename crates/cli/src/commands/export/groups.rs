@@ -8,8 +8,8 @@ use quorid_formats::groups::ParsedGroup;
 
 use crate::shared::{context::Context, errors::CommandFailure, record, terminal::escape};
 
-/// Reads the permanent members of a group: an import would make the others permanent too. None if the group was deleted
-/// meanwhile.
+/// Reads the permanent members of a group: an import would make the others permanent too. None if
+/// the group was deleted meanwhile.
 pub(crate) async fn with_members(
     group: Group,
     read: Read,

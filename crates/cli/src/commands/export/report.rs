@@ -137,7 +137,8 @@ impl Memberships {
 }
 
 pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> CommandResult {
-    // Others cannot see statuses and roles, so their report would be wrong. The server rejects them here.
+    // Others cannot see statuses and roles, so their report would be wrong. The server rejects them
+    // here.
     let query = Some(AccessQuery {
         page_size: 1,
         ..AccessQuery::default()

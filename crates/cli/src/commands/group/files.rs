@@ -1,4 +1,5 @@
-//! `quorid group export`: writes all groups with their members to a file. Also the examples of `quorid group import`.
+//! `quorid group export`: writes all groups with their members to a file. Also the examples of
+//! `quorid group import`.
 
 use std::pin::pin;
 
@@ -50,7 +51,8 @@ pub(super) async fn export(
     let read = args.read.read(context)?;
     let schema = match format {
         AccountFileFormat::Csv => schema::load_schema(context).await?,
-        // Each exported line names its attributes, so the custom attributes of the schema are not needed.
+        // Each exported line names its attributes, so the custom attributes of the schema are not
+        // needed.
         AccountFileFormat::Jsonl => Schema::builtin(),
         AccountFileFormat::Ldif => {
             let why = "groups cannot be exported alone as LDIF: an LDIF file contains accounts too";

@@ -1,5 +1,5 @@
-//! Asks the server on this machine over its client port whether it is ready. Containers and service managers run this
-//! for their health checks.
+//! Asks the server on this machine over its client port whether it is ready. Containers and service
+//! managers run this for their health checks.
 
 use std::{
     io,
@@ -29,7 +29,8 @@ const PATIENCE: Duration = Duration::from_secs(4);
 /// Time for a server that is no longer ready to answer its pending requests, before keepalived
 /// removes the address that those responses come from.
 const ANSWERS_LEAVE_WITHIN: Duration = Duration::from_millis(300);
-/// Maximum size of a server's answer to a health check in bytes. The reasons that a server gives are shorter.
+/// Maximum size of a server's answer to a health check in bytes. The reasons that a server gives
+/// are shorter.
 const ANSWER_MAX: usize = 4096;
 
 /// What a health check asks.
@@ -84,7 +85,8 @@ async fn ask(
         .next()
         .ok_or_else(|| io::Error::other("its address has no host"))?;
     let stream = TcpStream::connect(&reachable(address)[..]).await?;
-    // Every server's certificate has this DNS name, which contains the server's name, in addition to its host names.
+    // Every server's certificate has this DNS name, which contains the server's name, in addition
+    // to its host names.
     let name = peer_server_name(&config.own.name);
     let stream = tls
         .connect(ServerName::try_from(name.clone())?, stream)

@@ -1,6 +1,7 @@
-//! Fuzz target for import files. The first byte of an input selects the format: 2 for LDIF, 4 for the files of htpasswd
-//! and Authelia, other even numbers for CSV, odd ones for JSON. From 128 on, columns are renamed as by `--map`. The second
-//! byte is the size of the pieces in which the file is read. The rest is the file.
+//! Fuzz target for import files. The first byte of an input selects the format: 2 for LDIF, 4 for
+//! the files of htpasswd and Authelia, other even numbers for CSV, odd ones for JSON. From 128 on,
+//! columns are renamed as by `--map`. The second byte is the size of the pieces in which the file
+//! is read. The rest is the file.
 
 use std::io::{self, BufRead, BufReader, Read};
 
@@ -23,8 +24,9 @@ const LINE_BYTES_MAX: usize = 64 << 10;
 const FOREIGN_KIND: u8 = 4;
 const MAPPED_KINDS: u8 = 128;
 
-/// Checks an import file: it has the same lines whatever the size of the pieces in which it is read, each line ends at
-/// its reported position, and an accepted line is accepted again after it was written to a file.
+/// Checks an import file: it has the same lines whatever the size of the pieces in which it is
+/// read, each line ends at its reported position, and an accepted line is accepted again after it
+/// was written to a file.
 pub fn check(data: &[u8]) {
     let Some((&[kind, piece], file)) = data.split_first_chunk::<2>() else {
         return;
@@ -54,7 +56,8 @@ pub fn check(data: &[u8]) {
             number > line_before || is_array && number == line_before,
             "line {number} after {line_before}"
         );
-        // If no empty line follows an LDIF entry, the reader ends it with the first line of the next one.
+        // If no empty line follows an LDIF entry, the reader ends it with the first line of the
+        // next one.
         assert!(
             bytes > bytes_before || format == AccountFileFormat::Ldif && bytes == bytes_before,
             "{bytes} bytes after {bytes_before}"
@@ -103,8 +106,8 @@ impl Read for Pieces<'_> {
     }
 }
 
-/// Number, end position in bytes and content of each line in an import file, or the error that ended the file. The
-/// outer error concerns the whole file.
+/// Number, end position in bytes and content of each line in an import file, or the error that
+/// ended the file. The outer error concerns the whole file.
 type ParsedImportLines =
     Result<Vec<Result<(u64, u64, Result<ParsedAccount, String>), String>>, String>;
 

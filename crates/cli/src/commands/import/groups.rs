@@ -31,7 +31,8 @@ pub(crate) struct ImportGroupsArgs {
     /// Ignore this column or JSON key; can be repeated
     #[arg(long, value_name = "COLUMN")]
     ignore: Vec<String>,
-    /// Ignore all unknown columns and JSON keys, except those that may mark an account as disabled or locked
+    /// Ignore all unknown columns and JSON keys, except those that may mark an account as disabled
+    /// or locked
     #[arg(long)]
     ignore_others: bool,
     /// Update the attributes of existing groups with the values in the file
@@ -76,8 +77,8 @@ pub(crate) async fn import_groups(
     let import = Import {
         client: context.client(args.dry_run),
         schema: schema.clone(),
-        // Groups are imported one at a time, because several lines may concern the same group, and `auto` assigns POSIX
-        // numbers in the order of the file.
+        // Groups are imported one at a time, because several lines may concern the same group, and
+        // `auto` assigns POSIX numbers in the order of the file.
         in_flight: 1,
         update: args.update,
         creates_groups: true,

@@ -1,8 +1,9 @@
 //! `quorid migrate keycloak`: copies a realm from the files of `kc.sh export`.
 //!
-//! It reads the users three times, and keeps only their names and groups: to find the realm, to check them against the
-//! directory, and to import them. What restricts comes first: users are disabled and leave groups, then groups
-//! and clients change, and only then do users arrive and join.
+//! It reads the users three times, and keeps only their names and groups: to find the realm, to
+//! check them against the directory, and to import them. What restricts comes first: users are
+//! disabled and leave groups, then groups and clients change, and only then do users arrive and
+//! join.
 
 mod files;
 mod memberships;
@@ -457,7 +458,8 @@ async fn add_attributes(
     Ok(present)
 }
 
-/// The hosts for which security keys and passkeys were registered, unless they are that of the issuer.
+/// The hosts for which security keys and passkeys were registered, unless they are that of the
+/// issuer.
 fn other_passkey_hosts(
     args: &KeycloakArgs,
     export: &Export,

@@ -87,15 +87,16 @@ pub(super) struct ImportProgressReporter {
     /// Accounts of the lines that were not rejected. `None` unless they are to be invited.
     pub(super) imported: Option<Vec<AccountName>>,
     accounts: ImportOutcomeCounts,
-    /// Counts of the imported groups. None while accounts are imported, and for sources without groups.
+    /// Counts of the imported groups. None while accounts are imported, and for sources without
+    /// groups.
     groups: Option<ImportOutcomeCounts>,
     pub(super) passed_over: IgnoredLdifItemCounts,
     /// Unknown columns that were ignored because of `--ignore-others`.
     pub(super) ignored: Vec<String>,
     /// Number of invalid values that accounts were imported without.
     invalid_values: u64,
-    /// Number of users that the import deleted because the migrated LDAP server does not have them. None if nobody
-    /// was deleted.
+    /// Number of users that the import deleted because the migrated LDAP server does not have them.
+    /// None if nobody was deleted.
     deleted: Option<u64>,
     sync: Option<SyncResults>,
     unit: Noun,
@@ -306,7 +307,8 @@ impl ImportProgressReporter {
         summary
     }
 
-    /// Removes the progress bar. Returns the duration of the import up to the first call, in seconds.
+    /// Removes the progress bar. Returns the duration of the import up to the first call, in
+    /// seconds.
     pub(super) fn stop_clock(&mut self) -> f64 {
         self.progress.finish_and_clear();
         let seconds = self.began.elapsed().as_secs_f64();
@@ -584,8 +586,8 @@ fn progress(bytes: Option<u64>) -> ProgressBar {
     bar.with_style(ProgressStyle::with_template(template).expect("the template is valid"))
 }
 
-/// Prints the result of an imported line to standard error. Failed writes are ignored, because the import's summary
-/// counts the line in any case.
+/// Prints the result of an imported line to standard error. Failed writes are ignored, because the
+/// import's summary counts the line in any case.
 fn note(text: &str) {
     let _ = writeln!(anstream::stderr().lock(), "{text}");
 }

@@ -42,8 +42,8 @@ pub(crate) struct ImportInputStream {
     pub(crate) name: String,
 }
 
-/// Opens an import file. The format is the given one, or else the one of the file's extension, or else the one of its
-/// content. An empty file has the format `usual`.
+/// Opens an import file. The format is the given one, or else the one of the file's extension, or
+/// else the one of its content. An empty file has the format `usual`.
 pub(super) fn open(
     args: &SourceArgs,
     usual: AccountFileFormat,

@@ -1,8 +1,9 @@
-//! Temporary storage for the accounts of an LDIF file or an LDAP server, which are imported only after the last entry
-//! was read.
+//! Temporary storage for the accounts of an LDIF file or an LDAP server, which are imported only
+//! after the last entry was read.
 //!
-//! The accounts contain passwords. So the file has no name, and its content is encrypted with a key that exists only in
-//! this process. Without a temporary directory, or when its disk is full, the blocks stay in memory.
+//! The accounts contain passwords. So the file has no name, and its content is encrypted with a key
+//! that exists only in this process. Without a temporary directory, or when its disk is full, the
+//! blocks stay in memory.
 
 use std::{fs::File, io, os::unix::fs::FileExt as _};
 
@@ -45,7 +46,8 @@ impl EncryptedSpool {
     }
 }
 
-/// The nonce of a block is its number. Each number is encrypted once, and each spool has a key of its own.
+/// The nonce of a block is its number. Each number is encrypted once, and each spool has a key of
+/// its own.
 fn nonce(number: usize) -> Nonce {
     let mut nonce = [0; NONCE_LEN];
     nonce[..8].copy_from_slice(&(number as u64).to_le_bytes());

@@ -1,4 +1,5 @@
-//! Options of `quorid init` for the loss of a machine: backups and an audit log, and the start from a backup.
+//! Options of `quorid init` for the loss of a machine: backups and an audit log, and the start from
+//! a backup.
 
 use std::path::{Path, PathBuf};
 
@@ -95,7 +96,8 @@ pub(super) struct BackupKeys {
 }
 
 impl RecoveryOptions {
-    /// Verifies the backup, before anything is installed. Asks for its key at a terminal, if none is given.
+    /// Verifies the backup, before anything is installed. Asks for its key at a terminal, if none
+    /// is given.
     pub(super) fn source(
         &self,
         place: &ServerInstallOptions,

@@ -1,4 +1,5 @@
-//! Invites any number of accounts, and sums up the results. `quorid create` and `quorid import` use it too.
+//! Invites any number of accounts, and sums up the results. `quorid create` and `quorid import` use
+//! it too.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -70,7 +71,8 @@ pub(crate) async fn invite(
 }
 
 impl Report {
-    /// Fails if an email has failed, if the wait has ended before the last email, or if a named account was skipped.
+    /// Fails if an email has failed, if the wait has ended before the last email, or if a named
+    /// account was skipped.
     pub(crate) fn into_result(self) -> CommandResult {
         let Progress {
             failed, waiting, ..
@@ -112,7 +114,8 @@ pub(super) struct Tally {
 }
 
 impl Tally {
-    /// Makes a call for each chunk of accounts. With `is_named`, warns of each account that is skipped.
+    /// Makes a call for each chunk of accounts. With `is_named`, warns of each account that is
+    /// skipped.
     pub(super) async fn run_batches<'a>(
         accounts: &'a [AccountName],
         is_named: bool,
@@ -179,7 +182,8 @@ impl Skipped {
     }
 }
 
-/// Formats the end of a summary, such as `; 2 skipped (no mail address: 2)`; nothing if none was skipped.
+/// Formats the end of a summary, such as `; 2 skipped (no mail address: 2)`; nothing if none was
+/// skipped.
 impl fmt::Display for Skipped {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.0.is_empty() {

@@ -16,10 +16,12 @@ use tokio::time::{Instant, sleep};
 
 use crate::shared::{context::Context, errors::CommandResult};
 
-/// Number of invitations that one look examines. The leader sends in the order of ids, and so do the looks.
+/// Number of invitations that one look examines. The leader sends in the order of ids, and so do
+/// the looks.
 const WINDOW: usize = 100;
 const LOOK: Duration = Duration::from_millis(250);
-/// Time without progress after which the command stops waiting for deferred emails, unless `--timeout` is given.
+/// Time without progress after which the command stops waiting for deferred emails, unless
+/// `--timeout` is given.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Numbers of emails. Invitations that were cancelled meanwhile are in none.
@@ -49,7 +51,8 @@ impl fmt::Display for Progress {
     }
 }
 
-/// Waits until the accounts with these ids have left the queue, or the SMTP server holds it up. Warns of each failure.
+/// Waits until the accounts with these ids have left the queue, or the SMTP server holds it up.
+/// Warns of each failure.
 pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandResult<Progress> {
     let style = ProgressStyle::with_template("{bar:30} {percent:>3}%  {msg}  {eta} left");
     let bar = ProgressBar::new(ids.len() as u64).with_style(style.expect("the template is valid"));
@@ -105,7 +108,8 @@ pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandR
     Ok(progress)
 }
 
-/// The error of a deferred email, which may be somebody else's; `None` if the queue is only long or slow.
+/// The error of a deferred email, which may be somebody else's; `None` if the queue is only long or
+/// slow.
 async fn hold(context: &Context) -> CommandResult<Option<String>> {
     let stage = InvitationStage::Deferred.as_str();
     let deferred = context.client.invitations(stage, Read::Linearizable);

@@ -28,7 +28,8 @@ pub(super) struct Selection {
     pub(super) unanswered: bool,
 }
 
-/// Refuses an empty condition, such as an unset variable of the shell, which would select everybody.
+/// Refuses an empty condition, such as an unset variable of the shell, which would select
+/// everybody.
 fn condition(text: &str) -> Result<String, &'static str> {
     if text.trim().is_empty() {
         return Err("the condition is empty; --all selects all users");

@@ -22,7 +22,8 @@ use crate::shared::{
     terminal::{ask_interruptibly, escape, require_confirmation},
 };
 
-/// Options that select a requirement for logins, and the group, the app or the roles that it is for.
+/// Options that select a requirement for logins, and the group, the app or the roles that it is
+/// for.
 #[derive(Args, Debug)]
 #[command(group(ArgGroup::new("holder").required(true).args(["group", "app", "roles", "everybody"])))]
 pub(crate) struct RequirementOptions {

@@ -1,7 +1,8 @@
-//! `quorid platform certificates` and `configure`: the first boot of cloud instances that share a private bucket.
+//! `quorid platform certificates` and `configure`: the first boot of cloud instances that share a
+//! private bucket.
 //!
-//! The bucket has `servers/NAME/` for each server, and `admin/`. Its access policy keeps them apart: the first server
-//! writes all of them, but each server reads only its own.
+//! The bucket has `servers/NAME/` for each server, and `admin/`. Its access policy keeps them
+//! apart: the first server writes all of them, but each server reads only its own.
 
 use std::{net::ToSocketAddrs as _, path::Path, time::Duration};
 

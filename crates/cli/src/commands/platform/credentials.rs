@@ -1,7 +1,7 @@
 //! Creates the certificates of an admin and of servers, as named texts for a Secret or a bucket.
 //!
-//! They last as long as the CA. Renewals are stored on a server's volume, and a server that has lost its volume must be
-//! able to start with its original certificate.
+//! They last as long as the CA. Renewals are stored on a server's volume, and a server that has
+//! lost its volume must be able to start with its original certificate.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
@@ -19,7 +19,8 @@ pub(super) type Files = BTreeMap<String, String>;
 pub(super) const CA_CERT: &str = "ca.crt";
 pub(super) const CA_KEY: &str = "ca.key";
 
-/// Creates the CA in `dir` unless it exists, and the admin's certificate unless it is current. Returns these files.
+/// Creates the CA in `dir` unless it exists, and the admin's certificate unless it is current.
+/// Returns these files.
 pub(super) fn issue_admin(dir: &Path) -> CommandResult<Files> {
     let ca = CertPaths::authority(dir);
     if !ca.key.exists() {
@@ -48,7 +49,8 @@ pub(super) fn issue_server(
     Ok((read(&files.certificate)?, read(&files.key)?))
 }
 
-/// Whether a certificate is from the CA in `dir`, lasts as long as that, and is valid for all these hosts.
+/// Whether a certificate is from the CA in `dir`, lasts as long as that, and is valid for all these
+/// hosts.
 pub(super) fn is_current(pem: &str, dir: &Path, hosts: &[String]) -> bool {
     let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok();
     let Some(leaf) = der.and_then(|der| certs::facts(&der).ok()) else {

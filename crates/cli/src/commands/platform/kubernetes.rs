@@ -1,7 +1,7 @@
 //! `quorid platform kubernetes`: the operator of the Helm chart.
 //!
-//! Each round compares the Secrets, the StatefulSet and the cluster, and makes the next missing change. The operator keeps
-//! no state, and the servers do not depend on it.
+//! Each round compares the Secrets, the StatefulSet and the cluster, and makes the next missing
+//! change. The operator keeps no state, and the servers do not depend on it.
 
 pub(super) mod api;
 pub(super) mod apply;
@@ -43,7 +43,8 @@ See docs/operations/kubernetes.md.";
 
 /// Number of servers that form the cluster, and that the operator never removes.
 const SERVERS_MIN: usize = 3;
-/// A StatefulSet stops all surplus pods at once. From more than five, three would not be a majority.
+/// A StatefulSet stops all surplus pods at once. From more than five, three would not be a
+/// majority.
 const SERVERS_MAX: usize = 5;
 /// Interval at which the setup is checked, such as for a backup key that an admin has replaced.
 const SETUP_INTERVAL: Duration = Duration::from_secs(20);

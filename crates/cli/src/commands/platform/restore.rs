@@ -1,7 +1,8 @@
 //! `quorid platform restore`: a restore that is safe to run before every start of every server.
 //!
-//! It follows the rule for forming a cluster: all other initial servers must answer, and have no data. So a first server
-//! that loses its volume later rejoins, instead of serving the old backup as a second cluster.
+//! It follows the rule for forming a cluster: all other initial servers must answer, and have no
+//! data. So a first server that loses its volume later rejoins, instead of serving the old backup
+//! as a second cluster.
 
 use clap::Args;
 use futures_util::future::join_all;

@@ -1,4 +1,5 @@
-//! `quorid platform wait`: lets later commands of a script or a job start only once the cluster can take them.
+//! `quorid platform wait`: lets later commands of a script or a job start only once the cluster can
+//! take them.
 
 use clap::Args;
 use quorid_api::Client;
@@ -33,7 +34,8 @@ pub(crate) struct WaitArgs {
 pub(super) async fn run(args: WaitArgs, context: &Context) -> CommandResult {
     let mut poll = Poll::new(context.out);
     let set_up = async {
-        // Until the cluster forms, a request can fail in many ways, such as by an unknown host name.
+        // Until the cluster forms, a request can fail in many ways, such as by an unknown host
+        // name.
         while let Err(failure) = check(&args, &context.client).await {
             poll.pause(format!("waiting: {}", failure.message)).await;
         }

@@ -48,7 +48,8 @@ struct Exceptions {
 }
 
 impl Exceptions {
-    /// Reads all accounts: no index has their creators, and a user with a password may have removed the link.
+    /// Reads all accounts: no index has their creators, and a user with a password may have removed
+    /// the link.
     async fn read(provider_id: &str, names: &Names, context: &Context) -> CommandResult<Self> {
         let creator = format!("account {provider_id}");
         let mut exceptions = Self::default();

@@ -1,4 +1,5 @@
-//! Receipts: which apps have confirmed the present state of an account, and what is left to do by hand.
+//! Receipts: which apps have confirmed the present state of an account, and what is left to do by
+//! hand.
 
 use std::time::Duration;
 

@@ -33,8 +33,8 @@ pub(super) struct NetEffect {
     pub(super) tokens: BTreeMap<String, TokenChange>,
 }
 
-/// Combines the changes of accounts and groups, in the order of their first changes. Leaves out objects that the
-/// changes create and delete.
+/// Combines the changes of accounts and groups, in the order of their first changes. Leaves out
+/// objects that the changes create and delete.
 pub(super) fn combine(schema: &Schema, changes: &[Change]) -> Vec<NetEffect> {
     let mut effects = Vec::<NetEffect>::new();
     let mut positions = HashMap::new();

@@ -1,4 +1,5 @@
-//! Makes lost changes again, by ordinary requests. Values that have changed in the cluster since are left alone.
+//! Makes lost changes again, by ordinary requests. Values that have changed in the cluster since
+//! are left alone.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -25,7 +26,8 @@ const LOGIN_NAME: &str = "login_name";
 const REAL_NAME: &str = "real_name";
 const GROUP_NAME: &str = "group_name";
 
-/// Makes the lost changes in the cluster. Returns a description of each part that was not brought back.
+/// Makes the lost changes in the cluster. Returns a description of each part that was not brought
+/// back.
 pub(super) async fn redo(
     client: &Client,
     copy: &DirectoryCopy,
@@ -43,7 +45,8 @@ pub(super) async fn redo(
             .map(|change| format!("{}: repeat this manually", changes::what(change)))
             .collect(),
     };
-    // Deletions and renames free names that new objects may need. References and members need the new objects' ids.
+    // Deletions and renames free names that new objects may need. References and members need the
+    // new objects' ids.
     let (new, old): (Vec<_>, Vec<_>) = effects.iter().partition(|effect| effect.is_created);
     for effect in old {
         let done = redo.delete_restore_or_rename(effect).await;
@@ -99,7 +102,8 @@ impl<'a> LostChangeWriter<'a> {
         new.unwrap_or_else(|| Uuid::try_parse(id).ok())
     }
 
-    /// The cluster's changes of an object since the histories diverged. `id` is the object's id in the cluster.
+    /// The cluster's changes of an object since the histories diverged. `id` is the object's id in
+    /// the cluster.
     fn later(&self, id: Uuid) -> Option<&'a LaterChanges> {
         self.difference.later.get(&id.to_string())
     }
@@ -162,7 +166,8 @@ impl<'a> LostChangeWriter<'a> {
             .filter(|(_, change)| !change.after.is_empty() && is_plain(&change.after))
             .map(|(attribute, change)| (attribute.clone(), change.after.clone()))
             .collect();
-        // Each run of the command derives the same request ids, so it gets the object that an earlier run has created.
+        // Each run of the command derives the same request ids, so it gets the object that an
+        // earlier run has created.
         let (_, random) = object_id(effect)?.uuid().as_u64_pair();
         let seen = Revision(self.difference.last_common.unwrap_or(0));
         let derived = [random, random ^ 1].map(|random| Some(RequestId::new(seen, random).uuid()));
@@ -170,7 +175,8 @@ impl<'a> LostChangeWriter<'a> {
             .create_with_free_number(effect, values.clone(), derived)
             .await?
         {
-            // The derived request ids may have expired, or lead to a refusal of an earlier run. So try new ones.
+            // The derived request ids may have expired, or lead to a refusal of an earlier run. So
+            // try new ones.
             Err(Error::Rejected(_)) => {
                 self.create_with_free_number(effect, values, [None, None])
                     .await??
@@ -181,7 +187,8 @@ impl<'a> LostChangeWriter<'a> {
         Ok(())
     }
 
-    /// Creates an object. If both sides have assigned its POSIX number, a second request asks for another one.
+    /// Creates an object. If both sides have assigned its POSIX number, a second request asks for
+    /// another one.
     async fn create_with_free_number(
         &self,
         effect: &NetEffect,
@@ -284,8 +291,8 @@ impl<'a> LostChangeWriter<'a> {
         self.change_members(effect, id).await
     }
 
-    /// The new values of attributes that nobody has changed in the cluster since, and the names of the attributes that
-    /// cannot get theirs.
+    /// The new values of attributes that nobody has changed in the cluster since, and the names of
+    /// the attributes that cannot get theirs.
     fn edits(
         &self,
         effect: &NetEffect,

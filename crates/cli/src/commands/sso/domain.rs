@@ -1,4 +1,5 @@
-//! A new domain: the question before `quorid sso init --replace`, and `quorid sso reinvite` after it.
+//! A new domain: the question before `quorid sso init --replace`, and `quorid sso reinvite` after
+//! it.
 
 use std::time::Duration;
 
@@ -38,7 +39,8 @@ pub(crate) struct ReinviteArgs {
     confirmation: ConfirmationOption,
 }
 
-/// States the consequences of a new issuer, and asks at a terminal. Returns how many users must be reinvited; `None` if it replaces none.
+/// States the consequences of a new issuer, and asks at a terminal. Returns how many users must be
+/// reinvited; `None` if it replaces none.
 pub(super) async fn confirm(
     url: &str,
     dry_run: bool,

@@ -102,8 +102,8 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
     AccountCliOutput::from(account).show(context)
 }
 
-/// Sends a change of an account with its current password, if one is given. If the server requires the password and
-/// there is a terminal, asks for it and sends the change again.
+/// Sends a change of an account with its current password, if one is given. If the server requires
+/// the password and there is a terminal, asks for it and sends the change again.
 pub(crate) async fn with_current_password<T>(
     given: Option<Password>,
     username: &str,

@@ -27,8 +27,9 @@ pub(crate) fn full_name(username: &str, known: bool) -> CommandResult<String> {
     }
 }
 
-/// Looks up a user of the operating system in `/etc/passwd`, then by `getent`, which also knows the users of a
-/// directory service. If neither knows the user, the username comes from the environment.
+/// Looks up a user of the operating system in `/etc/passwd`, then by `getent`, which also knows the
+/// users of a directory service. If neither knows the user, the username comes from the
+/// environment.
 fn operating_user(uid: u32) -> Option<OperatingSystemUser> {
     fs::read_to_string("/etc/passwd")
         .ok()
@@ -54,8 +55,9 @@ fn getent(uid: u32) -> Option<String> {
     String::from_utf8(answer.stdout).ok()
 }
 
-/// Finds a user of the operating system in lines of the form `login:password:uid:gid:gecos:home:shell`. The full name
-/// is the text before the first comma of the gecos field, in which `&` stands for the username.
+/// Finds a user of the operating system in lines of the form
+/// `login:password:uid:gid:gecos:home:shell`. The full name is the text before the first comma of
+/// the gecos field, in which `&` stands for the username.
 fn user_of(uid: u32, passwd: &str) -> Option<OperatingSystemUser> {
     passwd.lines().find_map(|line| {
         let fields: Vec<_> = line.split(':').collect();

@@ -35,8 +35,8 @@ pub(crate) struct PasswordLinkArgs {
     new_operator: bool,
 }
 
-/// Parses the validity of a password link. The maximum is checked by the client, so that no account is created for a
-/// link that a server would refuse.
+/// Parses the validity of a password link. The maximum is checked by the client, so that no account
+/// is created for a link that a server would refuse.
 fn within_a_week(text: &str) -> Result<Duration, String> {
     let span = lifetime(text)?;
     if span <= WEEK {

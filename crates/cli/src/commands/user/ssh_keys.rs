@@ -46,8 +46,8 @@ pub(crate) async fn run(args: ShowSshKeysArgs, context: &Context) -> CommandResu
     keys.iter().try_for_each(|key| context.out.line(key))
 }
 
-/// Whether the account is not disabled, not expired and already valid at the time `now`. Times are compared as texts,
-/// because all are in UTC with whole seconds.
+/// Whether the account is not disabled, not expired and already valid at the time `now`. Times are
+/// compared as texts, because all are in UTC with whole seconds.
 fn may_log_in(account: &Account, now: &str) -> bool {
     let any = |name, fits: &dyn Fn(&str) -> bool| {
         values(&account.attributes, name)

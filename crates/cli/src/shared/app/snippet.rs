@@ -68,7 +68,8 @@ impl Issuer {
     }
 }
 
-/// Whether an issuer's host is not a public name, so that its certificate is probably the cluster's.
+/// Whether an issuer's host is not a public name, so that its certificate is probably the
+/// cluster's.
 fn is_private(url: &str) -> bool {
     let host = url.trim_start_matches("https://").split(':').next();
     let host = host.unwrap_or_default();

@@ -1,4 +1,5 @@
-//! Reasons of failures, which programs match on: those that servers send, and those that only the command line uses.
+//! Reasons of failures, which programs match on: those that servers send, and those that only the
+//! command line uses.
 
 use std::fmt;
 

@@ -1,4 +1,5 @@
-//! Files that make a user of this machine an admin: certificates, and `client.toml`, which contains their paths.
+//! Files that make a user of this machine an admin: certificates, and `client.toml`, which contains
+//! their paths.
 
 use std::{env, path::PathBuf};
 
@@ -25,7 +26,8 @@ pub(crate) struct AdminCredentialsFolder {
 }
 
 impl ClientDirOption {
-    /// Returns the directory for an admin's files. Fails if it already has the configuration of a client.
+    /// Returns the directory for an admin's files. Fails if it already has the configuration of a
+    /// client.
     pub(crate) fn begin(&self) -> CommandResult<AdminCredentialsFolder> {
         self.begin_or_replace(false)
     }
@@ -59,8 +61,8 @@ impl AdminCredentialsFolder {
         CertPaths::named(&self.dir, name)
     }
 
-    /// Writes `client.toml`, the configuration file that every client command reads. Paths in it are relative to its
-    /// directory.
+    /// Writes `client.toml`, the configuration file that every client command reads. Paths in it
+    /// are relative to its directory.
     pub(crate) fn write_config(&self, name: &str, servers: &[String]) -> CommandResult {
         let quoted = |text: &String| toml::Value::from(text.as_str()).to_string();
         let servers: Vec<_> = servers.iter().map(quoted).collect();

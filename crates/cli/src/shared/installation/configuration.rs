@@ -30,8 +30,8 @@ const BACKUP_EXAMPLE: &str = "\
 ";
 
 impl LocalServerInstallation {
-    /// Text of the server's configuration file. `beginning` is the line for a new cluster (`initial_servers`) or for
-    /// joining an existing cluster (`join`).
+    /// Text of the server's configuration file. `beginning` is the line for a new cluster
+    /// (`initial_servers`) or for joining an existing cluster (`join`).
     pub(crate) fn configuration(
         &self,
         server: &NamedServer,
@@ -93,7 +93,8 @@ impl LocalServerInstallation {
         };
         let http = match http_listen.as_str() {
             "" => HTTP_EXAMPLE.to_owned(),
-            // This port has no TLS, so it is never opened to more networks than at the other server.
+            // This port has no TLS, so it is never opened to more networks than at the other
+            // server.
             theirs if listen.would_widen(theirs) => format!(
                 "# The other servers have a port for reverse proxies. Enter this host's address in http_listen.\n# \
                  http_listen = {}\n# http_proxies = {}\n",
@@ -129,7 +130,8 @@ impl LocalServerInstallation {
         } else {
             "metrics_from = [\"127.0.0.0/8\", \"::1\"]\n"
         };
-        // These are no keys of their own, so that a script can add those without making a duplicate.
+        // These are no keys of their own, so that a script can add those without making a
+        // duplicate.
         let fallback = if fallback == FallbackConfigSection::default() {
             String::new()
         } else {

@@ -1,4 +1,5 @@
-//! Files that the user gives to a new server: a public certificate, and the password for an SMTP server.
+//! Files that the user gives to a new server: a public certificate, and the password for an SMTP
+//! server.
 //!
 //! They are copied, because the server's user and its systemd unit can rarely read the originals.
 
@@ -64,7 +65,8 @@ impl GivenFiles {
 }
 
 impl LocalServerInstallation {
-    /// Returns the password for the SMTP server instead of copying its file. It is empty if none was given.
+    /// Returns the password for the SMTP server instead of copying its file. It is empty if none
+    /// was given.
     pub(crate) fn take_email_password(&mut self) -> String {
         let copy = self
             .copies

@@ -1,5 +1,6 @@
-//! Addresses at which a new server listens. They follow those of the server that answered its invitation, so that a port
-//! which is restricted to one interface there is not open to all networks here.
+//! Addresses at which a new server listens. They follow those of the server that answered its
+//! invitation, so that a port which is restricted to one interface there is not open to all
+//! networks here.
 
 use std::net::{IpAddr, SocketAddr, TcpListener};
 
@@ -9,7 +10,8 @@ use quorid_net::named_server::NamedServer;
 pub(super) struct ListenAddresses {
     /// The host that stands for all interfaces.
     pub(super) any: &'static str,
-    /// The host at which others reach this server. `None` if it is not an address of this machine, as behind NAT.
+    /// The host at which others reach this server. `None` if it is not an address of this machine,
+    /// as behind NAT.
     own: Option<String>,
 }
 
@@ -29,8 +31,8 @@ impl ListenAddresses {
         }
     }
 
-    /// This server's counterpart of another server's address: the same for loopback and for all interfaces, otherwise
-    /// this machine's own host with the same port.
+    /// This server's counterpart of another server's address: the same for loopback and for all
+    /// interfaces, otherwise this machine's own host with the same port.
     pub(super) fn like(&self, theirs: &str) -> String {
         match (ip_of(theirs), theirs.rsplit_once(':')) {
             (Some(ip), _) if ip.is_loopback() || ip.is_unspecified() => theirs.to_owned(),
@@ -39,7 +41,8 @@ impl ListenAddresses {
         }
     }
 
-    /// Whether the counterpart of an address on one interface would be open on all, because this machine's own is unknown.
+    /// Whether the counterpart of an address on one interface would be open on all, because this
+    /// machine's own is unknown.
     pub(super) fn would_widen(&self, theirs: &str) -> bool {
         let own = self.like(theirs);
         own != theirs && own.starts_with(self.any)
@@ -56,7 +59,8 @@ impl ListenAddresses {
         all
     }
 
-    /// The address for a port at which others must reach this server. `theirs` is empty for the first server.
+    /// The address for a port at which others must reach this server. `theirs` is empty for the
+    /// first server.
     pub(super) fn reachable_like(&self, theirs: &str, port: u16) -> String {
         if theirs.is_empty() || ip_of(theirs).is_some_and(|ip| ip.is_unspecified()) {
             format!("{}:{port}", self.any)

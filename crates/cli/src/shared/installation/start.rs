@@ -24,8 +24,8 @@ use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as
 
 const UNIT: &str = include_str!("../../../../../deploy/hosts/quorid.service");
 const UNIT_FILE: &str = "/etc/systemd/system/quorid.service";
-/// Path of the `quorid` program in the systemd unit file. The installation replaces it by the path of the running
-/// program.
+/// Path of the `quorid` program in the systemd unit file. The installation replaces it by the path
+/// of the running program.
 const UNIT_PROGRAM: &str = "/usr/local/bin/quorid";
 
 /// Time-out for a new server to open its ports. A server normally needs much less time.
@@ -41,14 +41,15 @@ pub(crate) enum LaunchMethod {
 }
 
 impl LaunchMethod {
-    /// Text such as `, as process 123`, for users who want to stop a server that systemd does not run. Empty if systemd
-    /// runs the server, or if its process is unknown.
+    /// Text such as `, as process 123`, for users who want to stop a server that systemd does not
+    /// run. Empty if systemd runs the server, or if its process is unknown.
     pub(crate) fn as_process(&self) -> String {
         self.process()
             .map_or_else(String::new, |id| format!(", as process {id}"))
     }
 
-    /// Process id of the server. None if systemd runs the server or an earlier run of this command has started it.
+    /// Process id of the server. None if systemd runs the server or an earlier run of this command
+    /// has started it.
     pub(crate) fn process(&self) -> Option<u32> {
         match self {
             Self::Process(server) => Some(server.id()),
@@ -83,7 +84,8 @@ fn log(installed: &LocalServerInstallation) -> PathBuf {
 }
 
 impl LocalServerInstallation {
-    /// Starts the server, unless it runs already. The server continues to run after this command has ended.
+    /// Starts the server, unless it runs already. The server continues to run after this command
+    /// has ended.
     pub(crate) fn start(&self) -> CommandResult<LaunchMethod> {
         if self.runs {
             return Ok(LaunchMethod::Before);
@@ -147,11 +149,12 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
         .stdin(Stdio::null())
         .stdout(output()?)
         .stderr(output()?)
-        // The new server gets its own process group, so that Ctrl-C in this terminal does not stop it.
+        // The new server gets its own process group, so that Ctrl-C in this terminal does not stop
+        // it.
         .process_group(0);
     if let Some(user) = &installed.user {
-        // If the permission for ports below 1024 cannot be granted, a server that needs such a port reports the error
-        // itself.
+        // If the permission for ports below 1024 cannot be granted, a server that needs such a port
+        // reports the error itself.
         let _ = give_low_ports();
         command.uid(user.id).gid(user.group);
     }
@@ -182,14 +185,14 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
     Ok(server)
 }
 
-/// Lets the programs that this thread starts listen on ports below 1024, whatever user they run as. LDAP needs such
-/// ports.
+/// Lets the programs that this thread starts listen on ports below 1024, whatever user they run as.
+/// LDAP needs such ports.
 fn give_low_ports() -> rustix::io::Result<()> {
     let mut own = capabilities(None)?;
     own.inheritable |= CapabilitySet::NET_BIND_SERVICE;
     set_capabilities(None, own)?;
-    // Without the flag `NO_SETUID_FIXUP`, the process would lose the capability for low ports when it changes to
-    // another user.
+    // Without the flag `NO_SETUID_FIXUP`, the process would lose the capability for low ports when
+    // it changes to another user.
     set_capabilities_secure_bits(CapabilitiesSecureBits::NO_SETUID_FIXUP)?;
     configure_capability_in_ambient_set(CapabilitySet::NET_BIND_SERVICE, true)
 }

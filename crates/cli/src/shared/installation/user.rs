@@ -13,8 +13,8 @@ pub(super) struct UnixUser {
     pub(super) group: u32,
 }
 
-/// Finds the user `quorid` of the operating system, or creates it. None if the system has no command to create users;
-/// the server then runs as root.
+/// Finds the user `quorid` of the operating system, or creates it. None if the system has no
+/// command to create users; the server then runs as root.
 pub(super) fn find_or_create(home: &Path) -> CommandResult<Option<UnixUser>> {
     if let Some(user) = known()? {
         return Ok(Some(user));

@@ -39,8 +39,8 @@ enum ExpectedConfigValueShape {
     Table(&'static [&'static str]),
 }
 
-/// Deserializer that finds out what a configuration type expects at a path of keys. It records the result and then
-/// fails.
+/// Deserializer that finds out what a configuration type expects at a path of keys. It records the
+/// result and then fails.
 struct ConfigSchemaProbeDeserializer<'a> {
     path: &'a [&'static str],
     found: &'a RefCell<ExpectedConfigValueShape>,
@@ -86,8 +86,8 @@ impl<'de> Deserializer<'de> for ConfigSchemaProbeDeserializer<'_> {
     }
 }
 
-/// A configuration table with only one key, which is deserialized to find out what the configuration type expects
-/// there.
+/// A configuration table with only one key, which is deserialized to find out what the
+/// configuration type expects there.
 struct SingleKeyConfigProbeTable<'a> {
     key: Option<&'static str>,
     value: ConfigSchemaProbeDeserializer<'a>,

@@ -1,4 +1,5 @@
-//! A page for each program that has a preset: for single sign-on, for provisioning, or as a provider.
+//! A page for each program that has a preset: for single sign-on, for provisioning, or as a
+//! provider.
 
 use std::{collections::BTreeMap, fs};
 

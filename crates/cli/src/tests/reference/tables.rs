@@ -1,6 +1,7 @@
 //! The tables of configuration, settings, attributes and metrics.
 //!
-//! The program decides the rows and their facts. Explanations with links are written on the page, and stay there.
+//! The program decides the rows and their facts. Explanations with links are written on the page,
+//! and stay there.
 
 use std::fs;
 

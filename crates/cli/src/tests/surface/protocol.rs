@@ -1,5 +1,5 @@
-//! Describes the services, messages and enums of a protobuf package for the snapshot of the public interface, from its
-//! compiled descriptors.
+//! Describes the services, messages and enums of a protobuf package for the snapshot of the public
+//! interface, from its compiled descriptors.
 
 use prost::Message as _;
 use prost_types::{
@@ -9,15 +9,16 @@ use prost_types::{
 
 use super::PublicApiSnapshotLines;
 
-/// Describes a protobuf package for the snapshot of the public interface. Its fields may never be removed.
+/// Describes a protobuf package for the snapshot of the public interface. Its fields may never be
+/// removed.
 pub(super) fn facts(descriptors: &[u8], package: &str) -> PublicApiSnapshotLines {
     let mut facts = facts_with_reserved(descriptors, package);
     facts.retain(|fact| !fact.ends_with(" reserved"));
     facts
 }
 
-/// Describes a protobuf package for the snapshot of the public interface. Its fields may be removed if their numbers
-/// are reserved.
+/// Describes a protobuf package for the snapshot of the public interface. Its fields may be removed
+/// if their numbers are reserved.
 pub(super) fn facts_with_reserved(descriptors: &[u8], package: &str) -> PublicApiSnapshotLines {
     let set =
         FileDescriptorSet::decode(descriptors).expect("the descriptors are part of the build");
@@ -88,7 +89,8 @@ fn of_enum(enumeration: &EnumDescriptorProto, parent: &str, facts: &mut PublicAp
     let name = format!("{parent}.{}", enumeration.name());
     let values = enumeration.value.iter();
     facts.extend(values.map(|value| format!("{name} {} {}", value.number(), value.name())));
-    // In a protobuf descriptor, the reserved ranges of an enum include their end, unlike those of a message.
+    // In a protobuf descriptor, the reserved ranges of an enum include their end, unlike those of a
+    // message.
     let reserved = enumeration.reserved_range.iter();
     let numbers = reserved.flat_map(|range| range.start()..=range.end());
     facts.extend(numbers.map(|number| format!("{name} {number} reserved")));
@@ -103,7 +105,8 @@ fn label(field: &FieldDescriptorProto) -> &'static str {
     }
 }
 
-/// Returns the type of a protobuf field as a `.proto` file spells it: `string`, `quorid.v1.Account`.
+/// Returns the type of a protobuf field as a `.proto` file spells it: `string`,
+/// `quorid.v1.Account`.
 fn kind(field: &FieldDescriptorProto) -> String {
     match field.type_name() {
         "" => {

@@ -27,7 +27,8 @@ async fn ten_thousand_users_are_invited_while_the_leader_is_killed_twice() {
     invite_under_kills(10_000, &[3_333, 6_666]).await;
 }
 
-/// Kills the leader each time that the SMTP server has got one of these numbers of emails, and has not confirmed the last.
+/// Kills the leader each time that the SMTP server has got one of these numbers of emails, and has
+/// not confirmed the last.
 #[allow(clippy::print_stdout, reason = "the figures are the result")]
 async fn invite_under_kills(users: usize, kills: &[usize]) {
     let (mut site, mail) = start(3).await;

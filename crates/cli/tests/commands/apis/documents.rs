@@ -20,7 +20,8 @@ fn document(url: &str, redirect_uri: &str) -> String {
         .to_string()
 }
 
-/// Serves documents by HTTPS until the test ends. Returns the origin, and the file of the site's CA.
+/// Serves documents by HTTPS until the test ends. Returns the origin, and the file of the site's
+/// CA.
 async fn serve(directory: &CliTestCluster) -> (String, PathBuf) {
     let folder = directory.file("site");
     let authority = certs::make_ca(&folder, 1).expect("an authority");

@@ -1,4 +1,5 @@
-//! Tests that `--check` of an export sees each change by hand. The lists of attributes and settings come from the schema.
+//! Tests that `--check` of an export sees each change by hand. The lists of attributes and settings
+//! come from the schema.
 
 use quorid_directory::{DirectorySetting, ObjectKind, Schema, SchemaAttribute};
 use quorid_plans::settings;
@@ -8,7 +9,8 @@ use serde_json::Value;
 use super::SECRET;
 use crate::{attributes::samples, directory::CliTestCluster};
 
-/// Attributes in which the servers, SCIM clients and migrations keep their state. The manual names them as not compared.
+/// Attributes in which the servers, SCIM clients and migrations keep their state. The manual names
+/// them as not compared.
 const STATE: [&str; 6] = [
     "external_id",
     "locked_until",
@@ -19,7 +21,8 @@ const STATE: [&str; 6] = [
 ];
 
 impl CliTestCluster {
-    /// Applies the usual file, with a SAML app and a SCIM target besides. Returns the path of an export.
+    /// Applies the usual file, with a SAML app and a SCIM target besides. Returns the path of an
+    /// export.
     async fn exported() -> (Self, String) {
         let (directory, file) = Self::for_file().await;
         directory.apply(&file, &[]);
@@ -83,7 +86,8 @@ fn modify(kind: ObjectKind, attribute: &str) -> Vec<&'static str> {
     }
 }
 
-/// Sets each attribute of groups and services, and undoes that. With `removes`, an export from between must then differ too.
+/// Sets each attribute of groups and services, and undoes that. With `removes`, an export from
+/// between must then differ too.
 async fn each_attribute_is_compared(removes: bool) {
     let (directory, before) = CliTestCluster::exported().await;
     for kind in [ObjectKind::Group, ObjectKind::Service] {

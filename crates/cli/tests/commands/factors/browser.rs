@@ -29,7 +29,8 @@ impl CliTestCluster {
         browser.add_totp([at; 2]).await
     }
 
-    /// Logs in with the password and then with a code, in a new browser. The error is the page that refuses the code.
+    /// Logs in with the password and then with a code, in a new browser. The error is the page that
+    /// refuses the code.
     pub(crate) async fn log_in_with_code(&self, username: &str, code: &str) -> Result<(), String> {
         let (at, mut browser) = (Server(&self.cluster, 0), Browser::default());
         let page = browser.log_in(at, username).await;

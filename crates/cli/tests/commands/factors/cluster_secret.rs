@@ -25,7 +25,8 @@ fn age_key(directory: &CliTestCluster) -> (String, String) {
     (identity.to_public().to_string(), file)
 }
 
-/// Stops the server, and flips these bits in a byte of its current secret. Returns the damaged content.
+/// Stops the server, and flips these bits in a byte of its current secret. Returns the damaged
+/// content.
 async fn damage(directory: &mut CliTestCluster, bits: u8) -> Vec<u8> {
     directory.cluster.stop(0).await.expect("stopped");
     let mut content = fs::read(directory.file(FILE)).expect("read");

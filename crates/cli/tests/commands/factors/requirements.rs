@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 use super::json_of;
 use crate::directory::{CliTestCluster, words};
 
-/// Starts a server on which only ana has a second factor. The group `staff` has ana, the app `wiki` and the group
-/// `interns`, which has ben and a role. Eve is in no group.
+/// Starts a server on which only ana has a second factor. The group `staff` has ana, the app `wiki`
+/// and the group `interns`, which has ben and a role. Eve is in no group.
 async fn with_staff() -> CliTestCluster {
     let directory = CliTestCluster::start().await;
     directory.set_up_sso();

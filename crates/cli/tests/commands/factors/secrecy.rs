@@ -1,4 +1,5 @@
-//! Tests that no file of a server has the secrets of second factors, and what a restored backup keeps of the factors.
+//! Tests that no file of a server has the secrets of second factors, and what a restored backup
+//! keeps of the factors.
 #![allow(
     deprecated,
     reason = "the age library deprecates its X25519 keys, which people still use"
@@ -23,7 +24,8 @@ use crate::directory::{CliTestCluster, testbed};
 
 const PATIENCE: Duration = Duration::from_secs(90);
 
-/// Returns the seed and the recovery codes of an authenticator app, as raw bytes and in each form of text.
+/// Returns the seed and the recovery codes of an authenticator app, as raw bytes and in each form
+/// of text.
 fn secrets(app: &EnrolledTotpApp) -> Vec<Vec<u8>> {
     let mut crockford = data_encoding::Specification::new();
     crockford
@@ -57,7 +59,8 @@ fn content(path: &Path) -> Vec<u8> {
     contents.collect::<Vec<_>>().concat()
 }
 
-/// Starts a server that was down, after the others have cut their logs. It then gets its state as a snapshot.
+/// Starts a server that was down, after the others have cut their logs. It then gets its state as a
+/// snapshot.
 async fn start_from_snapshot(cluster: &mut Testbed, server: usize) {
     let admin = cluster.admin().expect("a client");
     let deadline = Instant::now() + PATIENCE;

@@ -22,7 +22,8 @@ const HOST: &str = "id.example.org";
 const URL: &str = "https://id.example.org";
 const DISCOVERY: &str = "/.well-known/openid-configuration";
 
-/// Output of `init` or `join`. The server that the command has started is killed when this value is dropped.
+/// Output of `init` or `join`. The server that the command has started is killed when this value is
+/// dropped.
 pub(super) struct Started(pub(super) Value);
 
 impl Started {
@@ -110,7 +111,8 @@ fn joining_servers_get_the_domain_and_the_email_settings() {
     assert!(config.contains(&format!("\nurl = \"{URL}\"\n")), "{config}");
     assert!(config.contains("\nlanguage = \"de\"\n"), "{config}");
 
-    // A new server fetches the cluster secret, which decrypts the signing keys and the SMTP server's password.
+    // A new server fetches the cluster secret, which decrypts the signing keys and the SMTP
+    // server's password.
     let until = Instant::now() + PATIENCE;
     let has_keys = |stream| get(stream, "/oauth2/jwks").contains("RS256");
     for port in &ports {

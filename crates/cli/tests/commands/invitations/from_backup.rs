@@ -1,4 +1,5 @@
-//! Tests of the backups and the audit log that `quorid init` sets up, and of `quorid init --from-backup`.
+//! Tests of the backups and the audit log that `quorid init` sets up, and of
+//! `quorid init --from-backup`.
 
 use std::fs;
 

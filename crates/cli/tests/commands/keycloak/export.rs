@@ -1,4 +1,5 @@
-//! A realm and its users, in the forms of Keycloak's exports. Python's `hashlib` has computed the hashes.
+//! A realm and its users, in the forms of Keycloak's exports. Python's `hashlib` has computed the
+//! hashes.
 
 use serde_json::{Value, json};
 

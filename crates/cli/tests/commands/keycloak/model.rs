@@ -1,6 +1,8 @@
-//! A small realm, its export, and what Keycloak gives to whom. Comments name the classes of Keycloak 26 with each rule.
+//! A small realm, its export, and what Keycloak gives to whom. Comments name the classes of
+//! Keycloak 26 with each rule.
 //!
-//! Each record has a number, which is its id. Names are few, so that they pass from one record to another.
+//! Each record has a number, which is its id. Names are few, so that they pass from one record to
+//! another.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -82,7 +84,8 @@ pub(super) fn secret(id: u32) -> String {
 }
 
 impl Realm {
-    /// The token for a user who has only a password (`AuthorizationEndpointChecker`, `AuthenticationFlowResolver`).
+    /// The token for a user who has only a password (`AuthorizationEndpointChecker`,
+    /// `AuthenticationFlowResolver`).
     pub(super) fn login(&self, user_id: u32, client_id: u32) -> Option<Token> {
         let user = &self.users[&user_id];
         let client = &self.clients[&client_id];
@@ -90,7 +93,8 @@ impl Realm {
         let passes = match self.flow_of(client) {
             Flow::Password => true,
             Flow::Code => false,
-            // `ConditionalRoleAuthenticator` is false for a role that does not exist, even if negated.
+            // `ConditionalRoleAuthenticator` is false for a role that does not exist, even if
+            // negated.
             Flow::Admins => {
                 !self.roles.values().any(is_admin)
                     || self.held(user).iter().any(|id| is_admin(&self.roles[id]))

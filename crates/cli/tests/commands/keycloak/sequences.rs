@@ -1,4 +1,5 @@
-//! Property test: after each of many exports of a changing realm, nobody gets more than Keycloak gives.
+//! Property test: after each of many exports of a changing realm, nobody gets more than Keycloak
+//! gives.
 //!
 //! `QUORID_TEST_SEED` chooses the changes, and `QUORID_TEST_TRIES` is the number of exports.
 

@@ -16,7 +16,8 @@ use crate::directory::{CliTestCluster, testbed};
 const SET_PASSWORD: &str = "Set password and log in";
 
 impl CliTestCluster {
-    /// Creates a user who chooses a passkey at her first link. Returns the passkey, and the page after it.
+    /// Creates a user who chooses a passkey at her first link. Returns the passkey, and the page
+    /// after it.
     pub(crate) async fn add_user_with_passkey(
         &self,
         name: &str,
@@ -167,7 +168,8 @@ async fn a_new_name_counts_whom_it_locks_out_and_invites_only_them_again() {
     }
     email.wait_for(2).await;
 
-    // Notices are sent in the order of their changes, so one about ben's password would precede this one.
+    // Notices are sent in the order of their changes, so one about ben's password would precede
+    // this one.
     directory.succeed(&words("modify dora --set mail=lima@example.org"));
     let emails = email.wait_for(4).await;
     let mut recipients: Vec<_> = emails.iter().map(|email| email.to.as_str()).collect();

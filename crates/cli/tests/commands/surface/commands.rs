@@ -1,4 +1,5 @@
-//! The JSON of commands, and the check that every command of the command line's definition has a record.
+//! The JSON of commands, and the check that every command of the command line's definition has a
+//! record.
 
 use std::{
     collections::BTreeSet,
@@ -28,7 +29,8 @@ const WITHOUT_JSON: [&str; 4] = ["completions", "health", "man-pages", "serve"];
 /// Commands that need an ACME CA. They print the JSON of `acme show`, by the same function.
 const LIKE_ACME_SHOW: [&str; 2] = ["acme renew", "acme set"];
 
-/// Commands that need a bucket or Kubernetes. `make platform-test` checks their JSON, if they print any.
+/// Commands that need a bucket or Kubernetes. `make platform-test` checks their JSON, if they print
+/// any.
 const IN_PLATFORM_TEST: [&str; 5] = [
     "platform apply",
     "platform certificates",
@@ -37,7 +39,8 @@ const IN_PLATFORM_TEST: [&str; 5] = [
     "platform restore",
 ];
 
-/// Commands that need more servers or do not end by themselves, each with its item in `make golden-test`.
+/// Commands that need more servers or do not end by themselves, each with its item in
+/// `make golden-test`.
 const IN_GOLDEN_TEST: [(&str, &str); 11] = [
     ("admin invite", "operator invite"),
     ("bench", "bench create"),

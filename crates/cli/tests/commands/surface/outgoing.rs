@@ -135,8 +135,8 @@ async fn webhooks_stay() {
             facts.walk(&format!("{kind}: .data.{key}"), word, true);
         }
     }
-    // A new cluster has neither a gap nor a lower level. The samples of these two are in the tests of `message.rs`.
-    // A restore is not among the stored changes, from which webhooks are made.
+    // A new cluster has neither a gap nor a lower level. The samples of these two are in the tests
+    // of `message.rs`. A restore is not among the stored changes, from which webhooks are made.
     facts.assert_cover(
         "outbound/src/provisioning/webhook",
         &["gap", "level", "restore", "webhooks_lost"],
@@ -223,8 +223,8 @@ async fn requests_to_scim_targets_stay() {
     );
 }
 
-/// A SCIM app that has a user `known` and a group `spare` of its own. It ignores a `PATCH` of a title, and lists all resources
-/// for any filter. The id of a new resource is its `externalId`.
+/// A SCIM app that has a user `known` and a group `spare` of its own. It ignores a `PATCH` of a
+/// title, and lists all resources for any filter. The id of a new resource is its `externalId`.
 pub(crate) fn scim_app() -> impl Fn(&Request) -> String + Clone + Send + Sync {
     let resources = Arc::new(Mutex::new(BTreeMap::from([
         (
@@ -377,7 +377,8 @@ impl Facts {
         }
     }
 
-    /// Adds the elements with their attributes, and the values of those that name a claim, a format or an algorithm.
+    /// Adds the elements with their attributes, and the values of those that name a claim, a format
+    /// or an algorithm.
     fn add_xml(&mut self, name: &str, xml: &str) {
         let tags = xml
             .split('<')
@@ -399,7 +400,8 @@ impl Facts {
         }
     }
 
-    /// Fails for each method and each one-word string of a module that no sample has, such as a new type or key.
+    /// Fails for each method and each one-word string of a module that no sample has, such as a new
+    /// type or key.
     fn assert_cover(&self, module: &str, exceptions: &[&str]) {
         let is_letter = |letter: char| letter.is_ascii_alphanumeric() || "-_".contains(letter);
         let known = self

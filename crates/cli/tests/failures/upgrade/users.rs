@@ -28,7 +28,8 @@ pub(super) struct Users {
     notices: Notices,
     /// Usernames of all users.
     names: Vec<String>,
-    /// Users with a second factor that no login has used. A code works once in 30 s, so each check takes another.
+    /// Users with a second factor that no login has used. A code works once in 30 s, so each check
+    /// takes another.
     unused: Vec<(String, EnrolledTotpApp)>,
     /// Oldest first.
     active: Vec<Login>,

@@ -1,4 +1,5 @@
-//! A browser without scripts: it keeps cookies, follows redirects, logs in, and adds an authenticator app.
+//! A browser without scripts: it keeps cookies, follows redirects, logs in, and adds an
+//! authenticator app.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -166,7 +167,8 @@ pub struct EnrolledTotpApp {
 }
 
 impl EnrolledTotpApp {
-    /// Returns the code of the next time step. Servers accept it already, and the enrolment has not used it.
+    /// Returns the code of the next time step. Servers accept it already, and the enrolment has not
+    /// used it.
     pub fn next_code(&self) -> String {
         self.seed.code_at(now_ms() + 30_000)
     }

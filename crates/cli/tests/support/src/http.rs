@@ -27,7 +27,8 @@ pub type Fields<'a> = &'a [(&'a str, &'a str)];
 pub struct Server<'a>(pub &'a Testbed, pub usize);
 
 impl Server<'_> {
-    /// Sends a request on a new connection: `POST` with a form, `GET` without. `url` may lack the issuer.
+    /// Sends a request on a new connection: `POST` with a form, `GET` without. `url` may lack the
+    /// issuer.
     pub async fn send(self, url: &str, headers: Fields<'_>, form: Fields<'_>) -> Response {
         self.send_body(url, headers, encode(form)).await
     }

@@ -1,4 +1,5 @@
-//! Browsers, apps and proxies for tests with real servers, and the snapshots of the public interface.
+//! Browsers, apps and proxies for tests with real servers, and the snapshots of the public
+//! interface.
 //!
 //! Each request names its server, so that a login can move between servers.
 

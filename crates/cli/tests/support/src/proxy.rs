@@ -23,7 +23,8 @@ pub const ADD: &[&str] = &[
 pub struct Visit(Cookies);
 
 impl Visit {
-    /// Opens the app in a browser that has a session. The login begins at the first server and ends at the second.
+    /// Opens the app in a browser that has a session. The login begins at the first server and ends
+    /// at the second.
     pub async fn log_in([first, second]: [Server<'_>; 2], browser: &mut Browser) -> Self {
         let mut visit = Self::default();
         let login = destination(&visit.ask(first, URL).await);

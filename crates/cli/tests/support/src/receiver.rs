@@ -1,4 +1,5 @@
-//! A program that servers call by HTTP: a webhook, an app with SCIM or back-channel logouts, or a provider.
+//! A program that servers call by HTTP: a webhook, an app with SCIM or back-channel logouts, or a
+//! provider.
 
 use std::time::Duration;
 
@@ -19,7 +20,8 @@ pub struct Receiver {
 }
 
 impl Receiver {
-    /// Answers every request with the status 200 and the body that `answer` returns, until the test ends.
+    /// Answers every request with the status 200 and the body that `answer` returns, until the test
+    /// ends.
     pub async fn listen(
         answer: impl Fn(&Request) -> String + Clone + Send + Sync + 'static,
     ) -> Self {

@@ -19,8 +19,8 @@ use tokio_rustls::{TlsAcceptor, rustls::ServerConfig};
 /// The only password that the SMTP server accepts. It also takes email without a login.
 pub const EMAIL_PASSWORD: &str = "sesame-at-the-mail-server";
 
-/// An SMTP server that keeps what it gets. It refuses recipients that begin with `gone`. After the first email to one that
-/// begins with `cut`, it closes the connection without a reply.
+/// An SMTP server that keeps what it gets. It refuses recipients that begin with `gone`. After the
+/// first email to one that begins with `cut`, it closes the connection without a reply.
 #[derive(Clone)]
 pub struct SmtpServer {
     emails: watch::Sender<Vec<Email>>,
@@ -51,7 +51,8 @@ impl Email {
 }
 
 impl SmtpServer {
-    /// Starts an SMTP server, which ends with the test's runtime, and a cluster that sends its email there.
+    /// Starts an SMTP server, which ends with the test's runtime, and a cluster that sends its
+    /// email there.
     pub async fn with_cluster(cluster: TestbedBuilder) -> (Self, Testbed) {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
@@ -98,7 +99,8 @@ impl SmtpServer {
         *self.greeting.lock().expect("whole") = reply;
     }
 
-    /// Withholds the reply to the email with this number, from 1, and to later ones, until it is called with a higher one.
+    /// Withholds the reply to the email with this number, from 1, and to later ones, until it is
+    /// called with a higher one.
     pub fn fall_silent_at(&self, number: usize) {
         self.silent_from.send_replace(number);
     }

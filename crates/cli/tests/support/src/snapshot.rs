@@ -9,11 +9,12 @@ use std::{
 /// Facts about one part of the interface.
 pub type PublicApiSnapshotLines = BTreeSet<String>;
 
-/// Name of an environment variable. If it is set, the tests add new parts of the public interface to the snapshots.
+/// Name of an environment variable. If it is set, the tests add new parts of the public interface
+/// to the snapshots.
 const RECORD: &str = "UPDATE_SURFACE";
 
-/// Compares the present public interface with a snapshot. `advice` says what breaks if a line is missing, and how to
-/// avoid that.
+/// Compares the present public interface with a snapshot. `advice` says what breaks if a line is
+/// missing, and how to avoid that.
 #[track_caller]
 pub fn assert_kept(file: &str, present: &PublicApiSnapshotLines, advice: &str) {
     let path = path(file);

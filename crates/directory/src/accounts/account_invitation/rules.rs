@@ -30,7 +30,8 @@ use crate::{
 
 type Events<V> = Result<Vec<StateChangeEvent>, <V as ObjectView>::Error>;
 
-/// The reason why a client cannot invite an account; `None` if it can. With `again`, a sent email is no reason.
+/// The reason why a client cannot invite an account; `None` if it can. With `again`, a sent email
+/// is no reason.
 pub fn invitation_obstacle<V: StateView>(
     view: &V,
     now: Time,
@@ -81,8 +82,8 @@ pub fn cancellation_obstacle<V: StateView>(
     )
 }
 
-/// The event by which an invitation follows a change of its account, whichever operation made that change. The rules of
-/// the change itself have ended the links.
+/// The event by which an invitation follows a change of its account, whichever operation made that
+/// change. The rules of the change itself have ended the links.
 pub(crate) fn follow_account<V: StateView>(
     view: &V,
     (time, revision): (Time, Revision),
@@ -189,7 +190,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(events)
     }
 
-    /// Stores a link if the author of the request could still make it, and fails the invitation otherwise.
+    /// Stores a link if the author of the request could still make it, and fails the invitation
+    /// otherwise.
     fn issue_link(&self, link: &InvitationLink) -> Events<V> {
         let (view, time) = (self.view, self.stamp.time);
         let invitation = view.invitation(&link.account)?.filter(is_queued);
@@ -220,7 +222,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(events)
     }
 
-    /// Stores the result of an email. A link that has not left the cluster is removed, so that retries displace none that has.
+    /// Stores the result of an email. A link that has not left the cluster is removed, so that
+    /// retries displace none that has.
     fn store_delivery(&self, delivery: &InvitationDelivery) -> Events<V> {
         let invitation = self.view.invitation(&delivery.account)?;
         let invitation = invitation.filter(|invitation| {
@@ -270,7 +273,8 @@ fn is_queued(invitation: &AccountInvitation) -> bool {
     InvitationStage::QUEUED.contains(&invitation.state.stage())
 }
 
-/// Whether the emails of a queued invitation that may have arrived have reached their limit. Only these keep their links.
+/// Whether the emails of a queued invitation that may have arrived have reached their limit. Only
+/// these keep their links.
 fn has_emailed_enough<V: StateView>(
     view: &V,
     invitation: &AccountInvitation,
@@ -293,8 +297,8 @@ fn may_make_link<V: StateView>(
     Ok(authorize(view, now, principal, action)?.is_ok())
 }
 
-/// Whether the author of a request may still set the account's password. The session or token of the request may have
-/// ended since.
+/// Whether the author of a request may still set the account's password. The session or token of
+/// the request may have ended since.
 fn is_still_entitled<V: StateView>(
     view: &V,
     now: Time,

@@ -39,7 +39,8 @@ impl<V: StateView> Memberships for V {
 pub struct Applicant {
     /// The account.
     pub account: DirectoryObject,
-    /// Whether a stranger may hold the account. The server of an open directory knows of more than are marked.
+    /// Whether a stranger may hold the account. The server of an open directory knows of more than
+    /// are marked.
     pub is_stranger: bool,
     groups: Vec<Reach>,
     /// Names of the groups, each with the end of the membership.
@@ -103,7 +104,8 @@ impl Applicant {
         &self.shared_roles
     }
 
-    /// The paths of the groups that the account is in directly, with [escaped](super::entitlements::escape) names.
+    /// The paths of the groups that the account is in directly, with
+    /// [escaped](super::entitlements::escape) names.
     pub fn group_paths(&self) -> &[String] {
         &self.group_paths
     }
@@ -131,7 +133,8 @@ impl Applicant {
         path
     }
 
-    /// The scopes or roles that the groups grant at a service, each with its end. One may occur twice.
+    /// The scopes or roles that the groups grant at a service, each with its end. One may occur
+    /// twice.
     pub(super) fn grants_at(
         &self,
         service: &DirectoryObject,

@@ -1,9 +1,11 @@
-//! The scopes, shared roles and audiences that an account has in the tokens of a client, by Keycloak's rules.
+//! The scopes, shared roles and audiences that an account has in the tokens of a client, by
+//! Keycloak's rules.
 //!
-//! A group has at most one *shared role*: `/NAME` of the whole site, or `CLIENT/NAME`. Unlike a value of `grants`, it is
-//! for every client whose `role_filter` has it.
+//! A group has at most one *shared role*: `/NAME` of the whole site, or `CLIENT/NAME`. Unlike a
+//! value of `grants`, it is for every client whose `role_filter` has it.
 //!
-//! A value may begin with a condition in brackets. That of a scope is a role, and any other is a scope.
+//! A value may begin with a condition in brackets. That of a scope is a role, and any other is a
+//! scope.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +26,8 @@ pub const ROLE_OWNERS: &str = "{role_owners}";
 /// The content of a token for one account at one client.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entitlements {
-    /// The client's default scopes and the requested optional ones, as far as the account's roles allow them.
+    /// The client's default scopes and the requested optional ones, as far as the account's roles
+    /// allow them.
     pub scopes: BTreeSet<String>,
     /// The shared roles that the client learns.
     pub roles: BTreeSet<Role>,
@@ -42,7 +45,8 @@ pub struct Role {
 }
 
 impl Entitlements {
-    /// Decides them for an account that the client has admitted. `asked` has the scopes of the request.
+    /// Decides them for an account that the client has admitted. `asked` has the scopes of the
+    /// request.
     pub fn new(applicant: &Applicant, client: &DirectoryObject, asked: &[String]) -> Self {
         let held = applicant.shared_roles();
         let has_role = |role: &str| held.iter().any(|held| held == role);

@@ -42,7 +42,8 @@ pub enum OpenTo<G = ObjectId> {
 }
 
 impl<G> OpenTo<G> {
-    /// Combines the `open_to` of a service with the groups that list it. Without a value, it is open until a group does.
+    /// Combines the `open_to` of a service with the groups that list it. Without a value, it is
+    /// open until a group does.
     pub fn new(stated: &str, groups: Vec<G>) -> Self {
         if stated == EVERYBODY || stated.is_empty() && groups.is_empty() {
             Self::Everybody
@@ -102,8 +103,9 @@ pub(crate) fn keep_edited_app_closed<V: StateView>(
     Ok(())
 }
 
-/// Sets `open_to=groups` at the services that would otherwise be open to everybody after a group has begun or ceased to
-/// list them, and adds them to the record. A deleted service gets it too, so that its restoration does not open it.
+/// Sets `open_to=groups` at the services that would otherwise be open to everybody after a group
+/// has begun or ceased to list them, and adds them to the record. A deleted service gets it too, so
+/// that its restoration does not open it.
 pub(crate) fn keep_apps_closed<V: StateView>(
     view: &V,
     revision: Revision,
@@ -113,7 +115,8 @@ pub(crate) fn keep_apps_closed<V: StateView>(
     let Some(change) = record.attributes.get(&OPENS_APP) else {
         return Ok(events);
     };
-    // A restored group has listed its services before. One that is open to everybody was opened after that.
+    // A restored group has listed its services before. One that is open to everybody was opened
+    // after that.
     if view.level()? < FeatureLevel::STATED_ACCESS || record.done == ObjectChangeKind::Restored {
         return Ok(events);
     }
@@ -156,8 +159,8 @@ fn close(app: &mut DirectoryObject, open: &str) -> Option<ClosedApp> {
     })
 }
 
-/// Refuses to delete the only group of an app or an API. That would lock everybody out, or below feature level 14 let
-/// everybody in.
+/// Refuses to delete the only group of an app or an API. That would lock everybody out, or below
+/// feature level 14 let everybody in.
 pub(crate) fn check_apps_of_deleted<V: StateView>(
     view: &V,
     deleted: &DirectoryObject,

@@ -1,14 +1,16 @@
-//! Reports about access: who has it at one moment, who has gained or lost it in a period, and who would by a change.
+//! Reports about access: who has it at one moment, who has gained or lost it in a period, and who
+//! would by a change.
 //!
-//! **Invariant:** a report has no rule of its own. It asks [`decide`](super::decide) over another view.
+//! **Invariant:** a report has no rule of its own. It asks [`decide`](super::decide) over another
+//! view.
 //!
 //! A report is computed account by account, so that its caller can stop after any of them.
 //!
-//! A `Timeline` indexes the history after a revision in one pass, and gives a view for each later one. A `Draft` is the
-//! present with the events of some commands.
+//! A `Timeline` indexes the history after a revision in one pass, and gives a view for each later
+//! one. A `Draft` is the present with the events of some commands.
 //!
-//! **Invariant:** the history can undo every input of `access::decide`. A new one needs its case in `timeline.rs`,
-//! `draft.rs` and `report/changes.rs`.
+//! **Invariant:** the history can undo every input of `access::decide`. A new one needs its case in
+//! `timeline.rs`, `draft.rs` and `report/changes.rs`.
 
 mod changes;
 mod effects;
@@ -47,7 +49,8 @@ pub struct Query {
     pub account: Option<ObjectSelector>,
     /// The only app, API or group; `None` for all apps, APIs and roles.
     pub resource: Option<ObjectSelector>,
-    /// Whether refusals are listed. Those of a group, and of one account at one service, always are.
+    /// Whether refusals are listed. Those of a group, and of one account at one service, always
+    /// are.
     pub with_refused: bool,
     /// Lists only accounts that have a role, or can get one.
     pub only_privileged: bool,
@@ -121,7 +124,8 @@ pub struct Candidates {
 }
 
 impl<'a, V: StateView> Report<'a, V> {
-    /// Resolves a query for the period between two moments of one timeline. For a single moment, both are equal.
+    /// Resolves a query for the period between two moments of one timeline. For a single moment,
+    /// both are equal.
     pub fn new(
         query: Query,
         first: Moment<'a, V>,
@@ -231,7 +235,8 @@ impl<'a, V: StateView> Report<'a, V> {
         Ok(entries)
     }
 
-    /// Finds the last deleted group of the period without whose attributes or members the report would be a guess.
+    /// Finds the last deleted group of the period without whose attributes or members the report
+    /// would be a guess.
     fn unknown_group(&self, resource: &[DirectoryObject]) -> Result<Option<Obstacle>, V::Error> {
         let timeline = self.period.first.timeline;
         let mut groups: Vec<_> = timeline

@@ -1,6 +1,7 @@
 //! The directory at earlier revisions: the present with the later records of the history undone.
 //!
-//! One pass over the records makes an index of revisions and memberships. Objects are reconstructed when they are read.
+//! One pass over the records makes an index of revisions and memberships. Objects are reconstructed
+//! when they are read.
 
 mod memberships;
 mod moment;
@@ -30,7 +31,8 @@ use crate::{
 /// The changes that follow a revision.
 #[derive(Default)]
 pub struct Index {
-    /// Revisions that have changed an object, or the groups that open it. Changes of members alone are left out.
+    /// Revisions that have changed an object, or the groups that open it. Changes of members alone
+    /// are left out.
     edits: Vec<(ObjectId, Revision)>,
     memberships: Events,
     /// Groups that have had a value.
@@ -188,7 +190,8 @@ impl<'a, V: StateView> Timeline<'a, V> {
         }
     }
 
-    /// The objects that a name may mean: its present holder first, then those that were deleted with it.
+    /// The objects that a name may mean: its present holder first, then those that were deleted
+    /// with it.
     pub(super) fn named(&self, selector: &ObjectSelector) -> Result<Vec<ObjectId>, V::Error> {
         let name = match selector {
             ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => return Ok(vec![*id]),

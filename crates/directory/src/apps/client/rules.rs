@@ -1,6 +1,7 @@
 //! Rules that keep clients apart from each other and from providers, and their URLs on TLS.
 //!
-//! They refuse only what a change adds. So a service that broke them below feature level 14 can still be changed.
+//! They refuse only what a change adds. So a service that broke them below feature level 14 can
+//! still be changed.
 
 use core::net::IpAddr;
 

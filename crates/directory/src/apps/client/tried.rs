@@ -1,6 +1,8 @@
-//! Addresses that a migrated app has sent, and that a pattern of its earlier identity server would have accepted.
+//! Addresses that a migrated app has sent, and that a pattern of its earlier identity server would
+//! have accepted.
 //!
-//! **Invariant:** a pattern admits nothing. It only decides which refused addresses are listed for admins.
+//! **Invariant:** a pattern admits nothing. It only decides which refused addresses are listed for
+//! admins.
 
 use crate::{
     engine::{
@@ -83,7 +85,8 @@ impl AddressKind {
 }
 
 impl TriedAddress {
-    /// Maximum number of listed addresses of each kind. Anybody can fill the list, so a full one costs no command.
+    /// Maximum number of listed addresses of each kind. Anybody can fill the list, so a full one
+    /// costs no command.
     pub const LISTED_MAX: usize = 16;
 
     /// Whether the address is new, matches a pattern, and has room in the app's list.
@@ -117,7 +120,8 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// Compares as Keycloak does. A pattern that begins with `/` was at Keycloak's own host, which its export does not name.
+/// Compares as Keycloak does. A pattern that begins with `/` was at Keycloak's own host, which its
+/// export does not name.
 fn matches(pattern: &str, address: &str) -> bool {
     let (scheme, rest) = address.split_once("://").unwrap_or(("", address));
     let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));

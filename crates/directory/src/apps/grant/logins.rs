@@ -1,11 +1,11 @@
 //! The end of sessions and grants, and the back-channel logouts for it.
 //!
-//! An app keeps a session of its own, which outlasts its grant. So an ended grant stays stored as the record that the app
-//! must be told, until another grant can stand for it. No session is removed without a notice to each app that has a
-//! grant of it, in any state.
+//! An app keeps a session of its own, which outlasts its grant. So an ended grant stays stored as
+//! the record that the app must be told, until another grant can stand for it. No session is
+//! removed without a notice to each app that has a grant of it, in any state.
 //!
-//! A session that is only idle stays until the end of its lifetime. It opens nothing, but the user may be at work in an
-//! app that never asks, and a notice would log them out there.
+//! A session that is only idle stays until the end of its lifetime. It opens nothing, but the user
+//! may be at work in an app that never asks, and a notice would log them out there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,14 +28,16 @@ use crate::{
 };
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Ends the sessions and grants of an account that became invalid without a command for that account.
+    /// Ends the sessions and grants of an account that became invalid without a command for that
+    /// account.
     pub(crate) fn end_stale_logins(self, account: &ObjectId) -> RuleResult<V> {
         let events = stale_login_events(self.view, self.stamp.time, account)?;
         Ok(self.directory_result(None, events))
     }
 }
 
-/// Whether [`Operation::EndStaleLogins`](crate::Operation::EndStaleLogins) would change anything for this account.
+/// Whether [`Operation::EndStaleLogins`](crate::Operation::EndStaleLogins) would change anything
+/// for this account.
 pub fn has_stale_logins<V: StateView>(
     view: &V,
     now: Time,
@@ -88,8 +90,8 @@ impl<'a, V: StateView> Logins<'a, V> {
         Ok(Self::new(view, now, *account, view.tokens_of(account)?))
     }
 
-    /// Reads what [`add`](Self::add) needs beside the account's sessions. That is the grants of one app, unless a session
-    /// ends or begins anew.
+    /// Reads what [`add`](Self::add) needs beside the account's sessions. That is the grants of one
+    /// app, unless a session ends or begins anew.
     pub(crate) fn for_new(
         view: &'a V,
         now: Time,
@@ -126,8 +128,8 @@ impl<'a, V: StateView> Logins<'a, V> {
         }
     }
 
-    /// Adds a session or a grant. At the limit, it replaces the least recently used of its kind: a refusal would let
-    /// forgotten browsers lock the user out.
+    /// Adds a session or a grant. At the limit, it replaces the least recently used of its kind: a
+    /// refusal would let forgotten browsers lock the user out.
     pub(crate) fn add(&mut self, new: AccountToken) {
         self.expire(new.epoch);
         let kind = |token: &AccountToken| {
@@ -246,8 +248,8 @@ impl<'a, V: StateView> Logins<'a, V> {
         self.into_events()
     }
 
-    /// Returns the grants whose user has lost the access. A notice would end all that an app has in a session, so a
-    /// refused grant beside a valid one is ended without it.
+    /// Returns the grants whose user has lost the access. A notice would end all that an app has in
+    /// a session, so a refused grant beside a valid one is ended without it.
     fn grants_without_access(&mut self, user: &Applicant) -> Result<BTreeSet<TokenId>, V::Error> {
         let ends_every_loss = self.view.level()? >= FeatureLevel::STATED_ACCESS;
         let mut lost = BTreeSet::new();
@@ -277,7 +279,8 @@ impl<'a, V: StateView> Logins<'a, V> {
         Ok(lost)
     }
 
-    /// The only loss for which servers of feature level 13 end a grant: the app would not have the local user as a user.
+    /// The only loss for which servers of feature level 13 end a grant: the app would not have the
+    /// local user as a user.
     fn is_outside(&self, user: &Applicant, app: &ObjectId) -> Result<bool, V::Error> {
         if let Some(app) = self.view.object(app)? {
             return Ok(
@@ -322,8 +325,9 @@ impl<'a, V: StateView> Logins<'a, V> {
         Ok(events)
     }
 
-    /// Removes the ended grants that no notice needs. Each app keeps one for each stored session. If it has no other, it
-    /// keeps the last one until that expires, so that disabling the account names the app.
+    /// Removes the ended grants that no notice needs. Each app keeps one for each stored session.
+    /// If it has no other, it keeps the last one until that expires, so that disabling the account
+    /// names the app.
     fn prune(&mut self) {
         let mut grants: Vec<_> = self.grants().collect();
         let has_session = |grant: &OauthAppGrant| self.tokens.contains_key(&grant.session);

@@ -39,8 +39,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.directory_result(None, vec![stored(token, grant)]))
     }
 
-    /// Rotates the refresh token of an app. Apart from a retry, the use of a replaced token shows that it was copied, and
-    /// revokes the grant (RFC 9700, section 4.14.2).
+    /// Rotates the refresh token of an app. Apart from a retry, the use of a replaced token shows
+    /// that it was copied, and revokes the grant (RFC 9700, section 4.14.2).
     pub(crate) fn replace_refresh_token(
         self,
         id: &TokenId,
@@ -82,8 +82,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.directory_result(None, events))
     }
 
-    /// Revokes a grant at the request of its app. The app gets no back-channel logout now: that would end its newer logins in
-    /// the same session too.
+    /// Revokes a grant at the request of its app. The app gets no back-channel logout now: that
+    /// would end its newer logins in the same session too.
     pub(crate) fn release_grant(self, id: &TokenId) -> RuleResult<V> {
         let Some(token) = self.view.token(id)? else {
             return reject(Rejection::TokenNotFound { token: *id });
@@ -114,7 +114,8 @@ fn stored(token: AccountToken, grant: OauthAppGrant) -> StateChangeEvent {
 }
 
 /// Checks a new OAuth grant for an app: the client must be authenticated by the session that the
-/// grant names, and its account must have access to the app. The login of a device must still be pending.
+/// grant names, and its account must have access to the app. The login of a device must still be
+/// pending.
 pub(crate) fn check_new_grant<V: StateView>(
     view: &V,
     now: Time,

@@ -1,6 +1,8 @@
-//! The accounts whose logins a change may have ended. The leader visits them, because one command must not.
+//! The accounts whose logins a change may have ended. The leader visits them, because one command
+//! must not.
 //!
-//! **Invariant:** whatever [`check_grant`](super::check_grant) reads, [`concerned_by`] covers its changes.
+//! **Invariant:** whatever [`check_grant`](super::check_grant) reads, [`concerned_by`] covers its
+//! changes.
 
 use crate::{
     engine::{event::ObjectChangeKind, view::ObjectView},
@@ -64,7 +66,8 @@ pub fn concerned_by<O: ObjectView>(
                 false
             }
             ObjectKind::User => return Ok(vec![Concerned::Account(record.id)]),
-            // It may be an app, an API or a provider. A change of its secrets or its tried addresses ends no login.
+            // It may be an app, an API or a provider. A change of its secrets or its tried
+            // addresses ends no login.
             ObjectKind::Service if record.attributes.is_empty() => record.tokens.is_empty(),
             ObjectKind::Service => {
                 let tried = [TRIED_REDIRECT_URI, TRIED_LOGOUT_URI];
@@ -108,7 +111,8 @@ fn concerned_by_group<O: ObjectView>(
         apps.is_some_and(|apps| apps.after.iter().any(|app| !apps.before.contains(app)));
     let is_deleted = record.done == ObjectChangeKind::Deleted;
     let is_erased = record.is_redacted() || is_deleted && view.tombstone(&record.id)?.is_none();
-    // The timed memberships of a deleted group end without a record, so its list of members may be incomplete by now.
+    // The timed memberships of a deleted group end without a record, so its list of members may be
+    // incomplete by now.
     let gave_access =
         apps.is_some() || record.attributes.contains_key(&GRANTS) || !record.groups.is_empty();
     if lists_new_app || is_erased || is_deleted && gave_access {

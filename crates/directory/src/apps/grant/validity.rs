@@ -1,4 +1,5 @@
-//! The conditions under which a grant is valid: [`access::decide`] admits its user, and its own facts hold.
+//! The conditions under which a grant is valid: [`access::decide`] admits its user, and its own
+//! facts hold.
 
 use super::OauthAppGrant;
 use crate::{
@@ -72,8 +73,8 @@ impl InvalidGrant {
     }
 }
 
-/// Checks a grant of this user. A [loss](InvalidGrant::is_loss) takes precedence over other reasons, because the app's
-/// own session outlasts its grant.
+/// Checks a grant of this user. A [loss](InvalidGrant::is_loss) takes precedence over other
+/// reasons, because the app's own session outlasts its grant.
 pub fn check_grant<O: ObjectView>(
     view: &O,
     user: &Applicant,
@@ -174,7 +175,8 @@ impl<'a> Login<'a> {
         })
     }
 
-    /// Returns the admission to the app, and the time until which both the app and the API admit the user.
+    /// Returns the admission to the app, and the time until which both the app and the API admit
+    /// the user.
     pub(super) fn decide<O: ObjectView>(
         &self,
         view: &O,

@@ -32,8 +32,9 @@ use crate::{
 /// Time after a login in which a user may change their own second factors, in ms.
 const CHANGE_WITHIN_MS: u64 = 30 * 60 * 1_000;
 
-/// Checks that a session may change the second factors of its account at this time: its login is recent, and used a
-/// second factor if the account has one. Otherwise a stolen cookie or an unattended browser would be enough.
+/// Checks that a session may change the second factors of its account at this time: its login is
+/// recent, and used a second factor if the account has one. Otherwise a stolen cookie or an
+/// unattended browser would be enough.
 pub fn check_factor_change(
     account: &DirectoryObject,
     (logged_in, method): (Time, LoginMethod),
@@ -49,7 +50,8 @@ pub fn check_factor_change(
     }
 }
 
-/// Whether an account's tokens include a passkey or an authenticator app that a thief of the password cannot have added.
+/// Whether an account's tokens include a passkey or an authenticator app that a thief of the
+/// password cannot have added.
 pub fn has_confirmed_factor(tokens: &[AccountToken]) -> bool {
     tokens.iter().any(|token| {
         token.second_factor().is_some_and(is_lasting)
@@ -61,8 +63,8 @@ pub fn has_confirmed_factor(tokens: &[AccountToken]) -> bool {
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Adds second factors to the account of the client's session. An authenticator app replaces the earlier one,
-    /// and recovery codes replace the earlier ones.
+    /// Adds second factors to the account of the client's session. An authenticator app replaces
+    /// the earlier one, and recovery codes replace the earlier ones.
     pub(crate) fn add_factors(self, factors: &[NewSecondFactor]) -> RuleResult<V> {
         let view = self.view;
         let Principal::Token {
@@ -131,8 +133,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(change.result(self.revision, self.stamp, account, events))
     }
 
-    /// Removes one second factor of an account, or resets all of them, and ends the account's other logins. Recovery
-    /// codes end with the last other factor.
+    /// Removes one second factor of an account, or resets all of them, and ends the account's other
+    /// logins. Recovery codes end with the last other factor.
     pub(crate) fn remove_factors(
         self,
         account: &ObjectSelector,
@@ -211,7 +213,8 @@ pub(super) fn factor_token(
     }
 }
 
-/// Checks that a user changes their own second factors or links in a browser, shortly after a login. Returns the session.
+/// Checks that a user changes their own second factors or links in a browser, shortly after a
+/// login. Returns the session.
 pub(crate) fn check_own_change<V: StateView>(
     view: &V,
     now: Time,
@@ -260,7 +263,8 @@ struct SecondFactorChanges {
 }
 
 impl SecondFactorChanges {
-    /// Stores the changed factors after `events`, and lists their kinds in the account's attribute `second_factors`.
+    /// Stores the changed factors after `events`, and lists their kinds in the account's attribute
+    /// `second_factors`.
     fn result(
         self,
         revision: Revision,

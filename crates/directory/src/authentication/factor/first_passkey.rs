@@ -38,7 +38,8 @@ pub(crate) fn has_passkey(account: &DirectoryObject) -> bool {
         .any(|kind| kind == SecondFactorKind::Passkey.as_str())
 }
 
-/// Whether a user has no way to log in yet. The random password of an account for a new admin is none.
+/// Whether a user has no way to log in yet. The random password of an account for a new admin is
+/// none.
 pub fn is_newcomer<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
@@ -50,8 +51,8 @@ pub fn is_newcomer<O: ObjectView>(
             || has_invited_names(account) && objects.last_login(&account.id)?.is_none()))
 }
 
-/// Whether a session may do what others confirm with their password: its account has none, and it began recently with a
-/// passkey or at a provider.
+/// Whether a session may do what others confirm with their password: its account has none, and it
+/// began recently with a passkey or at a provider.
 pub(crate) fn replaces_password<O: ObjectView>(
     objects: &O,
     session: &AccountToken,
@@ -69,7 +70,8 @@ pub(crate) fn replaces_password<O: ObjectView>(
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Gives a newcomer a passkey and a session, and uses up the password link that is the client's principal.
+    /// Gives a newcomer a passkey and a session, and uses up the password link that is the client's
+    /// principal.
     pub(crate) fn add_first_passkey(self, first: &FirstPasskey) -> RuleResult<V> {
         let view = self.view;
         let Principal::Token { id, account } = self.principal else {

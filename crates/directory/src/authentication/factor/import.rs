@@ -1,6 +1,7 @@
 //! Second factors and links that a user had at another identity server. Only admins import them.
 //!
-//! A new user gets them in the command that creates the account, so the password never works without them.
+//! A new user gets them in the command that creates the account, so the password never works
+//! without them.
 
 use super::{
     NewSecondFactor, SecondFactorKind,
@@ -61,7 +62,8 @@ pub enum ImportedAccount {
 /// The ways to log in that an import brings, besides a password.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ImportedCredentials {
-    /// Passkeys and an authenticator app. They replace those of earlier imports; the user's own ones stay.
+    /// Passkeys and an authenticator app. They replace those of earlier imports; the user's own
+    /// ones stay.
     pub factors: Vec<NewSecondFactor>,
     /// Links that replace those to the same providers.
     pub links: Vec<Link>,

@@ -21,8 +21,9 @@ use crate::{
 const LOCK_MAX_MS: u64 = 10 * 24 * 60 * 60 * 1_000;
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Begins a session, unless the code or signature of the login was used before. `principal` has the verified
-    /// password, or names the provider of the link, or the passkey if the user used nothing else.
+    /// Begins a session, unless the code or signature of the login was used before. `principal` has
+    /// the verified password, or names the provider of the link, or the passkey if the user used
+    /// nothing else.
     pub(crate) fn log_in(self, login: &SecondFactorLogin) -> RuleResult<V> {
         let view = self.view;
         let (now, id) = (self.stamp.time, login.proof.token);
@@ -77,7 +78,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             _ => None,
         };
         for (new, method) in [(&login.session, method)].into_iter().chain(device) {
-            // The events for the session and for the device both remove the account's expired tokens.
+            // The events for the session and for the device both remove the account's expired
+            // tokens.
             for event in self.new_token_events(&account, new, method)? {
                 if !events.contains(&event) {
                     events.push(event);
@@ -87,8 +89,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.directory_result(None, events))
     }
 
-    /// Counts a wrong one-time code. Each time the count reaches the limit again, codes are locked twice as long as
-    /// before.
+    /// Counts a wrong one-time code. Each time the count reaches the limit again, codes are locked
+    /// twice as long as before.
     pub(crate) fn count_wrong_code(self, id: &TokenId) -> RuleResult<V> {
         let view = self.view;
         let totp = TokenPurpose::SecondFactor(SecondFactorKind::Totp);
@@ -97,7 +99,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         let credential = factor.credential.as_mut().ok_or_else(|| refused(*id))?;
         check_unlocked(credential, self.stamp.time)?;
         credential.wrong_codes = credential.wrong_codes.saturating_add(1);
-        // Six digits are too easy to guess without a limit, so codes have one even if passwords have none.
+        // Six digits are too easy to guess without a limit, so codes have one even if passwords
+        // have none.
         let tries = match view.setting(DirectorySetting::LockoutFailures)? {
             0 => DirectorySetting::LockoutFailures.default_value(),
             tries => tries,
@@ -124,7 +127,8 @@ fn confirm(token: &mut AccountToken) -> bool {
         .is_some_and(|credential| std::mem::take(&mut credential.is_unconfirmed))
 }
 
-/// Returns the event that records the use of a factor, so that the same code or signature is refused from now on.
+/// Returns the event that records the use of a factor, so that the same code or signature is
+/// refused from now on.
 fn use_factor<E>(
     revision: Revision,
     now: Time,
@@ -150,8 +154,8 @@ fn use_factor<E>(
             (credential.wrong_codes, credential.locked_until) = (0, None);
         }
         SecondFactorKind::Passkey => {
-            // If the signature counter of a passkey does not rise, a copy of the key exists (WebAuthn, section 6.1.1).
-            // Keys that do not count always report 0.
+            // If the signature counter of a passkey does not rise, a copy of the key exists
+            // (WebAuthn, section 6.1.1). Keys that do not count always report 0.
             let has_stalled =
                 credential.sign_count > 0 && proof.sign_count <= credential.sign_count;
             if has_stalled && !credential.is_synced {

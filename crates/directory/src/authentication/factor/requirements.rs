@@ -30,8 +30,8 @@ impl LoginRequirement {
         object.is_set(self.attribute())
     }
 
-    /// Whether the directory, a group or a role sets the requirement. Services have no second factors, so no requirement
-    /// applies to them.
+    /// Whether the directory, a group or a role sets the requirement. Services have no second
+    /// factors, so no requirement applies to them.
     pub fn applies_to<O: ObjectView>(
         self,
         objects: &O,
@@ -98,7 +98,8 @@ impl LoginRequirement {
     }
 }
 
-/// Whether an account has a passkey or an authenticator app. Then every login in a browser asks for a second factor.
+/// Whether an account has a passkey or an authenticator app. Then every login in a browser asks for
+/// a second factor.
 pub fn has_second_factor(account: &DirectoryObject) -> bool {
     !account.values(SECOND_FACTORS).is_empty()
 }

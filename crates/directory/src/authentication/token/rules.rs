@@ -31,8 +31,8 @@ use crate::{
     site::settings::DirectorySetting,
 };
 
-/// Minimum time between two password reset links that unauthenticated clients can have emailed to one account, in ms.
-/// Without it, these clients could fill the mailbox.
+/// Minimum time between two password reset links that unauthenticated clients can have emailed to
+/// one account, in ms. Without it, these clients could fill the mailbox.
 const EMAILED_PAUSE_MS: u64 = 15 * 60 * 1_000;
 
 impl<V: StateView> OperationExecution<'_, V> {
@@ -154,8 +154,9 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// Whether a new session may have the id of a stored one: the same account logs in again in the same browser. The session
-/// gets a new secret and login time, and the apps that were opened in it keep their access.
+/// Whether a new session may have the id of a stored one: the same account logs in again in the
+/// same browser. The session gets a new secret and login time, and the apps that were opened in it
+/// keep their access.
 pub(crate) fn continues_session<V: StateView>(
     view: &V,
     owner: Option<ObjectId>,
@@ -252,8 +253,8 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// The expired ones among an account's tokens, and those that a new one replaces. With `has_states`, sessions and grants
-/// are left to [`Logins`].
+/// The expired ones among an account's tokens, and those that a new one replaces. With
+/// `has_states`, sessions and grants are left to [`Logins`].
 fn replaced_tokens<E>(
     stamp: &ChangeMetadata,
     tokens: Vec<AccountToken>,
@@ -277,8 +278,8 @@ fn replaced_tokens<E>(
         | TokenPurpose::ProviderSecret => {
             check_limit(DirectoryLimit::Tokens, others.len() + 1)?;
         }
-        // Anybody can begin the login of a device. The address with the most of them loses one, so that it cannot cancel
-        // those of others.
+        // Anybody can begin the login of a device. The address with the most of them loses one, so
+        // that it cannot cancel those of others.
         TokenPurpose::DeviceLogin if has_states && others.len() >= DirectoryLimit::Tokens.max() => {
             let hosts: Vec<_> = others
                 .iter()
@@ -312,8 +313,8 @@ fn replaced_tokens<E>(
         | TokenPurpose::Grant
         | TokenPurpose::DeviceLogin
         | TokenPurpose::RememberedDevice => {}
-        // A password reset link that an unauthenticated client requests replaces only earlier links that such clients
-        // requested, not links that the help desk has created.
+        // A password reset link that an unauthenticated client requests replaces only earlier links
+        // that such clients requested, not links that the help desk has created.
         TokenPurpose::PasswordLink if stamp.actor == ChangeAuthor::Unauthenticated => {
             let is_recent = |link: &AccountToken| now < link.created.time.after(EMAILED_PAUSE_MS);
             if others.iter().any(is_recent) {
@@ -377,8 +378,8 @@ pub(crate) fn find_tokens<V: StateView>(
     }
 }
 
-/// Whether a client revokes the grant, session or link with which it has authenticated. That needs no permissions, and works
-/// after a time-out too, so that the session's apps are told.
+/// Whether a client revokes the grant, session or link with which it has authenticated. That needs
+/// no permissions, and works after a time-out too, so that the session's apps are told.
 pub(crate) fn revokes_itself(
     level: FeatureLevel,
     principal: &Principal,

@@ -1,7 +1,7 @@
 //! The text form of tokens. Its fixed prefix lets secret scanners find tokens in files.
 //!
-//! The text consists of `quorid_`, the token id (16 hexadecimal digits), `_`, and the secret (32 bytes) with a checksum
-//! (4 bytes) in base64url: 72 characters in all.
+//! The text consists of `quorid_`, the token id (16 hexadecimal digits), `_`, and the secret (32
+//! bytes) with a checksum (4 bytes) in base64url: 72 characters in all.
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use sha2::{Digest as _, Sha256};
@@ -14,8 +14,8 @@ const PREFIX: &str = "quorid_";
 const SECRET_BYTES: usize = 32;
 const CHECKSUM_BYTES: usize = 4;
 
-/// The 32 random bytes that make up a token's secret. They are wiped from memory after use, and the `Debug` output does
-/// not contain them.
+/// The 32 random bytes that make up a token's secret. They are wiped from memory after use, and the
+/// `Debug` output does not contain them.
 #[derive(Clone)]
 pub struct TokenSecret(Zeroizing<[u8; SECRET_BYTES]>);
 
@@ -37,8 +37,8 @@ impl TokenSecret {
         Zeroizing::new(format!("{PREFIX}{id}_{}", *encoded))
     }
 
-    /// Checksum of the token's id and secret. It detects an incomplete copy of a token without a look-up in the
-    /// directory.
+    /// Checksum of the token's id and secret. It detects an incomplete copy of a token without a
+    /// look-up in the directory.
     fn checksum(&self, id: TokenId) -> [u8; CHECKSUM_BYTES] {
         let hash = Sha256::new_with_prefix(id.as_bytes()).chain_update(*self.0);
         let hash = hash.finalize();
@@ -62,7 +62,8 @@ pub struct PresentedToken {
 }
 
 impl PresentedToken {
-    /// Shortest client secret that an admin may choose. Its digest is fast to compute, so it must be hard to guess.
+    /// Shortest client secret that an admin may choose. Its digest is fast to compute, so it must
+    /// be hard to guess.
     pub const CHOSEN_CHARS_MIN: usize = 32;
 
     /// Whether an admin may choose this text as a client secret.
@@ -75,7 +76,8 @@ impl PresentedToken {
         (1..=512).contains(&secret.len()) && secret.bytes().all(|byte| byte.is_ascii_graphic())
     }
 
-    /// The token that stores a client secret which an admin has chosen for an app. `None` if the text cannot be one.
+    /// The token that stores a client secret which an admin has chosen for an app. `None` if the
+    /// text cannot be one.
     pub fn chosen(app: &ObjectId, secret: &str) -> Option<Self> {
         let derive = |purpose: &str| {
             Sha256::new_with_prefix(purpose)

@@ -1,4 +1,5 @@
-//! Fingerprints of requests. They distinguish a retry from a different request with the same request id.
+//! Fingerprints of requests. They distinguish a retry from a different request with the same
+//! request id.
 
 use sha2::{Digest, Sha256};
 
@@ -22,8 +23,8 @@ use crate::{
     provisioning::Control,
 };
 
-/// Hash of the content of a client's request: the first 16 bytes of a SHA-256. A retry has the fingerprint of the first
-/// attempt; a different request with the same request id does not.
+/// Hash of the content of a client's request: the first 16 bytes of a SHA-256. A retry has the
+/// fingerprint of the first attempt; a different request with the same request id does not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestFingerprint([u8; 16]);
 
@@ -40,9 +41,9 @@ impl RequestFingerprint {
 }
 
 impl Command {
-    /// Computes the fingerprint of the request. It covers only the fields that are equal in every retry, so it excludes
-    /// the time, the ids that servers generate, the client's identity and address, and the password hash with its
-    /// random salt.
+    /// Computes the fingerprint of the request. It covers only the fields that are equal in every
+    /// retry, so it excludes the time, the ids that servers generate, the client's identity and
+    /// address, and the password hash with its random salt.
     pub fn fingerprint(&self) -> RequestFingerprint {
         let mut hash = RequestFieldHasher::new();
         if let Some(change) = self.operation.as_members_only() {
@@ -152,7 +153,8 @@ impl Command {
                 .bytes(assertion.id.as_bytes())
                 .number(assertion.expires.0),
             // The fingerprint omits the signing keys, because a server generates new ones for a
-            // retry. Clients give this command no request id, so the parts of feature level 14 are left out too.
+            // retry. Clients give this command no request id, so the parts of feature level 14 are
+            // left out too.
             Operation::ConfigureSso(sso) => {
                 let LoginPageAppearance {
                     name,
@@ -175,7 +177,8 @@ impl Command {
                     hash.bytes(session.as_bytes()).bytes(app.as_bytes())
                 })
             }
-            // The session's digest is part of the fingerprint, so that a second login with the same code is never a retry.
+            // The session's digest is part of the fingerprint, so that a second login with the same
+            // code is never a retry.
             Operation::LogIn(login) => {
                 hash.tag(21).bytes(login.proof.token.as_bytes());
                 hash.bytes(login.session.digest.as_bytes())
@@ -269,8 +272,9 @@ impl Command {
     }
 }
 
-/// Hashes the fields of a request with tags and lengths between them, so that different requests never yield the same
-/// bytes. Fingerprints are stored with outcomes, so neither the order of the fields nor the tags may change.
+/// Hashes the fields of a request with tags and lengths between them, so that different requests
+/// never yield the same bytes. Fingerprints are stored with outcomes, so neither the order of the
+/// fields nor the tags may change.
 struct RequestFieldHasher(Sha256);
 
 impl RequestFieldHasher {
@@ -325,7 +329,8 @@ impl RequestFieldHasher {
         items.iter().fold(self.length(items.len()), hash)
     }
 
-    /// Hashes attribute edits sorted by attribute, because the order of edits of different attributes has no meaning.
+    /// Hashes attribute edits sorted by attribute, because the order of edits of different
+    /// attributes has no meaning.
     fn edits(&mut self, edits: &[AttributeEdit]) -> &mut Self {
         let mut sorted: Vec<_> = edits.iter().collect();
         sorted.sort_by_key(|edit| edit.attribute);
@@ -345,7 +350,8 @@ impl RequestFieldHasher {
         })
     }
 
-    /// Hashes a new token without its id and digest, because servers generate both anew for each retry.
+    /// Hashes a new token without its id and digest, because servers generate both anew for each
+    /// retry.
     fn token(&mut self, token: &NewTokenSpec) -> &mut Self {
         let NewTokenSpec {
             id: _,

@@ -17,10 +17,11 @@ use crate::{
 };
 
 impl MemoryState {
-    /// Checks the invariants of the directory state. Each unique value belongs to the object that has it. Exactly the
-    /// accounts with a password have a password hash. Memberships connect existing objects unless they are suspended,
-    /// and no group contains itself. No password is newer than the last change of its account. Times are not checked,
-    /// because the directory's clock may be set back.
+    /// Checks the invariants of the directory state. Each unique value belongs to the object that
+    /// has it. Exactly the accounts with a password have a password hash. Memberships connect
+    /// existing objects unless they are suspended, and no group contains itself. No password is
+    /// newer than the last change of its account. Times are not checked, because the directory's
+    /// clock may be set back.
     ///
     /// # Panics
     /// If an invariant is violated.
@@ -130,7 +131,8 @@ impl MemoryState {
         self.assert_history();
     }
 
-    /// Checks that staged members are existing accounts, and that each committed change has an existing group of its own.
+    /// Checks that staged members are existing accounts, and that each committed change has an
+    /// existing group of its own.
     fn assert_staged_changes(&self) {
         let kind_of = |id| self.objects.get(id).map(|object| object.kind);
         for (change, kind, member) in self.staged_members.keys() {
@@ -149,8 +151,8 @@ impl MemoryState {
         }
     }
 
-    /// Checks that the history has every change of each object, back to the records that were removed because of their
-    /// age.
+    /// Checks that the history has every change of each object, back to the records that were
+    /// removed because of their age.
     fn assert_history(&self) {
         for (id, object) in &self.objects {
             let mut version = Some(object.version);

@@ -133,7 +133,8 @@ pub fn owners<V: StateView>(
     Ok(owners)
 }
 
-/// Refuses edits after which a group owns itself. Deleted groups count, because they may be restored.
+/// Refuses edits after which a group owns itself. Deleted groups count, because they may be
+/// restored.
 pub(crate) fn check_cycle<O: ObjectView>(
     view: &O,
     group: &DirectoryObject,
@@ -224,8 +225,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         self.change_timed(group, members, &ends, reason)
     }
 
-    /// The id of an object that an owner names, and whether it is a direct member. Every other group is refused alike,
-    /// because the owner may not know which exist.
+    /// The id of an object that an owner names, and whether it is a direct member. Every other
+    /// group is refused alike, because the owner may not know which exist.
     fn find_for_owner(
         &self,
         group: &DirectoryObject,

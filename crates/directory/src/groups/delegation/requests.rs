@@ -1,4 +1,5 @@
-//! Requests for membership. A closed one stays for a while: it shows the answer, and limits how often a user asks.
+//! Requests for membership. A closed one stays for a while: it shows the answer, and limits how
+//! often a user asks.
 
 use std::collections::BTreeMap;
 
@@ -85,7 +86,8 @@ impl Request {
         self.state == RequestState::Open && now < self.expires()
     }
 
-    /// Whether the request counts against the user's limits. Otherwise asking and withdrawing would flood the owners.
+    /// Whether the request counts against the user's limits. Otherwise asking and withdrawing would
+    /// flood the owners.
     fn counts(&self, now: Time) -> bool {
         match self.state {
             RequestState::Open => self.is_open(now),
@@ -324,7 +326,8 @@ pub(crate) fn expire<V: StateView>(
         .unwrap_or_default())
 }
 
-/// Removes the requests of a deleted object and of a group that takes no more, and closes those of new members.
+/// Removes the requests of a deleted object and of a group that takes no more, and closes those of
+/// new members.
 pub(super) fn follow<V: StateView>(
     view: &V,
     record: &ChangeRecord,

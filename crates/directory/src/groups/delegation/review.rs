@@ -34,7 +34,8 @@ impl Review {
         (self.period_ms / 4).clamp(HOUR_MS, WEEK_MS)
     }
 
-    /// Reminders have fixed times, so two series of one group merge. The id spreads the groups over the interval.
+    /// Reminders have fixed times, so two series of one group merge. The id spreads the groups over
+    /// the interval.
     fn next_reminder(self, group: ObjectId, now: Time) -> StateChangeEvent {
         let interval_ms = self.interval_ms();
         let offset_ms = group.uuid().as_u64_pair().1 % interval_ms;

@@ -1,6 +1,8 @@
-//! The rule of a group: a filter that every server evaluates alike, because it uses no Unicode tables.
+//! The rule of a group: a filter that every server evaluates alike, because it uses no Unicode
+//! tables.
 //!
-//! **Invariant:** a rule names no attribute that can yield its name. Its grammar is part of the stored format.
+//! **Invariant:** a rule names no attribute that can yield its name. Its grammar is part of the
+//! stored format.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +17,8 @@ use crate::model::{
     value::AttributeValue,
 };
 
-/// Attributes of managers that others influence: a provider, a renaming, wrong passwords, a counter, or inactivity.
+/// Attributes of managers that others influence: a provider, a renaming, wrong passwords, a
+/// counter, or inactivity.
 const INFLUENCED: [AttributeNumber; 7] = [
     DISABLED,
     GIVEN_NAME,
@@ -28,7 +31,8 @@ const INFLUENCED: [AttributeNumber; 7] = [
 
 type Attributes = BTreeMap<AttributeNumber, Vec<AttributeValue>>;
 
-/// A condition on users, such as `department=Sales and not title=Intern*`. It ignores the case of ASCII letters only.
+/// A condition on users, such as `department=Sales and not title=Intern*`. It ignores the case of
+/// ASCII letters only.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberRule {
     /// All of these rules match.
@@ -71,7 +75,8 @@ impl MemberRule {
         Self::parse(schema, group.texts(MEMBER_RULE).next()?).ok()
     }
 
-    /// Whether rules may name an attribute. One that can yield its name may not, or a stored rule could change its meaning.
+    /// Whether rules may name an attribute. One that can yield its name may not, or a stored rule
+    /// could change its meaning.
     pub fn may_name(row: &SchemaAttribute) -> bool {
         matches!(row.changed_by, WriteAccess::Manager | WriteAccess::Operator)
             && row.kinds.contains(&ObjectKind::User)

@@ -4,7 +4,8 @@ use super::SearchFilter;
 use crate::model::schema::Schema;
 
 impl SearchFilter {
-    /// The filter's structure in the syntax of LDAP, such as `(&(kind)(title=*?*))`. Each value is a `?`.
+    /// The filter's structure in the syntax of LDAP, such as `(&(kind)(title=*?*))`. Each value is
+    /// a `?`.
     pub fn shape(&self, schema: &Schema) -> String {
         let all = |filters: &[Self]| {
             filters

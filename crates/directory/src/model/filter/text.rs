@@ -19,10 +19,11 @@ impl SearchFilter {
 
     /// Parses a search filter such as `department=Sales and not (title=Head* or phone=*)`.
     ///
-    /// `attribute=value` matches objects that have the value, `attribute=begin*` those with a value that begins with
-    /// the text, and `attribute=*` those with any value. A value needs double quotes if it has spaces, parentheses or a
-    /// literal `*`. Inside quotes, `\"` stands for `"` and `\\` for `\`. `not` binds more tightly than `and`, and `and`
-    /// more tightly than `or`. `last_login>=2026-10-01` matches accounts that have logged in since that day.
+    /// `attribute=value` matches objects that have the value, `attribute=begin*` those with a value
+    /// that begins with the text, and `attribute=*` those with any value. A value needs double
+    /// quotes if it has spaces, parentheses or a literal `*`. Inside quotes, `\"` stands for `"`
+    /// and `\\` for `\`. `not` binds more tightly than `and`, and `and` more tightly than `or`.
+    /// `last_login>=2026-10-01` matches accounts that have logged in since that day.
     pub fn parse(schema: &Schema, text: &str) -> Result<Self, InvalidSearchFilter> {
         Self::read(schema, text, false)
     }
@@ -266,7 +267,8 @@ impl<'t> SearchFilterParser<'t> {
         Err(self.unexpected("`\"`"))
     }
 
-    /// Consumes this keyword if the filter text continues with it, in upper or lower case. Returns whether it did.
+    /// Consumes this keyword if the filter text continues with it, in upper or lower case. Returns
+    /// whether it did.
     fn word(&mut self, word: &str) -> bool {
         self.peek();
         let rest = self.rest();

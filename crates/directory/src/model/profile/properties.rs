@@ -2,7 +2,8 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// Generates short names with characters from scripts and blocks that the PRECIS profiles treat differently.
+/// Generates short names with characters from scripts and blocks that the PRECIS profiles treat
+/// differently.
 fn awkward() -> impl Strategy<Value = String> {
     let character = prop_oneof![
         4 => proptest::char::range(' ', '~'),
@@ -19,7 +20,8 @@ fn awkward() -> impl Strategy<Value = String> {
     proptest::collection::vec(character, 0..8).prop_map(String::from_iter)
 }
 
-/// Unicode characters up to U+20100, without most of the large blocks whose characters all behave alike.
+/// Unicode characters up to U+20100, without most of the large blocks whose characters all behave
+/// alike.
 fn characters() -> impl Iterator<Item = char> {
     ('\u{0}'..'\u{20100}').filter(|character| {
         !matches!(
@@ -66,8 +68,8 @@ fn every_character_of_the_class_can_be_in_a_username() {
     }
 }
 
-/// The tables for case mapping and for allowed characters are of different Unicode versions. Usernames must still not
-/// depend on the case in which users type them.
+/// The tables for case mapping and for allowed characters are of different Unicode versions.
+/// Usernames must still not depend on the case in which users type them.
 #[test]
 fn every_character_that_is_a_username_is_the_same_one_in_capitals() {
     for character in characters() {

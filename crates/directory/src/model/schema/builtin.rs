@@ -1,8 +1,8 @@
 //! The built-in attributes.
 //!
-//! To add an attribute, add a row here. Storage, the API, the command line, import and export read this table and name
-//! no attributes themselves. A site may have taken the new name, so other code finds the attribute by its number or by
-//! [`Schema::by_usual_name`](super::Schema::by_usual_name).
+//! To add an attribute, add a row here. Storage, the API, the command line, import and export read
+//! this table and name no attributes themselves. A site may have taken the new name, so other code
+//! finds the attribute by its number or by [`Schema::by_usual_name`](super::Schema::by_usual_name).
 
 use std::borrow::Cow;
 
@@ -415,7 +415,8 @@ fn login_requirement(number: u32, name: &'static str) -> SchemaAttribute {
         .level(FeatureLevel::SECOND_FACTORS)
 }
 
-/// A single-valued attribute of users that the account's owner, user managers and admins can change.
+/// A single-valued attribute of users that the account's owner, user managers and admins can
+/// change.
 pub(super) fn owners(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     SchemaAttribute {
         number: AttributeNumber(number),
@@ -445,8 +446,8 @@ fn admins(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAtt
     owners(number, name, syntax).changed_by(WriteAccess::Operator)
 }
 
-/// A single-valued attribute of apps, that is, of service accounts that use single sign-on. Only admins can change it,
-/// because it decides where users's logins are sent.
+/// A single-valued attribute of apps, that is, of service accounts that use single sign-on. Only
+/// admins can change it, because it decides where users's logins are sent.
 fn of_apps(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     admins(number, name, syntax)
         .kinds(ObjectKind::SERVICES)

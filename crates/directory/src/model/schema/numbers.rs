@@ -27,14 +27,16 @@ pub const DESCRIPTION: AttributeNumber = AttributeNumber(13);
 /// Number of the attribute for the name of a group.
 pub const GROUP_NAME: AttributeNumber = AttributeNumber(14);
 
-/// Number of the attribute for the email addresses of an account. Password reset links are sent to the first address.
+/// Number of the attribute for the email addresses of an account. Password reset links are sent to
+/// the first address.
 pub const MAIL: AttributeNumber = AttributeNumber(5);
-/// Number of the attribute for the POSIX number of an account or a group. For an account, it is both the user id and
-/// the group id.
+/// Number of the attribute for the POSIX number of an account or a group. For an account, it is
+/// both the user id and the group id.
 pub const POSIX_NUMBER: AttributeNumber = AttributeNumber(15);
 /// Number of the attribute for the home directory of an account.
 pub const HOME: AttributeNumber = AttributeNumber(16);
-/// Directory with the home directories of accounts that have a POSIX number but no stored home directory.
+/// Directory with the home directories of accounts that have a POSIX number but no stored home
+/// directory.
 pub const DEFAULT_HOME_PREFIX: &str = "/home/";
 
 /// Number of the attribute for the roles that a group grants to its members.
@@ -47,8 +49,8 @@ pub const DISABLED: AttributeNumber = AttributeNumber(19);
 pub const VALID_FROM: AttributeNumber = AttributeNumber(20);
 /// Number of the attribute for the time from which an account can no longer log in.
 pub const EXPIRES: AttributeNumber = AttributeNumber(21);
-/// Number of the attribute for the time at which the lock of an account ends. Accounts are locked after too many wrong
-/// passwords.
+/// Number of the attribute for the time at which the lock of an account ends. Accounts are locked
+/// after too many wrong passwords.
 pub const LOCKED_UNTIL: AttributeNumber = AttributeNumber(25);
 
 /// Number of the attribute for an app's redirect URIs, to which a browser may return after a login.
@@ -85,7 +87,8 @@ pub const API_ADDRESS: AttributeNumber = AttributeNumber(39);
 pub const API_SCOPE: AttributeNumber = AttributeNumber(40);
 /// Number of the attribute for the APIs for which a service may get tokens.
 pub const CALLS_API: AttributeNumber = AttributeNumber(41);
-/// Number of the group attribute for the scopes of APIs and the roles in apps that the group's members have.
+/// Number of the group attribute for the scopes of APIs and the roles in apps that the group's
+/// members have.
 pub const GRANTS: AttributeNumber = AttributeNumber(42);
 /// Number of the attribute that copies attributes of accounts into the tokens of an app or an API.
 pub const CLAIM: AttributeNumber = AttributeNumber(43);
@@ -99,11 +102,13 @@ pub const SUBJECT: AttributeNumber = AttributeNumber(46);
 pub const CLIENT_ALIAS: AttributeNumber = AttributeNumber(47);
 /// Number of the attribute for the public keys that verify the client assertions of a service.
 pub const CLIENT_KEY: AttributeNumber = AttributeNumber(48);
-/// Number of the attribute that lets dynamic client registration hand out the client id of a public app.
+/// Number of the attribute that lets dynamic client registration hand out the client id of a public
+/// app.
 pub const ALLOWS_REGISTRATION: AttributeNumber = AttributeNumber(49);
 /// Number of the attribute for the base URL of an app's SCIM server.
 pub const SCIM_ADDRESS: AttributeNumber = AttributeNumber(50);
-/// Number of the attribute that lets deliveries take over an app's users and groups with equal names.
+/// Number of the attribute that lets deliveries take over an app's users and groups with equal
+/// names.
 pub const SCIM_ADOPTS: AttributeNumber = AttributeNumber(51);
 /// Number of the attribute that lets deliveries delete an app's users and groups after a purge.
 pub const SCIM_DELETES: AttributeNumber = AttributeNumber(52);
@@ -131,9 +136,11 @@ pub const PROVIDER_SCOPE: AttributeNumber = AttributeNumber(62);
 pub const PROVIDER_ADMITS: AttributeNumber = AttributeNumber(63);
 /// Number of the attribute that lets a provider create accounts.
 pub const PROVIDER_CREATES: AttributeNumber = AttributeNumber(64);
-/// Number of the attribute for the claim of a provider that equals the external ids of a SCIM client.
+/// Number of the attribute for the claim of a provider that equals the external ids of a SCIM
+/// client.
 pub const PROVIDER_LINKS_BY: AttributeNumber = AttributeNumber(65);
-/// Number of the attribute for the values of a provider's claim `amr` that count as a second factor.
+/// Number of the attribute for the values of a provider's claim `amr` that count as a second
+/// factor.
 pub const PROVIDER_TRUSTED_AMR: AttributeNumber = AttributeNumber(66);
 /// Number of the attribute for the public keys of a provider that the servers cannot reach.
 pub const PROVIDER_KEYS: AttributeNumber = AttributeNumber(67);
@@ -141,7 +148,8 @@ pub const PROVIDER_KEYS: AttributeNumber = AttributeNumber(67);
 pub const PROVIDER_LINK: AttributeNumber = AttributeNumber(68);
 /// Number of the group attribute for the claims of providers that its members follow.
 pub const FOLLOWS_CLAIM: AttributeNumber = AttributeNumber(69);
-/// Number of the attribute for the subjects at providers whose tokens replace a service's client secret.
+/// Number of the attribute for the subjects at providers whose tokens replace a service's client
+/// secret.
 pub const WORKLOAD: AttributeNumber = AttributeNumber(70);
 /// Number of the attribute for the `sub` that a user had at an earlier identity server.
 pub const FORMER_SUBJECT: AttributeNumber = AttributeNumber(71);
@@ -163,7 +171,8 @@ pub(crate) const PROVIDER_ALLOWS_GUESTS: AttributeNumber = AttributeNumber(78);
 pub(crate) const PROVIDER_CONFIRMS_NAMES: AttributeNumber = AttributeNumber(79);
 /// Number of the attribute for the username that a manager has confirmed.
 pub const CONFIRMED_LOGIN_NAME: AttributeNumber = AttributeNumber(80);
-/// Number of the attribute that closes an app or an API to accounts whose self-chosen name is not confirmed.
+/// Number of the attribute that closes an app or an API to accounts whose self-chosen name is not
+/// confirmed.
 pub(crate) const NEEDS_CONFIRMED_NAME: AttributeNumber = AttributeNumber(81);
 /// Number of the attribute that chooses the `userName` at an app's SCIM server.
 pub const SCIM_USER_NAME: AttributeNumber = AttributeNumber(82);
@@ -171,7 +180,8 @@ pub const SCIM_USER_NAME: AttributeNumber = AttributeNumber(82);
 pub const SCIM_LACKS: AttributeNumber = AttributeNumber(83);
 /// Number of the attribute that lets the threshold hold mass creation at an app.
 pub const SCIM_BRAKES_CREATION: AttributeNumber = AttributeNumber(84);
-/// Number of the attribute for the URL at which deliveries get access tokens for an app's SCIM server.
+/// Number of the attribute for the URL at which deliveries get access tokens for an app's SCIM
+/// server.
 pub const SCIM_TOKEN_ADDRESS: AttributeNumber = AttributeNumber(85);
 /// Number of the attribute for the client id at that URL.
 pub const SCIM_CLIENT_ID: AttributeNumber = AttributeNumber(86);
@@ -189,7 +199,8 @@ pub const SAML_SCOPE: AttributeNumber = AttributeNumber(91);
 pub const SAML_RELAY_STATE: AttributeNumber = AttributeNumber(92);
 /// Number of the attribute for the ways in which a provider differs from others.
 pub const PROVIDER_QUIRK: AttributeNumber = AttributeNumber(93);
-/// Number of the attribute for the time for which the access tokens of a client or an API are valid.
+/// Number of the attribute for the time for which the access tokens of a client or an API are
+/// valid.
 pub const ACCESS_TOKEN_LIFETIME: AttributeNumber = AttributeNumber(94);
 /// Number of the attribute for the time after a login for which its tokens can be refreshed.
 pub const REFRESH_TOKEN_LIFETIME: AttributeNumber = AttributeNumber(95);
@@ -215,7 +226,8 @@ pub const DEFAULT_SCOPE: AttributeNumber = AttributeNumber(104);
 pub const OPTIONAL_SCOPE: AttributeNumber = AttributeNumber(105);
 /// Number of the attribute for the audiences of a client's access tokens.
 pub const TOKEN_AUDIENCE: AttributeNumber = AttributeNumber(106);
-/// Number of the attribute for the patterns of redirect URIs that an earlier identity server accepted.
+/// Number of the attribute for the patterns of redirect URIs that an earlier identity server
+/// accepted.
 pub const REDIRECT_PATTERN: AttributeNumber = AttributeNumber(107);
 /// Number of the attribute like [`REDIRECT_PATTERN`] for the addresses after a logout.
 pub const LOGOUT_PATTERN: AttributeNumber = AttributeNumber(108);
@@ -225,7 +237,8 @@ pub const TRIED_REDIRECT_URI: AttributeNumber = AttributeNumber(109);
 pub const TRIED_LOGOUT_URI: AttributeNumber = AttributeNumber(110);
 /// Number of the attribute that lets a public app log users in without PKCE.
 pub const PKCE_OPTIONAL: AttributeNumber = AttributeNumber(111);
-/// Number of the attribute that replaces [`REFRESH_TOKEN_LIFETIME`] for logins with `offline_access`.
+/// Number of the attribute that replaces [`REFRESH_TOKEN_LIFETIME`] for logins with
+/// `offline_access`.
 pub const OFFLINE_TOKEN_LIFETIME: AttributeNumber = AttributeNumber(112);
 /// Number of the attribute for the `sub` that a machine had at an earlier identity server.
 pub const MACHINE_SUBJECT: AttributeNumber = AttributeNumber(113);
@@ -257,17 +270,20 @@ pub const HOLDS: AttributeNumber = AttributeNumber(125);
 pub const PASSWORD_SOURCE: AttributeNumber = AttributeNumber(126);
 /// Number of the attribute that lets an app's redirect URIs match the paths below them.
 pub const ALLOWS_PATH_WILDCARDS: AttributeNumber = AttributeNumber(127);
-/// Number of the attribute that lists further origins whose scripts may send credentials for an app.
+/// Number of the attribute that lists further origins whose scripts may send credentials for an
+/// app.
 pub const WEB_ORIGIN: AttributeNumber = AttributeNumber(128);
 /// Number of the attribute that names the levels of authentication that an app can request.
 pub const ACR_LEVEL: AttributeNumber = AttributeNumber(129);
-/// Number of the attribute that has a SAML app's logout endpoint, and then its endpoint for responses.
+/// Number of the attribute that has a SAML app's logout endpoint, and then its endpoint for
+/// responses.
 pub const SAML_LOGOUT_URL: AttributeNumber = AttributeNumber(130);
 /// Number of the attribute that says that a SAML app's logout endpoint has the binding HTTP-POST.
 pub const SAML_LOGOUT_POST: AttributeNumber = AttributeNumber(131);
 /// Number of the attribute that has the public keys that verify a SAML app's logout requests.
 pub const SAML_APP_KEY: AttributeNumber = AttributeNumber(132);
-/// Number of the attribute that limits a Keycloak client's introspection to tokens for its audience.
+/// Number of the attribute that limits a Keycloak client's introspection to tokens for its
+/// audience.
 pub const INTROSPECTS_OWN_AUDIENCE: AttributeNumber = AttributeNumber(133);
 /// Number of the attribute with the time of the last password change, as a user's source writes it.
 pub const SOURCE_PASSWORD_TIME: AttributeNumber = AttributeNumber(134);

@@ -9,13 +9,14 @@ const HOUR_MS: u64 = 60 * MINUTE_MS;
 
 /// Lifetime of an ID token in ms, if its app has no `id_token_lifetime`.
 pub const DEFAULT_ID_TOKEN_LIFETIME_MS: u64 = HOUR_MS;
-/// Valid lifetimes in ms. A token must expire while its key is published, which ends two days after the key's last
-/// signature.
+/// Valid lifetimes in ms. A token must expire while its key is published, which ends two days after
+/// the key's last signature.
 const LIFETIMES_MS: RangeInclusive<u64> = MINUTE_MS..=24 * HOUR_MS;
 
 const SIGNING_ALGORITHMS: [&str; 2] = ["RS256", "ES256"];
 
-/// Converts a token lifetime such as `90m` or `8h` to ms. Returns `None` if the text is not a valid lifetime.
+/// Converts a token lifetime such as `90m` or `8h` to ms. Returns `None` if the text is not a valid
+/// lifetime.
 pub fn token_lifetime_ms(text: &str) -> Option<u64> {
     duration_ms(text).filter(|lifetime_ms| LIFETIMES_MS.contains(lifetime_ms))
 }

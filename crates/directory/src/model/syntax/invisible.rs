@@ -1,11 +1,14 @@
-//! Characters that readers cannot see. They get into values when users paste text from documents and web pages.
+//! Characters that readers cannot see. They get into values when users paste text from documents
+//! and web pages.
 
 use super::ValueError;
 use crate::model::value::AttributeValue;
 
-/// A directory may have values with invisible characters or U+FFFD from the time when they were accepted.
+/// A directory may have values with invisible characters or U+FFFD from the time when they were
+/// accepted.
 impl ValueError {
-    /// Returns the text as a value to search for if it was refused only for such a character, otherwise this error.
+    /// Returns the text as a value to search for if it was refused only for such a character,
+    /// otherwise this error.
     pub fn unless_searched(self, text: &str) -> Result<AttributeValue, Self> {
         if matches!(self, Self::Invisible { .. } | Self::Damaged { .. }) {
             Ok(AttributeValue::Text(text.trim().to_owned()))
@@ -14,8 +17,8 @@ impl ValueError {
         }
     }
 
-    /// Returns the stored value that equals the refused text, otherwise this error. So clients can send a value back,
-    /// or delete it.
+    /// Returns the stored value that equals the refused text, otherwise this error. So clients can
+    /// send a value back, or delete it.
     pub fn unless_among(
         self,
         stored: &[AttributeValue],
@@ -29,8 +32,8 @@ impl ValueError {
     }
 }
 
-/// Whether a character has no glyph and no effect on the shape of its neighbours: the soft hyphen, marks for the
-/// writing direction, spaces without width, fillers, the byte order mark, and tags.
+/// Whether a character has no glyph and no effect on the shape of its neighbours: the soft hyphen,
+/// marks for the writing direction, spaces without width, fillers, the byte order mark, and tags.
 fn is_invisible(character: char) -> bool {
     matches!(
         character,
@@ -50,7 +53,8 @@ fn is_invisible(character: char) -> bool {
     )
 }
 
-/// Whether a character changes the shape of the one before it. Persian, Indic scripts and emoji need these.
+/// Whether a character changes the shape of the one before it. Persian, Indic scripts and emoji
+/// need these.
 fn is_joiner_or_selector(character: char) -> bool {
     matches!(character, '\u{200c}' | '\u{200d}' | '\u{fe00}'..='\u{fe0f}')
 }
@@ -60,7 +64,8 @@ pub(super) fn trim(text: &str) -> &str {
     text.trim_matches(|c: char| c.is_whitespace() || is_invisible(c))
 }
 
-/// Refuses a name that would look like another one because of an invisible character or an unusual space.
+/// Refuses a name that would look like another one because of an invisible character or an unusual
+/// space.
 pub(super) fn check_visible(name: String) -> Result<String, ValueError> {
     let mut before = ' ';
     for (index, character) in name.chars().enumerate() {

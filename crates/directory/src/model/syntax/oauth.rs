@@ -56,7 +56,8 @@ const REGISTERED_CLAIMS: &str = "iss sub aud exp nbf iat jti typ azp nonce at_ha
     entitlements active token_type username name given_name family_name preferred_username email email_verified \
     phone_number phone_number_verified address locale zoneinfo updated_at sub_jwk _claim_names _claim_sources";
 
-/// Those of them that only describe a user. `email` is none, because `email_verified` vouches for it.
+/// Those of them that only describe a user. `email` is none, because `email_verified` vouches for
+/// it.
 const REPLACEABLE_CLAIMS: [&str; 6] = [
     "preferred_username",
     "name",
@@ -268,8 +269,8 @@ impl OauthSyntax {
         }
     }
 
-    /// Comparison key of a value. Clients normalise the address of an API in different ways, and the label of a link does not
-    /// identify it.
+    /// Comparison key of a value. Clients normalise the address of an API in different ways, and
+    /// the label of a link does not identify it.
     pub(super) fn key(self, text: &str) -> Vec<u8> {
         if self == Self::Link {
             return text.split(' ').next().unwrap_or_default().into();

@@ -1,4 +1,5 @@
-//! Parsers for the syntaxes that custom attributes can have. Each parser returns the normalised text.
+//! Parsers for the syntaxes that custom attributes can have. Each parser returns the normalised
+//! text.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
@@ -19,8 +20,9 @@ const ZONE: &str = "a time zone such as Europe/Lisbon";
 const REFERENCE: &str = "the username or ID of an account";
 const SSH_KEY: &str = "a public key such as `ssh-ed25519 AAAA... ana@laptop`, without options";
 
-/// Parses an email address: a Mailbox of RFC 5321 without quoted strings and address literals, but with the letters of
-/// RFC 6531. The domain is checked after its conversion to lower case, which may change its length and characters.
+/// Parses an email address: a Mailbox of RFC 5321 without quoted strings and address literals, but
+/// with the letters of RFC 6531. The domain is checked after its conversion to lower case, which
+/// may change its length and characters.
 pub(super) fn email(text: &str) -> Result<String, ValueError> {
     let text = match text.rsplit_once('@') {
         Some((local, domain)) => format!("{local}@{}", domain.to_lowercase().nfc()),
@@ -75,7 +77,8 @@ pub(super) fn gecos(text: String) -> Result<String, ValueError> {
     Ok(text)
 }
 
-/// Parses a telephone number, also as a `tel:` URI (RFC 3966). An extension is stored as ` x12`, however it is written.
+/// Parses a telephone number, also as a `tel:` URI (RFC 3966). An extension is stored as ` x12`,
+/// however it is written.
 pub(super) fn phone(text: String) -> Result<String, ValueError> {
     let ascii = text.chars().map(|c| match c {
         '\u{2010}'..='\u{2015}' => '-',
@@ -99,7 +102,8 @@ pub(super) fn phone(text: String) -> Result<String, ValueError> {
     Ok(normal)
 }
 
-/// Splits a telephone number in lower case into the number and the digits of its extension. `None` if it has none.
+/// Splits a telephone number in lower case into the number and the digits of its extension. `None`
+/// if it has none.
 fn split_extension(text: &str) -> Option<(&str, &str)> {
     let before = text.trim_end_matches(|c: char| c.is_ascii_digit());
     let extension = &text[before.len()..];
@@ -108,7 +112,8 @@ fn split_extension(text: &str) -> Option<(&str, &str)> {
     (!extension.is_empty()).then(|| (number.trim_end_matches([' ', ',', ';']), extension))
 }
 
-/// Returns the language with the highest weight in a list such as `da, en;q=0.8`, which SCIM sends (RFC 7643, 4.1.1).
+/// Returns the language with the highest weight in a list such as `da, en;q=0.8`, which SCIM sends
+/// (RFC 7643, 4.1.1).
 fn most_preferred(list: &str) -> &str {
     let weighted = list.split(',').map(|item| {
         let (language, weight) = item.split_once(';').unwrap_or((item, "q=1"));
@@ -121,8 +126,8 @@ fn most_preferred(list: &str) -> &str {
     best.map_or(list, |(language, _)| language)
 }
 
-/// Parses a language tag and applies the case conventions of RFC 5646, section 2.1.1: `pt-BR`, `zh-Hant-TW`. Also
-/// accepts a POSIX locale such as `pt_BR.UTF-8`, and a list of languages.
+/// Parses a language tag and applies the case conventions of RFC 5646, section 2.1.1: `pt-BR`,
+/// `zh-Hant-TW`. Also accepts a POSIX locale such as `pt_BR.UTF-8`, and a list of languages.
 pub(super) fn language(text: &str) -> Result<String, ValueError> {
     let text = most_preferred(text);
     let text = text.split_once('.').map_or(text, |(locale, _)| locale);
@@ -160,8 +165,8 @@ pub(super) fn zone(text: String) -> Result<String, ValueError> {
     Ok(text)
 }
 
-/// Parses an SSH public key. The key data begins with the key type (RFC 4253, section 6.6), which must match the key
-/// type before the data.
+/// Parses an SSH public key. The key data begins with the key type (RFC 4253, section 6.6), which
+/// must match the key type before the data.
 pub(super) fn ssh_key(text: String) -> Result<String, ValueError> {
     let mut fields = text.split_ascii_whitespace();
     let (name, key) = (
@@ -176,7 +181,8 @@ pub(super) fn ssh_key(text: String) -> Result<String, ValueError> {
     Ok(text)
 }
 
-/// Parses the id or the username of an account. The two cannot be confused, because a UUID is not a valid username.
+/// Parses the id or the username of an account. The two cannot be confused, because a UUID is not a
+/// valid username.
 pub(super) fn reference(text: &str) -> Result<String, ValueError> {
     let text = text.trim();
     within(text, AttributeSyntax::Reference.bytes_max())?;

@@ -1,4 +1,5 @@
-//! The addresses of a client. Those with wildcards become patterns, which accept nothing by themselves.
+//! The addresses of a client. Those with wildcards become patterns, which accept nothing by
+//! themselves.
 
 use quorid_directory::{
     APP_ADDRESS, AttributeNumber, LOGOUT_NOTICE_ADDRESS, LOGOUT_PATTERN, LOGOUT_URI,
@@ -80,7 +81,8 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
     if bases.is_empty() || source.protocol() == SAML {
         return;
     }
-    // The option applies to each URI that ends with a slash, also to one that Keycloak compared exactly.
+    // The option applies to each URI that ends with a slash, also to one that Keycloak compared
+    // exactly.
     let widened = record.values(REDIRECT_URI).iter().find(|uri| {
         uri.starts_with("https://")
             && uri.ends_with('/')

@@ -289,7 +289,8 @@ impl Mappers<'_, '_> {
     }
 }
 
-/// The name of a claim as `mapped_claim` writes it. There, the dots of a URI nest nothing, and need no backslash.
+/// The name of a claim as `mapped_claim` writes it. There, the dots of a URI nest nothing, and need
+/// no backslash.
 fn check_name(name: &str) -> Result<String, String> {
     let is_uri = name.contains("://") || name.starts_with("urn:");
     if is_uri && name.replace("\\.", "").contains('.') || name.starts_with('[') {

@@ -1,4 +1,5 @@
-//! The client scopes of a client: the names in its tokens, the roles that it learns, and the mappers that apply.
+//! The client scopes of a client: the names in its tokens, the roles that it learns, and the
+//! mappers that apply.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! A chapter in the tour of `quorid demo`: a follower is down until the leader has removed the log entries that it
-//! needs.
+//! A chapter in the tour of `quorid demo`: a follower is down until the leader has removed the log
+//! entries that it needs.
 
 use std::time::Duration;
 
@@ -95,8 +95,8 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     ledger::verify(tour).await
 }
 
-/// Waits until the leader has removed log entries after `reach`, the last entry of a follower, which then needs a
-/// snapshot. Returns the index of the last removed entry.
+/// Waits until the leader has removed log entries after `reach`, the last entry of a follower,
+/// which then needs a snapshot. Returns the index of the last removed entry.
 async fn wait_purged(tour: &DemoTourState<'_>, leader: usize, reach: u64) -> LabResult<u64> {
     let deadline = Instant::now() + PATIENCE;
     loop {

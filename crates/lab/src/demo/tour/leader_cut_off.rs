@@ -1,4 +1,5 @@
-//! A chapter in the tour of `quorid demo`: the leader is cut off from the network, and later connected again.
+//! A chapter in the tour of `quorid demo`: the leader is cut off from the network, and later
+//! connected again.
 
 use std::time::Duration;
 
@@ -12,8 +13,8 @@ use super::{
 use crate::error::LabResult;
 
 const PACE: Duration = Duration::from_millis(10);
-/// Time limit for the old leader to stop serving, from when a client hears of the new one. Both follow the end of the
-/// same lease, so the limit only allows for a busy machine.
+/// Time limit for the old leader to stop serving, from when a client hears of the new one. Both
+/// follow the end of the same lease, so the limit only allows for a busy machine.
 const STOPS_WITHIN: Duration = Duration::from_millis(1500);
 /// Number of account creations to wait for in each phase: before the leader is cut off, while it is
 /// cut off, and after it is connected again.

@@ -12,8 +12,8 @@ const PACE: Duration = Duration::from_millis(10);
 /// Number of account creations to wait for before the leader is killed, and again afterwards.
 const CREATES: usize = 300;
 
-/// Kills the leader while clients write, and shows the election. Returns the index of the killed server, which is not
-/// restarted.
+/// Kills the leader while clients write, and shows the election. Returns the index of the killed
+/// server, which is not restarted.
 pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult<usize> {
     tour.narrator
         .chapter("leader_killed", "The leader is killed")?;

@@ -1,4 +1,5 @@
-//! Time lines in the tour of `quorid demo`, which combine the servers' logs with what the tour and its clients saw.
+//! Time lines in the tour of `quorid demo`, which combine the servers' logs with what the tour and
+//! its clients saw.
 
 use quorid_api::ServerStatus;
 use tokio::time::Instant;

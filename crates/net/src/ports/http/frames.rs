@@ -87,9 +87,9 @@ impl Http2FrameHeader {
 }
 
 impl<I> ThrottledStream<I> {
-    /// Limits the HTTP/2 frames that a client sends. `frames_after` is the number of bytes before the first frame.
-    /// `at_once` is the maximum number of requests that are passed to the HTTP library before other connections are
-    /// served.
+    /// Limits the HTTP/2 frames that a client sends. `frames_after` is the number of bytes before
+    /// the first frame. `at_once` is the maximum number of requests that are passed to the HTTP
+    /// library before other connections are served.
     pub(super) fn new(
         io: ConnectionWithPeekedBytes<I>,
         from: SourceAddress,

@@ -51,7 +51,8 @@ const NAME: &str = "http";
 const SPARE_CONNECTIONS: usize = 64;
 /// Maximum number of connections from addresses that are no trusted proxies.
 const STRANGERS_MAX: usize = 16;
-/// The paths that anybody may request. Kubernetes and load balancers probe from their own addresses.
+/// The paths that anybody may request. Kubernetes and load balancers probe from their own
+/// addresses.
 const HEALTH_CHECKS: [&str; 2] = ["/healthz", "/readyz"];
 
 const NOT_A_PROXY: &str = "this port is for reverse proxies; the setting http_proxies lists them, and your address isn't\n";
@@ -369,8 +370,8 @@ mod tests {
     /// Number of connection slots of the port in these tests.
     const PLACES: usize = 4;
 
-    /// Opens a port that trusts proxies on this machine. `/hang` never answers, and `/` answers with
-    /// the address of the client.
+    /// Opens a port that trusts proxies on this machine. `/hang` never answers, and `/` answers
+    /// with the address of the client.
     async fn open() -> (SocketAddr, watch::Sender<ShutdownPhase>, JoinHandle<()>) {
         let listener = TcpNetwork.bind("127.0.0.1:0").await.expect("bound");
         let address = listener.local_addr().expect("an address");

@@ -1,7 +1,7 @@
 //! Reads the rest of a request that was answered early, such as with 401 or 415.
 //!
-//! Otherwise HTTP/2 resets the stream and HTTP/1.1 closes the connection while the client is still sending, and clients
-//! such as curl report that instead of the answer.
+//! Otherwise HTTP/2 resets the stream and HTTP/1.1 closes the connection while the client is still
+//! sending, and clients such as curl report that instead of the answer.
 
 use std::{
     future::poll_fn,
@@ -16,7 +16,8 @@ use http_body::{Frame, SizeHint};
 use hyper::body::Incoming;
 use tokio::{sync::oneshot, time::timeout};
 
-/// Maximum number of bytes that are read and dropped: twice the largest body that the server accepts.
+/// Maximum number of bytes that are read and dropped: twice the largest body that the server
+/// accepts.
 const DISCARDED_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// Maximum time by which the rest of a request delays its answer.
 const DISCARDED_WITHIN: Duration = Duration::from_secs(2);
@@ -24,8 +25,8 @@ const DISCARDED_WITHIN: Duration = Duration::from_secs(2);
 /// The part of a request's body that its handler has not read.
 pub(super) struct UnreadRequestBody(Option<oneshot::Receiver<Incoming>>);
 
-/// Prepares a request so that its body returns when the handler drops it. Calls of gRPC are left alone, because their
-/// streams stay open; so are clients that wait for `100 Continue`.
+/// Prepares a request so that its body returns when the handler drops it. Calls of gRPC are left
+/// alone, because their streams stay open; so are clients that wait for `100 Continue`.
 pub(super) fn watch(request: Request<Incoming>) -> (Request<Body>, UnreadRequestBody) {
     let kind = request.headers().get(header::CONTENT_TYPE);
     let is_grpc = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));

@@ -1,13 +1,14 @@
-//! Compares the data that a server reports to have on disk with the data that it acknowledged earlier.
+//! Compares the data that a server reports to have on disk with the data that it acknowledged
+//! earlier.
 
 use quorid_directory::{PlantedBug, is_planted};
 use quorid_storage::{ExpectedProgress, StartMarks};
 
 use crate::peer::wire::proto;
 
-/// Describes the acknowledged data that is missing on a server's disk; `None` if nothing is missing. `known` is the
-/// progress that the server has acknowledged, `said` is the progress that it reports now, and `last_index` is the end
-/// of its log.
+/// Describes the acknowledged data that is missing on a server's disk; `None` if nothing is
+/// missing. `known` is the progress that the server has acknowledged, `said` is the progress that
+/// it reports now, and `last_index` is the end of its log.
 pub(super) fn missing_data(
     known: &ExpectedProgress,
     said: &ExpectedProgress,
@@ -42,8 +43,9 @@ pub(super) fn missing_data(
     }
 }
 
-/// Whether a server has an entry of a later term than any in which `earlier` has seen it. The server then has everything
-/// that the entry's leader has from those terms (Raft, section 5.3), so it does not matter any more what it lost.
+/// Whether a server has an entry of a later term than any in which `earlier` has seen it. The
+/// server then has everything that the entry's leader has from those terms (Raft, section 5.3), so
+/// it does not matter any more what it lost.
 pub(super) fn supersedes(said: &ExpectedProgress, earlier: &ExpectedProgress) -> bool {
     said.committed_term > earlier.term
 }

@@ -1,4 +1,5 @@
-//! Data of the member registry: the members of the cluster, as in this server's log and in messages of other servers.
+//! Data of the member registry: the members of the cluster, as in this server's log and in messages
+//! of other servers.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -72,8 +73,8 @@ pub(super) struct ClusterMemberRegistryData {
     pub(super) votes: BTreeMap<u64, u64>,
     /// New addresses of members that are not in the log yet, by server id.
     pub(super) moves: BTreeMap<u64, AddressChange>,
-    /// For each refused server by the name in its certificate, the last reason for refusing its messages. The same
-    /// reason is logged only once.
+    /// For each refused server by the name in its certificate, the last reason for refusing its
+    /// messages. The same reason is logged only once.
     pub(super) refused: BTreeMap<String, String>,
 }
 
@@ -96,7 +97,8 @@ impl ClusterMemberRegistryData {
         }
     }
 
-    /// Adds to what a member is known to have acknowledged. Returns true if the start of the member was not known.
+    /// Adds to what a member is known to have acknowledged. Returns true if the start of the member
+    /// was not known.
     pub(super) fn take_acknowledged(&mut self, id: u64, said: ExpectedProgress) -> bool {
         let known = self.acknowledged.entry(id).or_default();
         let before = *known;
@@ -106,7 +108,8 @@ impl ClusterMemberRegistryData {
             && !has_other_start(&said, known)
             && !has_other_start(known, &said)
         {
-            // An older copy of the member's data directory must not replace the evidence against it, or add its term to it.
+            // An older copy of the member's data directory must not replace the evidence against
+            // it, or add its term to it.
             if said.starts > known.starts {
                 (known.starts, known.mark) = (said.starts, said.mark);
                 known.earlier_marks = said.earlier_marks;

@@ -15,8 +15,8 @@ fn server(id: u64, starts: u64, index: u64) -> ClusterMemberRegistry {
     started(id, &marks, (1, index))
 }
 
-/// Creates the registry of a server with these random numbers of its starts, the newest first. Its log ends with a
-/// committed entry of this term and index.
+/// Creates the registry of a server with these random numbers of its starts, the newest first. Its
+/// log ends with a committed entry of this term and index.
 fn started(id: u64, marks: &[u64], (term, index): (u64, u64)) -> ClusterMemberRegistry {
     let mut identity = ServerIdentity::default();
     identity.marks[..marks.len() - 1].copy_from_slice(&marks[1..]);
@@ -84,7 +84,8 @@ fn an_older_copy_is_recognised_however_often_it_was_started() {
     witness
         .admit(&started(2, &[13, 12, 11], (1, 20)).introduction(1), "s2")
         .expect("a member");
-    // The copy is from before the start with the number 13. Its log is as long as that of the original.
+    // The copy is from before the start with the number 13. Its log is as long as that of the
+    // original.
     let copy = started(2, &[25, 24, 23, 12, 11], (1, 20));
     witness.update_from_peer(copy.message().expect("members"));
     assert!(witness.admit(&copy.introduction(1), "s2").is_err());

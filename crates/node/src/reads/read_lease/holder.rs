@@ -20,8 +20,8 @@ const REQUEST_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Held {
-    /// The lease ends when either clock says so. The monotonic one stands still while the machine is suspended, and the other
-    /// one can be set back.
+    /// The lease ends when either clock says so. The monotonic one stands still while the machine
+    /// is suspended, and the other one can be set back.
     end: Option<(Instant, Time)>,
     floor: Revision,
     /// Whether this process has given up leases for good.
@@ -81,7 +81,8 @@ pub(crate) async fn renew(
 }
 
 impl RaftNode {
-    /// The revision that a read needs, if this server holds a lease. A wrong clock would misjudge what has expired.
+    /// The revision that a read needs, if this server holds a lease. A wrong clock would misjudge
+    /// what has expired.
     pub(crate) fn lease_floor(&self) -> Option<Revision> {
         let leases = &self.inner.leases;
         let held = *leases.held.lock();
@@ -93,7 +94,8 @@ impl RaftNode {
         (held.is_valid(leases.now()) && !self.inner.own_clock.is_wrong()).then_some(floor)
     }
 
-    /// Whether a running request may have used a lease, so that the state may lack an acknowledged login.
+    /// Whether a running request may have used a lease, so that the state may lack an acknowledged
+    /// login.
     #[must_use]
     pub fn may_lack_logins(&self) -> bool {
         let leases = &self.inner.leases;

@@ -14,7 +14,8 @@ use crate::{
     reads::read_barrier::Witness,
 };
 
-/// Interval at which a waiting change repeats a failed message, and looks for the floor in a renewal.
+/// Interval at which a waiting change repeats a failed message, and looks for the floor in a
+/// renewal.
 const PAUSE: Duration = Duration::from_millis(25);
 
 impl RaftNode {
@@ -41,8 +42,9 @@ impl RaftNode {
         Ok(ledger.grant(now, renewal, written))
     }
 
-    /// Waits until no lease lacks a change that this server has applied as the leader. That takes at most the length of a lease
-    /// and its margin. It need not lead any more: the leases of later leaders have these changes.
+    /// Waits until no lease lacks a change that this server has applied as the leader. That takes
+    /// at most the length of a lease and its margin. It need not lead any more: the leases of later
+    /// leaders have these changes.
     pub(crate) async fn await_holders(&self) {
         let leases = &self.inner.leases;
         let Some(pending) = leases.ledger.lock().pending(leases.clock.monotonic()) else {
@@ -61,8 +63,9 @@ impl RaftNode {
         wait.boxed().await;
     }
 
-    /// Waits until no lease lacks a change that this server has shown. A request that has found its work done calls this before
-    /// it says so. Without a leader, it waits for the end of these leases.
+    /// Waits until no lease lacks a change that this server has shown. A request that has found its
+    /// work done calls this before it says so. Without a leader, it waits for the end of these
+    /// leases.
     pub async fn await_settled(&self) {
         let leases = &self.inner.leases;
         let Some(end) = leases

@@ -1,7 +1,8 @@
 //! The leases that may lack a change, and the times at which they end. All times are arguments.
 //!
-//! **Invariant:** a lease that lacks an entry began before this server applied that entry. Otherwise the barrier of its grant
-//! would have seen it. This bounds the leases of earlier leaders and of earlier settings, which no table has.
+//! **Invariant:** a lease that lacks an entry began before this server applied that entry.
+//! Otherwise the barrier of its grant would have seen it. This bounds the leases of earlier leaders
+//! and of earlier settings, which no table has.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -80,7 +81,8 @@ impl Ledger {
         self.last_change
     }
 
-    /// Assumes the worst of entries that were not seen: the last one has shortened the longest lease.
+    /// Assumes the worst of entries that were not seen: the last one has shortened the longest
+    /// lease.
     pub(super) fn opened(&mut self, now: Instant, revision: Revision, length: Duration) {
         let end = now + LENGTH_MAX + margin(LENGTH_MAX);
         self.length = length;
@@ -113,7 +115,8 @@ impl Ledger {
         }
     }
 
-    /// Gives a lease, behind a read barrier. The leader's own has no `renewal`, because it applies what it acknowledges.
+    /// Gives a lease, behind a read barrier. The leader's own has no `renewal`, because it applies
+    /// what it acknowledges.
     pub(super) fn grant(
         &mut self,
         now: Instant,
@@ -219,7 +222,8 @@ mod tests {
     use Impact::{Answer, Change, Login};
     use Step::{Confirm, Entry, Grant, Open, Restart, Return};
 
-    /// The time until which an acknowledgement waits after the steps, if the holder is silent. Leases of 1 s are on at first.
+    /// The time until which an acknowledgement waits after the steps, if the holder is silent.
+    /// Leases of 1 s are on at first.
     fn waits_until_ms(steps: &[(u64, Step)]) -> Option<u128> {
         let start = Instant::now();
         let mut now = start;

@@ -10,9 +10,11 @@ use crate::{
     reason,
 };
 
-/// Number of equal refusals in a row from which the SMTP server is the likelier cause than the addresses.
+/// Number of equal refusals in a row from which the SMTP server is the likelier cause than the
+/// addresses.
 const SERIES_MIN: u32 = 10;
-/// Time after which a series is believed. The addresses may all be wrong, and then no email would ever end it.
+/// Time after which a series is believed. The addresses may all be wrong, and then no email would
+/// ever end it.
 const DOUBT: Duration = Duration::from_secs(60 * 60);
 
 /// Converts the results of emails, in their order.
@@ -92,8 +94,9 @@ impl Outcomes {
     }
 }
 
-/// Whether a reply to `RCPT` refuses the recipient for good. Postfix and Exim also give their refusals of the client, the
-/// sender and the relay only there, and the admin can mend those for the whole queue.
+/// Whether a reply to `RCPT` refuses the recipient for good. Postfix and Exim also give their
+/// refusals of the client, the sender and the relay only there, and the admin can mend those for
+/// the whole queue.
 fn blames_recipient(status: u16, text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     let has_word = |beginnings: &[&str]| {

@@ -1,7 +1,8 @@
-//! Comparisons of all objects with their copies, after a change that may concern any number of them.
+//! Comparisons of all objects with their copies, after a change that may concern any number of
+//! them.
 //!
-//! One pass finds the users who lose access. Another finds everything else, and waits for the first. Each has a threshold.
-//! Once a day, the target's own lists are read before them.
+//! One pass finds the users who lose access. Another finds everything else, and waits for the
+//! first. Each has a threshold. Once a day, the target's own lists are read before them.
 
 use std::time::Duration;
 
@@ -22,7 +23,8 @@ const LISTS_PAUSE: Duration = Duration::from_secs(10 * 60);
 #[derive(Default)]
 pub(super) struct Comparison {
     leavers: Pass,
-    /// Users that the running pass has found outside. They wait for its end, and then for the threshold.
+    /// Users that the running pass has found outside. They wait for its end, and then for the
+    /// threshold.
     outside: Vec<ObjectId>,
     others: Pass,
     /// Users that the other pass has found new. They wait for its end if the threshold holds

@@ -1,4 +1,5 @@
-//! Changes a user or a group. The forms of the request are tried in turn until the target shows the result.
+//! Changes a user or a group. The forms of the request are tried in turn until the target shows the
+//! result.
 
 use http::{Method, StatusCode};
 use quorid_directory::provisioning::Feature;
@@ -62,8 +63,8 @@ impl Update<'_> {
 }
 
 impl Remote {
-    /// Sends the values that a resource lacks. Returns the bits of those that the target keeps as they were, which is an
-    /// error only for `active`.
+    /// Sends the values that a resource lacks. Returns the bits of those that the target keeps as
+    /// they were, which is an error only for `active`.
     pub(super) async fn update(&mut self, mut update: Update<'_>) -> Result<u32, Failure> {
         let all = edits(update.values, update.current.as_ref(), update.unowned);
         if all.is_empty() {
@@ -79,7 +80,8 @@ impl Remote {
             if form == Form::Singly && first_failure.is_none() {
                 continue;
             }
-            // After an accepted request, only a `PUT` is worth trying for attributes that the target does not show.
+            // After an accepted request, only a `PUT` is worth trying for attributes that the
+            // target does not show.
             let is_settled = is_accepted
                 && update
                     .current
@@ -162,7 +164,8 @@ impl Remote {
         }
         match first_failure {
             Some(failure) if !is_accepted || has_wrong_state => Err(failure),
-            // A server that has crashed at the only form that works may be well at the next attempt.
+            // A server that has crashed at the only form that works may be well at the next
+            // attempt.
             Some(failure) if !failure.is_refusal() && left.iter().any(|edit| is_kept(&edit)) => {
                 Err(failure)
             }
@@ -223,7 +226,8 @@ impl Remote {
         forms
     }
 
-    /// Remembers that a form has worked after others had not. What has worked before was refused for its content.
+    /// Remembers that a form has worked after others had not. What has worked before was refused
+    /// for its content.
     fn learn(&mut self, refused: &[Feature], form: Form, feature: Feature) {
         for feature in refused {
             if !self.proven.contains(*feature) {

@@ -1,7 +1,9 @@
-//! Finds out which resources at a target are those of a user or a group, and gives them their state.
+//! Finds out which resources at a target are those of a user or a group, and gives them their
+//! state.
 //!
-//! A resource is an object's own if its id is stored, if it has the object's id as `externalId`, or if it has a name that
-//! was free when its creation was sent. One that only has the name is a *namesake*, and is changed only with `scim_adopts`.
+//! A resource is an object's own if its id is stored, if it has the object's id as `externalId`, or
+//! if it has a name that was free when its creation was sent. One that only has the name is a
+//! *namesake*, and is changed only with `scim_adopts`.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -59,7 +61,8 @@ impl Present<'_> {
         }
     }
 
-    /// The values for a second attempt after a refusal, if the user has only one name. Several targets need two.
+    /// The values for a second attempt after a refusal, if the user has only one name. Several
+    /// targets need two.
     pub(super) fn with_family_name<T>(
         &self,
         values: &[Edit],
@@ -280,7 +283,8 @@ impl Sender<'_> {
         Ok(adoptable)
     }
 
-    /// Whether the target has given a stored id to another object, as it may after a restore of its own.
+    /// Whether the target has given a stored id to another object, as it may after a restore of its
+    /// own.
     pub(super) fn is_reassigned(
         &self,
         kind: Kind,
@@ -320,8 +324,8 @@ impl Sender<'_> {
         Ok(false)
     }
 
-    /// The users with one of these names or addresses. `taken` is a user name that is known to have no other user, and
-    /// `is_expected` says that one was seen before.
+    /// The users with one of these names or addresses. `taken` is a user name that is known to have
+    /// no other user, and `is_expected` says that one was seen before.
     pub(super) async fn by_names(
         &mut self,
         names: &[String],
@@ -341,7 +345,8 @@ impl Sender<'_> {
     }
 }
 
-/// Whether a resource has the name under which a creation with an unknown outcome was sent. Somebody else may have made it.
+/// Whether a resource has the name under which a creation with an unknown outcome was sent.
+/// Somebody else may have made it.
 pub(super) fn is_claimed(kind: Kind, resource: &Resource, copy: &RemoteCopy) -> bool {
     !copy.claim.is_empty()
         && resource.has_name(kind, &copy.claim)

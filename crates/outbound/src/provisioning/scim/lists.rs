@@ -1,6 +1,7 @@
 //! The daily reading of a target's users and groups, for what somebody has changed or made there.
 //!
-//! It only marks copies as different, and notes namesakes. The comparison that follows repairs them, behind its threshold.
+//! It only marks copies as different, and notes namesakes. The comparison that follows repairs
+//! them, behind its threshold.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -24,7 +24,8 @@ impl Remote {
         Ok(group)
     }
 
-    /// It is no error if a user is a member already. `is_adopted` says that the group may have members which are not from here.
+    /// It is no error if a user is a member already. `is_adopted` says that the group may have
+    /// members which are not from here.
     pub(super) async fn add_members(
         &mut self,
         group: &str,
@@ -148,7 +149,8 @@ impl Remote {
         }
     }
 
-    /// A server that follows the RFC ignores the values, and removes all members. Those that it had shown are added again.
+    /// A server that follows the RFC ignores the values, and removes all members. Those that it had
+    /// shown are added again.
     async fn remove_by_value(
         &mut self,
         group: &str,

@@ -102,7 +102,8 @@ impl Sender<'_> {
         }
     }
 
-    /// Deactivates the user with the stored id. Returns its user name, which may be unknown, or `None` if there is no such user.
+    /// Deactivates the user with the stored id. Returns its user name, which may be unknown, or
+    /// `None` if there is no such user.
     async fn deactivate_stored(
         &mut self,
         object: ObjectId,

@@ -27,7 +27,8 @@ pub(super) struct Remote {
     address: String,
     login: Login,
     pub(super) options: Options,
-    /// Features for which something else has worked instead. Requests that need them are tried last.
+    /// Features for which something else has worked instead. Requests that need them are tried
+    /// last.
     pub(super) lacks: Features,
     /// Features that have worked since this task began.
     pub(super) proven: Features,
@@ -129,7 +130,8 @@ impl Remote {
         self.proven.insert(feature);
     }
 
-    /// Whether a failure may mean that the target lacks a feature. Some servers crash at what they do not know.
+    /// Whether a failure may mean that the target lacks a feature. Some servers crash at what they
+    /// do not know.
     pub(super) fn may_lack(&self, feature: Feature, failure: &Failure) -> bool {
         failure.blame != Blame::Target
             && match failure.status.map(|status| status.as_u16()) {
@@ -139,7 +141,8 @@ impl Remote {
             }
     }
 
-    /// Takes the first guess from `/ServiceProviderConfig`. Many servers have none, and some understate their filters.
+    /// Takes the first guess from `/ServiceProviderConfig`. Many servers have none, and some
+    /// understate their filters.
     pub(super) async fn read_configuration(&mut self) -> Result<(), Failure> {
         match self.get("/ServiceProviderConfig").await {
             Ok(configuration) if configuration["patch"]["supported"] == false => {

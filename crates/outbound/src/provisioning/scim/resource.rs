@@ -1,4 +1,5 @@
-//! Users and groups as a target shows them, and the edits that give them the attributes which the directory owns.
+//! Users and groups as a target shows them, and the edits that give them the attributes which the
+//! directory owns.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +15,8 @@ use super::remote::Kind;
 /// Maximum length of an id of the target, in bytes. Ids are stored.
 const ID_BYTES_MAX: usize = 256;
 
-/// The bit of a group's `RemoteCopy::unowned` that says that it may have members which are not from here.
+/// The bit of a group's `RemoteCopy::unowned` that says that it may have members which are not from
+/// here.
 pub(super) const FOREIGN_MEMBERS: u32 = 1 << 11;
 
 /// A user or a group at the target.
@@ -133,7 +135,8 @@ impl Resource {
         }
     }
 
-    /// Whether it shows another value than an edit has set. An attribute that is not shown may not be kept at all.
+    /// Whether it shows another value than an edit has set. An attribute that is not shown may not
+    /// be kept at all.
     pub(super) fn contradicts(&self, edit: &Edit) -> bool {
         !self.shows(edit) && !self.get(edit.attribute).is_empty()
     }
@@ -285,7 +288,8 @@ fn stated_values(local_user: &ScimUser) -> [Edit; 9] {
     ]
 }
 
-/// The values of a user. Missing parts of the name come from the full name, unless the target has parts that make it up.
+/// The values of a user. Missing parts of the name come from the full name, unless the target has
+/// parts that make it up.
 pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> Vec<Edit> {
     let (given, family) = current
         .map(|user| {
@@ -316,7 +320,8 @@ pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> 
     values
 }
 
-/// Splits the full name into a given and a family name: at a part that is stated, at a comma, or before the last word.
+/// Splits the full name into a given and a family name: at a part that is stated, at a comma, or
+/// before the last word.
 fn name_parts(local_user: &ScimUser) -> (String, String) {
     let whole = local_user.display_name.as_str();
     let (given, family) = (
@@ -340,7 +345,8 @@ fn name_parts(local_user: &ScimUser) -> (String, String) {
     (given.to_owned(), family.to_owned())
 }
 
-/// The values that a resource does not have yet. One that is empty here is removed only if it was sent from here.
+/// The values that a resource does not have yet. One that is empty here is removed only if it was
+/// sent from here.
 pub(super) fn edits(values: &[Edit], current: Option<&Resource>, unowned: u32) -> Vec<Edit> {
     let is_needed = |edit: &&Edit| {
         if edit.value.is_empty() && unowned & edit.attribute.bit() != 0 {

@@ -1,7 +1,8 @@
 //! A round: some objects are announced, sent, and stored with their results.
 //!
-//! The announcement stores their copies as unknown. Whoever finds such a copy later cannot tell whether a request for it is
-//! still on its way. So the item is sent at once, and again after a while, when a late request has arrived.
+//! The announcement stores their copies as unknown. Whoever finds such a copy later cannot tell
+//! whether a request for it is still on its way. So the item is sent at once, and again after a
+//! while, when a late request has arrived.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -34,13 +35,16 @@ use crate::provisioning::{
 const OBJECTS_MAX: usize = 32;
 /// Number of items from which a round takes no further object.
 const ITEMS_MAX: usize = 256;
-/// Pause of an item after its first failure, and the longest one after a refusal and after any other failure.
+/// Pause of an item after its first failure, and the longest one after a refusal and after any
+/// other failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_REFUSAL_PAUSE: Duration = Duration::from_secs(60 * 60);
 const LONGEST_PAUSE: Duration = Duration::from_secs(30);
-/// Number of objects that must fail in a row for the target to count as failing, although a search works.
+/// Number of objects that must fail in a row for the target to count as failing, although a search
+/// works.
 const SUSPECTS_MAX: usize = 3;
-/// Time after which an urgent change no longer waits for the answer to a request about another object.
+/// Time after which an urgent change no longer waits for the answer to a request about another
+/// object.
 const PATIENCE: Duration = Duration::from_secs(2);
 
 /// Sends the rounds of one target.
@@ -50,7 +54,8 @@ pub(super) struct Sender<'a> {
     /// Urgent changes. They end a round early.
     pub(super) overtaking: &'a mut mpsc::Receiver<Arc<ChangeRecord>>,
     pub(super) repeat_after: Duration,
-    /// Whether a comparison must follow: a group has got a new id, or a user waits for the threshold's decision.
+    /// Whether a comparison must follow: a group has got a new id, or a user waits for the
+    /// threshold's decision.
     pub(super) needs_comparison: bool,
     pub(super) creations: Creations,
     /// The objects that have begun to fail since the last success.
@@ -170,8 +175,8 @@ impl<'a> Sender<'a> {
         Ok(needed)
     }
 
-    /// Stores the copies as unknown, and decides again. So a deprovisioning status that was read before has seen no older state than
-    /// the one that is sent.
+    /// Stores the copies as unknown, and decides again. So a deprovisioning status that was read
+    /// before has seen no older state than the one that is sent.
     async fn announce(&mut self, tasks: &[Task], round: &mut Round) -> Result<(), Stop> {
         let due = Some(self.worker.now());
         let unknown = |step: &Step| CopyChange {
@@ -239,7 +244,8 @@ impl<'a> Sender<'a> {
             if is_new && copy.is_group {
                 (self.needs_comparison, self.worker.progress.is_comparing) = (true, true);
             } else if is_new && !known.is_empty() {
-                // The memberships name the former id. The repetition finds them if this task ends first.
+                // The memberships name the former id. The repetition finds them if this task ends
+                // first.
                 copy.due = Some(self.repetition());
                 round.again.push(step.item.object);
             }
@@ -249,7 +255,8 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
-    /// Completes when a request has taken long, and urgent work waits. `is_waiting` says that some does already.
+    /// Completes when a request has taken long, and urgent work waits. `is_waiting` says that some
+    /// does already.
     fn overtaken(&self, is_waiting: bool) -> impl Future<Output = ()> + use<> {
         let urgent = self.worker.next_urgent();
         let mut last_request = self.remote.last_request.subscribe();
@@ -276,7 +283,8 @@ impl<'a> Sender<'a> {
         }
     }
 
-    /// The memberships of a user who has failed wait with her, so that her task leaves the front of its queue.
+    /// The memberships of a user who has failed wait with her, so that her task leaves the front of
+    /// its queue.
     fn postpone_members(&self, round: &mut Round) {
         for step in round.open.values().cloned().collect::<Vec<_>>() {
             let user = round.results.get(&Item::from(step.item.object));
@@ -303,7 +311,8 @@ impl<'a> Sender<'a> {
             if round.open.contains_key(&own) {
                 continue;
             }
-            // An earlier round may have found the user of a membership that was announced without an id.
+            // An earlier round may have found the user of a membership that was announced without
+            // an id.
             let user = match round.results.get(&own) {
                 Some(user) => user.clone(),
                 None => self.worker.view()?.copy(&own.object)?,
@@ -396,7 +405,8 @@ impl<'a> Sender<'a> {
         Ok(!self.must_yield(is_urgent))
     }
 
-    /// Decides whose failure it is. It is the object's until a search fails too, or several objects do.
+    /// Decides whose failure it is. It is the object's until a search fails too, or several objects
+    /// do.
     async fn judge(
         &mut self,
         step: &Step,

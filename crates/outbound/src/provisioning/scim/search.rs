@@ -120,8 +120,8 @@ impl Remote {
         Ok(true)
     }
 
-    /// Reads a resource. `filters` find it where `GET` does not. A 404 counts only if it comes again after a search has worked,
-    /// and for a user only if the target has shown another by id.
+    /// Reads a resource. `filters` find it where `GET` does not. A 404 counts only if it comes
+    /// again after a search has worked, and for a user only if the target has shown another by id.
     pub(super) async fn lookup(
         &mut self,
         kind: Kind,
@@ -310,8 +310,9 @@ impl Remote {
         Ok(found)
     }
 
-    /// The users with an address. Without a filter, the whole list is read if one `is_expected`. Otherwise only its
-    /// beginning is, because the refusal may have come by chance, or nothing if the admin has stated the lack.
+    /// The users with an address. Without a filter, the whole list is read if one `is_expected`.
+    /// Otherwise only its beginning is, because the refusal may have come by chance, or nothing if
+    /// the admin has stated the lack.
     pub(super) async fn addressed(
         &mut self,
         address: &str,
@@ -333,7 +334,8 @@ impl Remote {
     async fn page(&mut self, path: &str) -> Result<Page, Failure> {
         let list = self.get(path).await?;
         let total = list["totalResults"].as_u64();
-        // Names of attributes have no case (RFC 7643, section 2.1), and Google's manual makes use of that.
+        // Names of attributes have no case (RFC 7643, section 2.1), and Google's manual makes use
+        // of that.
         let listed = list.get("Resources").unwrap_or(&list["resources"]);
         if total.is_none() && !listed.is_array() {
             return Err(no_scim("has no totalResults"));

@@ -5,7 +5,8 @@ use http::{HeaderValue, header};
 use quorid_directory::secret_path;
 use quorid_runtime::http_client::Answer;
 
-/// Removes path and query of `address` from an answer. Pages for errors and redirects often repeat them.
+/// Removes path and query of `address` from an answer. Pages for errors and redirects often repeat
+/// them.
 pub(super) fn without_path(mut answer: Answer, address: &str) -> Answer {
     if answer.status.is_success() {
         return answer;

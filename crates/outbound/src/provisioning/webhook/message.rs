@@ -9,7 +9,8 @@ use quorid_directory::{
 use quorid_service::VisibleChange;
 use serde_json::{Map, Value, json};
 
-/// Maximum size of a body. Express takes 100 KiB by default, and a refused message blocks all later ones.
+/// Maximum size of a body. Express takes 100 KiB by default, and a refused message blocks all later
+/// ones.
 const BODY_BYTES_MAX: usize = 96 * 1024;
 /// The fields of `data` that grow with a change.
 const LISTS: [&str; 6] = [

@@ -1,5 +1,5 @@
-//! Completes the requested attributes of an app from files, presets and the directory, and compares them with the
-//! stored ones.
+//! Completes the requested attributes of an app from files, presets and the directory, and compares
+//! them with the stored ones.
 
 use quorid_api::{Account, Attribute, AttributeEdit, proto::attribute_edit::Action};
 use quorid_directory::{
@@ -97,7 +97,8 @@ impl Stored<'_> {
         source: &Source,
         files: &dyn Files,
     ) -> Result {
-        // A file is applied again and again, often unattended. It must not accept what the document's owner adds later.
+        // A file is applied again and again, often unattended. It must not accept what the
+        // document's owner adds later.
         let is_copied =
             self.has(REDIRECT_URI) && values(self.account, CLIENT_ALIAS).contains(&source.url);
         if is_copied && source.file.is_none() && self.mode != Mode::Add {
@@ -139,7 +140,8 @@ impl Stored<'_> {
             // A value that the preset has set moves with the app's address.
             let mut urls = values(self.account, APP_ADDRESS).iter();
             let is_default = urls.any(|url| values(self.account, attribute) == [at(url)]);
-            // An app that is in use may rely on the lifetime of its tokens and sessions, so it gets only a name.
+            // An app that is in use may rely on the lifetime of its tokens and sessions, so it gets
+            // only a name.
             let is_missing =
                 !self.has(attribute) && (attribute == APP_NAME || !self.has(REDIRECT_URI));
             if is_default || is_missing {
@@ -253,7 +255,8 @@ impl Stored<'_> {
         names.iter().map(change).collect()
     }
 
-    /// Removes the stored claims whose names get another attribute, or move between `claim` and `staff_claim`.
+    /// Removes the stored claims whose names get another attribute, or move between `claim` and
+    /// `staff_claim`.
     fn replaced_claims(self, spec: &CheckedSpec) -> Vec<AttributeEdit> {
         let requested = [spec.values(CLAIM), spec.values(STAFF_CLAIM)].concat();
         let is_requested = |old: &str| {

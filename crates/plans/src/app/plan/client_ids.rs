@@ -16,7 +16,8 @@ use crate::{
     names::Names,
 };
 
-/// Refuses a new alias or a new client whose client id belongs to another client. `own` is the stored account.
+/// Refuses a new alias or a new client whose client id belongs to another client. `own` is the
+/// stored account.
 pub(super) async fn check(
     spec: &CheckedSpec,
     own: &Account,

@@ -1,4 +1,5 @@
-//! Plans the changes of groups for an app: which of them open it, and which grant its scopes and roles.
+//! Plans the changes of groups for an app: which of them open it, and which grant its scopes and
+//! roles.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -212,8 +213,9 @@ impl GroupChanges {
             .chain(self.revoked.keys())
     }
 
-    /// Gives groups the scopes and roles that move to them, unless their members may be about to lose the app. A member
-    /// of both groups would otherwise lose the login that needs such a scope.
+    /// Gives groups the scopes and roles that move to them, unless their members may be about to
+    /// lose the app. A member of both groups would otherwise lose the login that needs such a
+    /// scope.
     pub(super) fn moved_grants(&self, names: &Names) -> Vec<UpdateGroup> {
         let mut moved = self.granted.clone();
         moved.retain(|group, values| {

@@ -17,7 +17,8 @@ use crate::app::{
 const COPIED: [&str; 4] = [REDIRECT_URI, APP_NAME, CLIENT_KEYS_ADDRESS, PUBLIC_CLIENT];
 
 impl Stored<'_> {
-    /// In a whole file, requests what a new app would have for all that the spec leaves out. Otherwise returns the names.
+    /// In a whole file, requests what a new app would have for all that the spec leaves out.
+    /// Otherwise returns the names.
     pub(super) fn settle_omitted(
         self,
         spec: &mut CheckedSpec,

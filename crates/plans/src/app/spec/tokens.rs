@@ -16,7 +16,8 @@ use crate::{
 };
 
 impl AppSpec {
-    /// Returns the attributes for these properties, and normalises the names of scopes. `name` is the username.
+    /// Returns the attributes for these properties, and normalises the names of scopes. `name` is
+    /// the username.
     pub(super) fn token_attributes(
         &mut self,
         name: &str,

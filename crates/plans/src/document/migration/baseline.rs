@@ -1,12 +1,15 @@
-//! Compares three states of an object: the source now, what the last run has set, and the directory.
+//! Compares three states of an object: the source now, what the last run has set, and the
+//! directory.
 //!
-//! The last run is known by the digests in `migrated_values`, which change in the same request as the values.
+//! The last run is known by the digests in `migrated_values`, which change in the same request as
+//! the values.
 
 use std::collections::BTreeSet;
 
 use quorid_formats::keycloak::digest;
 
-/// Bytes of a digest. Two equal ones at one object would keep a value that is gone, or remove one that was added here.
+/// Bytes of a digest. Two equal ones at one object would keep a value that is gone, or remove one
+/// that was added here.
 const DIGEST_BYTES: usize = 6;
 
 /// The values that a run has set.
@@ -41,8 +44,9 @@ impl Baseline {
         self.0.remove(&digest(&[key, value], DIGEST_BYTES))
     }
 
-    /// The values that an attribute gets. It loses those that the source has lost, and gets the source's new ones. An
-    /// admin's additions and removals stay, but a new value replaces the stored one if there can be only one.
+    /// The values that an attribute gets. It loses those that the source has lost, and gets the
+    /// source's new ones. An admin's additions and removals stay, but a new value replaces the
+    /// stored one if there can be only one.
     pub(super) fn merge(
         &self,
         key: &str,

@@ -51,8 +51,8 @@ impl Migration<'_> {
             .filter(|member| !matches!(member.found.state, State::Refused(_)))
     }
 
-    /// Removes the members that an earlier run has added and the source no longer has. Returns all changes of members.
-    /// `group` is `None` if it is gone.
+    /// Removes the members that an earlier run has added and the source no longer has. Returns all
+    /// changes of members. `group` is `None` if it is gone.
     pub(super) async fn remove_members(
         &self,
         group: Option<&Group>,

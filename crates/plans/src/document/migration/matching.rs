@@ -87,8 +87,9 @@ impl<'a> Matcher<'a> {
         }
     }
 
-    /// Finds the names that an object of version 0.3, which has no id, may have had for another group. That is so if the export has a
-    /// further group with that name, and the directory lacks it.
+    /// Finds the names that an object of version 0.3, which has no id, may have had for another
+    /// group. That is so if the export has a further group with that name, and the directory lacks
+    /// it.
     pub(super) fn doubt(&mut self, groups: &[Group]) {
         let new = groups
             .iter()

@@ -1,4 +1,5 @@
-//! Takes their old client ids from renamed clients, so that those stop working and others can have them.
+//! Takes their old client ids from renamed clients, so that those stop working and others can have
+//! them.
 
 use quorid_api::{AccountName, AttributeEdit, Client, UpdateAccount};
 use quorid_directory::{CLIENT_ALIAS, GRANTS, LOGIN_NAME, SAML_ENTITY};
@@ -26,7 +27,8 @@ impl Migration<'_> {
         (!last.has(NAME, &self.site.clients[index].record.source_name)).then_some(stored)
     }
 
-    /// Gives a client its new username, if it was renamed. It gets the new client id with its other values.
+    /// Gives a client its new username, if it was renamed. It gets the new client id with its other
+    /// values.
     pub(super) async fn rename(
         &mut self,
         index: usize,
@@ -78,7 +80,8 @@ impl Migration<'_> {
             .map(drop)
     }
 
-    /// Groups grant the roles of a client by its username. An admin's grants follow it, and the run sets its own anew.
+    /// Groups grant the roles of a client by its username. An admin's grants follow it, and the run
+    /// sets its own anew.
     async fn move_grants(&self, old: &str, new: &str, client: &Client) -> Result {
         let prefix = format!("{old}:");
         for group in self.directory.objects.values() {

@@ -26,7 +26,8 @@ const SECRET_END: &str = "end of the secret";
 const ADMISSION: &str = "admission";
 
 impl Migration<'_> {
-    /// Returns the changes. `warnings` gets the reasons why the client is closed, or needs a new secret.
+    /// Returns the changes. `warnings` gets the reasons why the client is closed, or needs a new
+    /// secret.
     pub(super) async fn send_client(
         &self,
         source: &keycloak::Client,
@@ -124,7 +125,8 @@ impl Migration<'_> {
         Ok(changes)
     }
 
-    /// Decides which secrets are added and revoked. Returns the lifetime of a new one in seconds, or 0 if it has no end.
+    /// Decides which secrets are added and revoked. Returns the lifetime of a new one in seconds,
+    /// or 0 if it has no end.
     fn settle_secret(
         &self,
         source: &keycloak::Client,
@@ -180,8 +182,8 @@ impl Migration<'_> {
         end_s.map_or(0, |end_s| end_s.saturating_sub(now_s))
     }
 
-    /// Admins decide later whom a provider admits, and whether it creates accounts. So its settings stay until
-    /// Keycloak has another client id, issuer or domain.
+    /// Admins decide later whom a provider admits, and whether it creates accounts. So its settings
+    /// stay until Keycloak has another client id, issuer or domain.
     pub(super) async fn send_provider(
         &self,
         source: &Provider,

@@ -47,7 +47,8 @@ impl<'a> Wanted<'a> {
         }
     }
 
-    /// Disables a client that Keycloak has disabled or restricts. A new reason overrides an admin who has enabled it.
+    /// Disables a client that Keycloak has disabled or restricts. A new reason overrides an admin
+    /// who has enabled it.
     pub(super) fn close(&mut self, client: &Client, last: &mut Baseline) {
         let disabled = client.is_disabled.then(|| "disabled".to_owned());
         let restrictions = client
@@ -65,7 +66,8 @@ impl<'a> Wanted<'a> {
 }
 
 impl Migration<'_> {
-    /// The values that the last run has set; `None` if it has not stored them, as before version 0.4.
+    /// The values that the last run has set; `None` if it has not stored them, as before version
+    /// 0.4.
     pub(super) fn baseline(&self, stored: &Stored) -> Option<Baseline> {
         self.directory
             .values(stored, MIGRATED_VALUES)
@@ -134,8 +136,9 @@ impl Migration<'_> {
         self.object(kind, name, merged, &next)
     }
 
-    /// An object that the source no longer has, or that a run cannot change. A service is disabled, and a group loses the
-    /// values that give something. The next run that has its record undoes that.
+    /// An object that the source no longer has, or that a run cannot change. A service is disabled,
+    /// and a group loses the values that give something. The next run that has its record undoes
+    /// that.
     pub(super) fn closed(
         &self,
         kind: Kind,

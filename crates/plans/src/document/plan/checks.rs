@@ -20,8 +20,8 @@ use crate::{
 /// Number of users that are looked up at the same time.
 const IN_FLIGHT: usize = 32;
 
-/// Refuses a name that will not exist, and groups that would contain themselves. Returns the listed users who do not exist,
-/// if the file is whole: a leaver's account must not stop the pipeline.
+/// Refuses a name that will not exist, and groups that would contain themselves. Returns the listed
+/// users who do not exist, if the file is whole: a leaver's account must not stop the pipeline.
 pub(super) async fn references(
     document: &Document,
     wanted: &[Wanted],

@@ -15,7 +15,8 @@ use crate::{
 };
 
 impl Plan<'_> {
-    /// A sentence for each danger. `caller` is the username by which the run has its permissions, unless it has a certificate.
+    /// A sentence for each danger. `caller` is the username by which the run has its permissions,
+    /// unless it has a certificate.
     pub async fn dangers(&self, caller: Option<&str>, client: &Client) -> Result<Vec<String>> {
         let mut dangers = self.losses();
         let before = self.admins(client, None).await?;
@@ -61,7 +62,8 @@ impl Plan<'_> {
         losses
     }
 
-    /// The usernames of the accounts with the role `operator`: now, or after these steps and the deletions.
+    /// The usernames of the accounts with the role `operator`: now, or after these steps and the
+    /// deletions.
     async fn admins(&self, client: &Client, steps: Option<&[Step]>) -> Result<BTreeSet<String>> {
         let is_deleted = |kind, name: &str| {
             steps.is_some()
@@ -147,7 +149,8 @@ impl Plan<'_> {
         values.iter().any(|text| text == value)
     }
 
-    /// Whether one of these accounts is not disabled. The services among them are known to be enabled.
+    /// Whether one of these accounts is not disabled. The services among them are known to be
+    /// enabled.
     async fn has_enabled(&self, names: &BTreeSet<String>, client: &Client) -> Result<bool> {
         for name in names {
             if self.directory.get(Kind::Service, name).is_some()

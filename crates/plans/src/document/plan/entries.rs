@@ -38,7 +38,8 @@ impl Wanted {
         })
     }
 
-    /// Leaves to the plan of an app the attributes that it decides, and drops the members who do not exist.
+    /// Leaves to the plan of an app the attributes that it decides, and drops the members who do
+    /// not exist.
     pub(super) fn complete(&mut self, apps: &Batch, absent: &BTreeSet<String>) {
         if let Some(app) = self.app(apps) {
             let names = Schema::builtin().rows().iter().map(usual_name);
@@ -59,7 +60,8 @@ struct Reader<'a> {
     directory: &'a Directory,
 }
 
-/// Checks each entry by itself. Providers come first, because their servers may refuse what no dry run shows.
+/// Checks each entry by itself. Providers come first, because their servers may refuse what no dry
+/// run shows.
 pub(super) async fn read(
     document: &Document,
     options: &Options,
@@ -193,7 +195,8 @@ impl Reader<'_> {
         })
     }
 
-    /// Marks an object as the document's, unless it belongs to another file. It may come from a migration.
+    /// Marks an object as the document's, unless it belongs to another file. It may come from a
+    /// migration.
     fn own(&self, object: &mut Object) -> Result {
         let Some(owner) = self.owner else {
             return Ok(());

@@ -1,4 +1,5 @@
-//! Finds the objects that a file means although the directory has none by their names: renamed and deleted ones.
+//! Finds the objects that a file means although the directory has none by their names: renamed and
+//! deleted ones.
 
 use std::collections::BTreeSet;
 
@@ -49,8 +50,8 @@ impl Identity {
     }
 }
 
-/// Finds the groups to rename, and treats them as renamed. An owned group that the file no longer has gets an earlier name
-/// back if the file has that one, as after `git revert`.
+/// Finds the groups to rename, and treats them as renamed. An owned group that the file no longer
+/// has gets an earlier name back if the file has that one, as after `git revert`.
 pub(super) async fn renamed(
     document: &Document,
     directory: &mut Directory,

@@ -90,7 +90,8 @@ impl Leftovers {
         }
     }
 
-    /// Adds the objects, attributes and settings that the file does not have, and that the run does not delete.
+    /// Adds the objects, attributes and settings that the file does not have, and that the run does
+    /// not delete.
     pub(super) async fn add_directory(
         &mut self,
         document: &Document,
@@ -151,7 +152,8 @@ impl Leftovers {
     }
 }
 
-/// The groups and services that the file does not have. Services come first, because groups may open them.
+/// The groups and services that the file does not have. Services come first, because groups may
+/// open them.
 pub(super) fn unlisted<'a>(wanted: &[Wanted], directory: &'a Directory) -> Vec<(Kind, &'a Stored)> {
     let names: BTreeSet<_> = wanted
         .iter()

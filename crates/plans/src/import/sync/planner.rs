@@ -382,8 +382,9 @@ impl Planner {
     }
 
     /// Ties the current row to its account, and notes its termination. Two rows of one user are
-    /// both rejected. In a file, as of a rehire, they terminate the user only if both say so. An LDAP
-    /// server returns an entry twice if it changes during the read, and either copy may be the newer.
+    /// both rejected. In a file, as of a rehire, they terminate the user only if both say so. An
+    /// LDAP server returns an entry twice if it changes during the read, and either copy may be the
+    /// newer.
     fn register(&mut self, found: &Match, status: &Status) -> Result<(), RecordError> {
         let current = self.rows.len();
         let restriction = status.restriction(&self.writer.schema);

@@ -1,8 +1,9 @@
 //! The privileged groups that a file could change.
 //!
-//! **Invariant:** a run gives no existing account a role. While the account was ordinary, the help desk could set its
-//! password, and a user manager the name or the number by which a line finds it.
-//! A new account joins the groups of its line later, so only a rule can give it a role, in the command that creates it.
+//! **Invariant:** a run gives no existing account a role. While the account was ordinary, the help
+//! desk could set its password, and a user manager the name or the number by which a line finds it.
+//! A new account joins the groups of its line later, so only a rule can give it a role, in the
+//! command that creates it.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -84,8 +85,9 @@ impl Privileges {
 pub(in crate::import) struct PrivilegedRules(Vec<(String, MemberRule)>);
 
 impl PrivilegedRules {
-    /// Refuses a change after which an account would match one more rule, and ties any other to the version that was checked.
-    /// The plan cannot know this: a value may be left out, and user managers go on working during a run.
+    /// Refuses a change after which an account would match one more rule, and ties any other to the
+    /// version that was checked. The plan cannot know this: a value may be left out, and user
+    /// managers go on working during a run.
     pub(in crate::import) async fn check(
         &self,
         client: &Client,

@@ -129,7 +129,8 @@ impl Planner {
         }
     }
 
-    /// The part of a record that only takes access away, and the dynamic groups that its user leaves.
+    /// The part of a record that only takes access away, and the dynamic groups that its user
+    /// leaves.
     fn restriction(
         &self,
         index: usize,

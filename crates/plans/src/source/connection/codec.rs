@@ -11,7 +11,8 @@ use ldap3_proto::{
 };
 use tokio_util::codec::{Decoder, Encoder};
 
-/// Maximum size of an LDAP message in bytes. The largest message is the entry of a group with all its members.
+/// Maximum size of an LDAP message in bytes. The largest message is the entry of a group with all
+/// its members.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
 const DEPTH_MAX: usize = 64;
 const PASSWORD_POLICY: &[u8] = b"1.3.6.1.4.1.42.2.27.8.5.1";

@@ -1,8 +1,9 @@
 //! Wakes many tasks of another thread with one system call.
 //!
-//! Waking a task in another thread's tokio runtime costs a system call on both threads. The consensus thread answers a
-//! whole batch of requests at once, and the tasks that wait for the answers run on a few threads. So each of these
-//! threads has a queue of tasks to wake, and only the first task in the queue wakes the thread.
+//! Waking a task in another thread's tokio runtime costs a system call on both threads. The
+//! consensus thread answers a whole batch of requests at once, and the tasks that wait for the
+//! answers run on a few threads. So each of these threads has a queue of tasks to wake, and only
+//! the first task in the queue wakes the thread.
 
 use std::{
     cell::RefCell,

@@ -23,8 +23,8 @@ use crate::backup::BackupDecryptionKeys;
 const IDENTITY: &str = include_str!("../../../tests/format_one/identity.json");
 const STATE: &[u8] = include_bytes!("../../../tests/format_one/state.redb.zst");
 const LOG: &[u8] = include_bytes!("../../../tests/format_one/log.wal.zst");
-/// Accounts in the test directory of format version 1, as a server of that version exported them, and their password
-/// hashes.
+/// Accounts in the test directory of format version 1, as a server of that version exported them,
+/// and their password hashes.
 const ACCOUNTS: &[u8] = include_bytes!("../../../tests/format_one/accounts.jsonl.zst");
 const IDENTITY_FILE: &str = "identity.json";
 const STATE_FILE: &str = "state.redb";
@@ -34,8 +34,8 @@ fn decompressed(file: &[u8]) -> Vec<u8> {
     zstd::decode_all(file).expect("compressed")
 }
 
-/// A temporary folder that contains `old`, the data directory of a server of format version 1 that was shut down
-/// normally.
+/// A temporary folder that contains `old`, the data directory of a server of format version 1 that
+/// was shut down normally.
 struct FormatV1TestDataDirectory(TempDir);
 
 impl FormatV1TestDataDirectory {
@@ -309,8 +309,8 @@ fn a_directory_in_use_is_refused() {
     );
 }
 
-/// When a cluster is shut down, the last running server becomes the leader. No other server acknowledges the first log
-/// entry of its term, so this entry is not in the state.
+/// When a cluster is shut down, the last running server becomes the leader. No other server
+/// acknowledges the first log entry of its term, so this entry is not in the state.
 #[test]
 fn an_entry_that_changes_no_account_may_be_in_the_log_only() {
     let stopped = FormatV1TestDataDirectory::new();

@@ -86,8 +86,8 @@ impl Dates {
         (first <= end).then_some(first..=end)
     }
 
-    /// The last revision before the clock was set back. It may have been ahead for long, so that the
-    /// first of `rest` is really older than the target.
+    /// The last revision before the clock was set back. It may have been ahead for long, so that
+    /// the first of `rest` is really older than the target.
     fn set_back_after(&self, rest: &[Point]) -> Option<u64> {
         let (next, read_until) = (*rest.first()?, rest.last()?.revision);
         let named = self.names.iter().filter(|at| at.revision > read_until);

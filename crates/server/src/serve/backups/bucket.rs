@@ -1,7 +1,7 @@
 //! Scheduled backups in an S3 bucket.
 //!
-//! A backup is written to a local file first, so that a slow bucket does not hold the state. It counts once its *mark*, an
-//! empty object, says that it was read back.
+//! A backup is written to a local file first, so that a slow bucket does not hold the state. It
+//! counts once its *mark*, an empty object, says that it was read back.
 
 use std::{collections::BTreeSet, sync::Arc};
 

@@ -1,5 +1,5 @@
-//! The directory of scheduled backups. It may be a network share that stops answering, so every use of it runs in the
-//! thread pool and has a time limit.
+//! The directory of scheduled backups. It may be a network share that stops answering, so every use
+//! of it runs in the thread pool and has a time limit.
 
 use std::{
     fs::{self, DirBuilder, File},
@@ -37,7 +37,8 @@ pub(super) struct Folder {
     threads: Arc<dyn Executor>,
     /// Writing fails once the disk has less free space.
     free_bytes_min: u64,
-    /// Locked while a thread uses the directory. One that hangs cannot be ended, so no second one follows it.
+    /// Locked while a thread uses the directory. One that hangs cannot be ended, so no second one
+    /// follows it.
     in_use: Arc<Mutex<()>>,
 }
 

@@ -17,8 +17,8 @@ use crate::{
 const CUSTOM: &str = "/console/apps/new?protocol=oidc";
 const GITEA: &str = "a-app_name=Gitea&a-login_name=gitea&a-redirect_uri=https://git.example.org/callback&password=sesame";
 
-/// Starts a server with single sign-on, at which the admin ana is logged in. Returns her session cookie and the CSRF
-/// token of her forms.
+/// Starts a server with single sign-on, at which the admin ana is logged in. Returns her session
+/// cookie and the CSRF token of her forms.
 pub(super) async fn start() -> (TestServer, String, String) {
     let server = TestServer::start(AccessMode::Closed).await;
     let (cookie, seal) = set_up(&server).await;

@@ -81,6 +81,7 @@ async fn a_new_password_cannot_be_undone_and_has_no_button_for_that() {
     admin
         .modify("uid=ana,ou=people,dc=example,dc=org", &[password])
         .await;
-    // Only the new membership can be undone: it prevents undoing the creation of the account and of the group.
+    // Only the new membership can be undone: it prevents undoing the creation of the account and of
+    // the group.
     assert_eq!((before, buttons("quiet harbour").await), (1, 1));
 }

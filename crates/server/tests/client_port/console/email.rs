@@ -29,8 +29,8 @@ use crate::{
     support::{TestServer, accounts},
 };
 
-/// Starts a server that sends email, and an SMTP server. Returns the server and the stream of emails that the SMTP server
-/// receives, without notices of changes.
+/// Starts a server that sends email, and an SMTP server. Returns the server and the stream of
+/// emails that the SMTP server receives, without notices of changes.
 pub(crate) async fn with_email(tls: MailTlsMode) -> (TestServer, UnboundedReceiver<String>) {
     start(tls, |email| !email.contains("If you did not expect this")).await
 }
@@ -131,8 +131,8 @@ async fn start_tls(stream: TcpStream) -> TcpStream {
     }
 }
 
-/// Serves one SMTP connection and passes on the emails that it receives. The first email to `busy@...` is refused with a
-/// temporary error.
+/// Serves one SMTP connection and passes on the emails that it receives. The first email to
+/// `busy@...` is refused with a temporary error.
 async fn talk(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     greets: bool,
@@ -214,8 +214,8 @@ async fn a_forgotten_password_is_reset_by_email_without_revealing_accounts() {
     assert_eq!(ask("Ana%40Example.org").await, nobody);
     let email = next(&mut emails).await;
     assert!(email.contains("To: ana@example.org\r\n"), "{email}");
-    // A second password email to the same account within a short time is not sent, whether the account is given by username
-    // or by address.
+    // A second password email to the same account within a short time is not sent, whether the
+    // account is given by username or by address.
     assert_eq!(ask("ana").await, nobody);
     let answer = set(&server, link(&email), "four+words").await;
     assert_eq!(status(&answer), "303", "{answer}");
@@ -269,8 +269,8 @@ async fn public_metrics_do_not_reveal_whether_an_account_exists() {
         number.parse::<u64>().expect("a number")
     };
     let changes = number("quorid_changes ").await;
-    // Each request for a password link adds one log entry, whether the account exists or not, and whether an email is
-    // sent or not.
+    // Each request for a password link adds one log entry, whether the account exists or not, and
+    // whether an email is sent or not.
     for name in ["nobody", "ana", "ana"] {
         let applied = number("quorid_log_applied_index ").await;
         ask(&server, name).await;

@@ -116,7 +116,8 @@ async fn a_link_ends_with_a_newer_link_or_password_and_only_sets_passwords() {
     let (_, session) = cookie.split_once('=').expect("a value");
     let (_, code) = newer.rsplit_once('/').expect("a code");
     let mut client = accounts(&server.connect_without_certificate().await);
-    // Session cookies of the console and codes of password links are refused by all other interfaces.
+    // Session cookies of the console and codes of password links are refused by all other
+    // interfaces.
     for token in [session, code] {
         let mut request = Request::new(look_up());
         let shown = format!("Bearer {token}").parse().expect("ASCII");

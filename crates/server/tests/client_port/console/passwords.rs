@@ -1,4 +1,5 @@
-//! Tests of the rules for new passwords in all interfaces of a server, and of the forms that set a password.
+//! Tests of the rules for new passwords in all interfaces of a server, and of the forms that set a
+//! password.
 
 use ldap3_proto::proto::{
     LdapAddRequest, LdapModify, LdapModifyRequest, LdapModifyType, LdapOp,

@@ -15,9 +15,9 @@ use crate::{
     support::{TestServer, accounts},
 };
 
-/// Requests to the web console: method, path, form, and the callers that are allowed. The letters for callers are those
-/// of `CALLERS`. Admins with a certificate (`o`) are skipped, because the console does not accept a certificate as a
-/// login.
+/// Requests to the web console: method, path, form, and the callers that are allowed. The letters
+/// for callers are those of `CALLERS`. Admins with a certificate (`o`) are skipped, because the
+/// console does not accept a certificate as a login.
 const TABLE: &[(&str, &str, &str, &str)] = &[
     ("GET", "accounts", "", READERS),
     ("GET", "accounts/{otto}", "", READERS),
@@ -214,8 +214,8 @@ const TABLE: &[(&str, &str, &str, &str)] = &[
     ),
 ];
 
-/// Asks the server for all accounts and groups. Returns one map with the replacement of each placeholder in `TABLE`,
-/// such as `accounts/{otto}`, and the etag of each object by its path.
+/// Asks the server for all accounts and groups. Returns one map with the replacement of each
+/// placeholder in `TABLE`, such as `accounts/{otto}`, and the etag of each object by its path.
 async fn known(admin: &Channel) -> BTreeMap<String, String> {
     let (mut accounts, mut known) = (accounts(admin), BTreeMap::new());
     let listed = accounts.list_accounts(ListAccountsRequest::default()).await;
@@ -262,7 +262,8 @@ async fn every_page_and_form_is_allowed_as_in_the_table() {
     }
 }
 
-/// Sends each request of the table as each caller, with this value of the setting `visible_attributes`.
+/// Sends each request of the table as each caller, with this value of the setting
+/// `visible_attributes`.
 async fn walk_table(visible: &str) {
     let server = TestServer::start(AccessMode::Closed).await;
     let admin = server.connect_as_admin().await;

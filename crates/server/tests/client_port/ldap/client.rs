@@ -25,8 +25,9 @@ use tokio_util::codec::{Decoder, Encoder, Framed};
 use super::{ANA, STAFF};
 use crate::support::{LDAP_BASE, TestServer};
 
-/// Encoder and decoder of LDAP messages. Encoding uses the codec of the LDAP library. Controls are decoded here,
-/// because the library rejects controls without optional parts, and drops unknown ones.
+/// Encoder and decoder of LDAP messages. Encoding uses the codec of the LDAP library. Controls are
+/// decoded here, because the library rejects controls without optional parts, and drops unknown
+/// ones.
 pub(super) struct LdapTestCodec;
 
 /// An LDAP message, and its controls as pairs of name and value.
@@ -291,8 +292,8 @@ pub(crate) fn search(
     }
 }
 
-/// Parses an LDAP search filter. The library's parser accepts neither spaces nor escapes in values, so these are
-/// replaced by private characters before parsing and restored afterwards.
+/// Parses an LDAP search filter. The library's parser accepts neither spaces nor escapes in values,
+/// so these are replaced by private characters before parsing and restored afterwards.
 pub(super) fn filter(text: &str) -> LdapFilter {
     const DISGUISES: [(&str, &str); 4] = [
         (" ", "\u{e000}"),
@@ -345,8 +346,9 @@ pub(crate) fn values(entry: &LdapSearchResultEntry, name: &str) -> Vec<String> {
         .collect()
 }
 
-/// Creates accounts and groups for the LDAP tests: ana in the group staff, which is in the group all; ben without a
-/// POSIX number; and the service gitea. Returns an LDAP client that is logged in as an admin.
+/// Creates accounts and groups for the LDAP tests: ana in the group staff, which is in the group
+/// all; ben without a POSIX number; and the service gitea. Returns an LDAP client that is logged in
+/// as an admin.
 pub(super) async fn filled(server: &TestServer) -> LdapTestClient {
     let mut admin = LdapTestClient::admin(server).await;
     let users = "ou=people,dc=example,dc=org";

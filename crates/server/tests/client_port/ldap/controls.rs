@@ -151,7 +151,8 @@ async fn entries_are_sorted_as_requested() {
     }
     assert_eq!(pages, ["ben carla", "ana dora", "gitea"]);
 
-    // If the sort control is not critical, the server reports an unknown sort key and returns the entries unsorted.
+    // If the sort control is not critical, the server reports an unknown sort key and returns the
+    // entries unsorted.
     let (found, answer) = names(&mut admin, "(uid=ana)", vec![sort(&["colour"], false)]).await;
     assert_eq!(found, "ana");
     has(answered(&answer, SORTED), &["colour"], &[]);

@@ -76,7 +76,8 @@ async fn ldap_and_scim_change_all_of_5001_members_or_none() {
     assert_eq!(answer.body["meta"], scim.get(&path).await.body["meta"]);
 }
 
-/// Number of accounts in the test of interruptions. It exceeds the 1,000 members that a commit writes to the history.
+/// Number of accounts in the test of interruptions. It exceeds the 1,000 members that a commit
+/// writes to the history.
 const USERS: usize = 1_200;
 
 /// An admin who calls the service directly, and so can stop a request between two of its commands.
@@ -113,7 +114,8 @@ impl<'s> ServiceTestClient<'s> {
             .map(drop)
     }
 
-    /// The directory's revision and the number of members. Asserts that the group is either empty or complete.
+    /// The directory's revision and the number of members. Asserts that the group is either empty
+    /// or complete.
     async fn read(&self) -> (Revision, usize) {
         let page = self.service.groups().members(
             &self.caller,
@@ -128,7 +130,8 @@ impl<'s> ServiceTestClient<'s> {
         (page.revision, count)
     }
 
-    /// Begins to change all accounts, and drops the request when `is_reached` accepts the result of [`read`](Self::read).
+    /// Begins to change all accounts, and drops the request when `is_reached` accepts the result of
+    /// [`read`](Self::read).
     async fn interrupt(&self, added: bool, is_reached: impl Fn((Revision, usize)) -> bool) {
         let mut request = pin!(self.change_all(added));
         loop {
@@ -172,7 +175,8 @@ async fn fewer_members_are_staged_if_they_are_in_many_groups() {
     let mut audit = server.audit();
     let client = ServiceTestClient::new(&server, false);
 
-    // One account that is named 3,000 times stands for as many. With 40 groups each, a step takes 625.
+    // One account that is named 3,000 times stands for as many. With 40 groups each, a step
+    // takes 625.
     for (name, expected_steps) in [("p0", 0), ("p1", 5)] {
         let member = ObjectSelector::Username(Username::parse(name).expect("valid"));
         let request = ChangeRequest {
@@ -241,7 +245,8 @@ async fn wait_for_leader(is_done: impl AsyncFn() -> bool) {
     }
 }
 
-/// Consensus shares the thread of this test. Otherwise one poll of a request could pass several of its commands.
+/// Consensus shares the thread of this test. Otherwise one poll of a request could pass several of
+/// its commands.
 #[tokio::test]
 async fn an_interrupted_change_is_discarded_before_its_commit_and_completed_after_it() {
     let server = TestServer::start(AccessMode::Closed).await;

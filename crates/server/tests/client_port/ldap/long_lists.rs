@@ -10,7 +10,8 @@ use quorid_runtime::access::AccessMode;
 use super::client::{LdapTestClient, filled, search, values};
 use crate::support::{LDAP_BASE, TestServer};
 
-/// Number of members of the test group, more than twice as many as the server loads together with an LDAP entry.
+/// Number of members of the test group, more than twice as many as the server loads together with
+/// an LDAP entry.
 const MEMBERS: usize = 2_500;
 const CLIENTS: usize = 25;
 pub(super) const MANY: &str = "cn=many,ou=groups,dc=example,dc=org";

@@ -9,8 +9,8 @@ use crate::{
     support::{LDAP_BASE, TestServer},
 };
 
-/// LDAP requests: operation, entry, attribute with its value, and the callers that are allowed. The letters for
-/// callers are those of `CALLERS`.
+/// LDAP requests: operation, entry, attribute with its value, and the callers that are allowed. The
+/// letters for callers are those of `CALLERS`.
 const TABLE: &[(&str, &str, (&str, &str), &str)] = &[
     ("search", "uid=otto,ou=people", ("", ""), READERS),
     ("search", "cn=team,ou=groups", ("", ""), READERS),
@@ -59,7 +59,8 @@ async fn every_request_is_allowed_as_in_the_table() {
     }
 }
 
-/// Sends each request of the table as each caller, with this value of the setting `visible_attributes`.
+/// Sends each request of the table as each caller, with this value of the setting
+/// `visible_attributes`.
 async fn walk_table(visible: &str) {
     let server = TestServer::start(AccessMode::Closed).await;
     let admin = server.connect_as_admin().await;

@@ -68,7 +68,8 @@ impl AuthorizationTestGrpcClient {
         }
     }
 
-    /// Sends a request as a single call, on a stream or as a validation, as this caller is configured.
+    /// Sends a request as a single call, on a stream or as a validation, as this caller is
+    /// configured.
     async fn ask(&self, asked: Asked) -> Result<(), Status> {
         match self.how {
             TestGrpcCallMode::Single => {}
@@ -756,8 +757,8 @@ impl AuthorizationTestGrpcClient {
         .map(drop)
     }
 
-    /// Makes a gRPC call about the cluster. Membership changes name a server that does not exist, so allowed ones fail
-    /// after the authorization.
+    /// Makes a gRPC call about the cluster. Membership changes name a server that does not exist,
+    /// so allowed ones fail after the authorization.
     async fn cluster(&self, what: &str) -> Result<(), Status> {
         let mut client = cluster(&self.channel);
         let server_name = "n9".to_owned();

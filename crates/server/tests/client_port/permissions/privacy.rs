@@ -1,4 +1,5 @@
-//! Tests of the setting `visible_attributes`: what each caller sees of another user, on every interface.
+//! Tests of the setting `visible_attributes`: what each caller sees of another user, on every
+//! interface.
 
 use ldap3_proto::{
     control::LdapControl,
@@ -27,8 +28,8 @@ use crate::{
 const SSH_KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl";
 
-/// The attributes of the user otto: the categories that show one, its name, its value, and the interfaces that have it
-/// (`g` gRPC, `l` LDAP, `s` SCIM, `c` console).
+/// The attributes of the user otto: the categories that show one, its name, its value, and the
+/// interfaces that have it (`g` gRPC, `l` LDAP, `s` SCIM, `c` console).
 const ATTRIBUTES: &[(&str, &str, &str, &str)] = &[
     ("mail", "mail", "otto@private.example", "glsc"),
     ("phone", "phone", "+15550100177", "glsc"),
@@ -43,7 +44,8 @@ const ATTRIBUTES: &[(&str, &str, &str, &str)] = &[
     ("custom", "badge", "Marigold", "glsc"),
 ];
 
-/// Searches that find otto only if the caller may see the data: its categories, the interface, and the filter.
+/// Searches that find otto only if the caller may see the data: its categories, the interface, and
+/// the filter.
 const SEARCHES: &[(&str, char, &str)] = &[
     ("mail", 'g', "mail=otto@private.example"),
     ("mail", 'g', "mail=otto@*"),
@@ -74,7 +76,8 @@ const SEARCHES: &[(&str, char, &str)] = &[
     ("groups", 'c', "accounts?group=union"),
 ];
 
-/// Callers that see everything, whatever the setting says: accounts with a role, a service, and otto.
+/// Callers that see everything, whatever the setting says: accounts with a role, a service, and
+/// otto.
 const UNRESTRICTED: [&str; 6] = [
     "opal:secret",
     "mona:secret",
@@ -101,8 +104,8 @@ pub(crate) async fn set_visible_attributes(admin: &Channel, categories: &str) {
         .expect("changed");
 }
 
-/// Creates the callers and otto's attributes. Otto is in the group `union`, which is a member of xena's group `chess`.
-/// Returns the ids of otto and of `chess`.
+/// Creates the callers and otto's attributes. Otto is in the group `union`, which is a member of
+/// xena's group `chess`. Returns the ids of otto and of `chess`.
 async fn fill(admin: &Channel) -> [String; 2] {
     let (mut users, mut groups) = (accounts(admin), GroupsClient::new(admin.clone()));
     let mut otto = String::new();
@@ -310,7 +313,8 @@ impl<'s> AllInterfacesTestClient<'s> {
         }
     }
 
-    /// Checks that each interface shows and finds exactly the data whose category `is_visible` accepts.
+    /// Checks that each interface shows and finds exactly the data whose category `is_visible`
+    /// accepts.
     async fn check(&mut self, setting: &str, ids: &[String; 2], is_visible: impl Fn(&str) -> bool) {
         let interfaces = if self.cookie.is_some() { "glsc" } else { "gls" };
         for interface in interfaces.chars() {
@@ -515,7 +519,8 @@ async fn searches_and_their_pages_do_not_reveal_that_a_user_is_in_hidden_groups(
     assert_eq!(has_next_page[0], has_next_page[1]);
 }
 
-/// Returns the usernames on all pages of xena's search, or `needs` and the setting that the error asks for.
+/// Returns the usernames on all pages of xena's search, or `needs` and the setting that the error
+/// asks for.
 async fn search_as_xena(channel: &Channel, kinds: AccountKinds, filter: &str) -> String {
     let mut request = ListAccountsRequest {
         filter: filter.to_owned(),

@@ -11,8 +11,8 @@ use crate::{
     support::TestServer,
 };
 
-/// SCIM requests: method, path, body, and the callers that are allowed. The letters for callers are those of
-/// `CALLERS`.
+/// SCIM requests: method, path, body, and the callers that are allowed. The letters for callers are
+/// those of `CALLERS`.
 const TABLE: &[(&str, &str, &str, &str)] = &[
     ("GET", "/Users", "", READERS),
     ("GET", "/Users/{otto}", "", READERS),
@@ -58,7 +58,8 @@ async fn every_request_is_allowed_as_in_the_table() {
     }
 }
 
-/// Sends each request of the table as each caller, with this value of the setting `visible_attributes`.
+/// Sends each request of the table as each caller, with this value of the setting
+/// `visible_attributes`.
 async fn walk_table(visible: &str) {
     let servers = [TestServer::start(AccessMode::Closed).await];
     let channel = servers[0].connect_as_admin().await;

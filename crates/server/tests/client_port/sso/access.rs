@@ -1,6 +1,8 @@
-//! Property test across the features: after each random step, every door and report of a real server agrees with a model.
+//! Property test across the features: after each random step, every door and report of a real
+//! server agrees with a model.
 //!
-//! `QUORID_TEST_SEED` chooses the steps. The server's clock moves only by steps, so expiries are compared exactly.
+//! `QUORID_TEST_SEED` chooses the steps. The server's clock moves only by steps, so expiries are
+//! compared exactly.
 
 mod doors;
 mod model;

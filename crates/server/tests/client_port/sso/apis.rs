@@ -37,8 +37,9 @@ const ORDERS: &str = "https://orders.example.org/v1";
 
 /// Two APIs and a machine, beside the apps of the testbed.
 ///
-/// `gitea` and the machine `reports` call both APIs, `cli` calls `billing`, and so does `orders`. Ana and `reports` are
-/// in the group `readers`, which grants reading at both. Only Ana is in `writers`, which grants writing at `billing`.
+/// `gitea` and the machine `reports` call both APIs, `cli` calls `billing`, and so does `orders`.
+/// Ana and `reports` are in the group `readers`, which grants reading at both. Only Ana is in
+/// `writers`, which grants writing at `billing`.
 pub(super) struct Apis {
     testbed: SsoTestbed,
     pub(super) billing: Client,

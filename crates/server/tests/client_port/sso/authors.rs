@@ -1,4 +1,5 @@
-//! Tests of the server as an author of changes, beside strangers on its host and an account with its name.
+//! Tests of the server as an author of changes, beside strangers on its host and an account with
+//! its name.
 
 use ldap3_proto::proto::{LdapOp, LdapSearchScope};
 use quorid_api::proto::{
@@ -18,7 +19,8 @@ use crate::{
 
 const GROUP: &str = "groups/name:on-call";
 
-/// Lets a membership of ana end, and returns the audit line of that. The user manager `server` stays in the group.
+/// Lets a membership of ana end, and returns the audit line of that. The user manager `server`
+/// stays in the group.
 async fn end_membership(testbed: &SsoTestbed) -> Value {
     testbed.create_user("server").await;
     testbed

@@ -188,7 +188,8 @@ impl SsoTestBrowser {
             .await
     }
 
-    /// Opens a path that leads to the login page, and logs in there with the password of all test accounts.
+    /// Opens a path that leads to the login page, and logs in there with the password of all test
+    /// accounts.
     pub(super) async fn log_in(&mut self, path: &str, username: &str) -> TestBrowserRedirectEnd {
         let (_, page) = self.open(path).await.page();
         let fields = [("name", username), ("password", "sesame")];

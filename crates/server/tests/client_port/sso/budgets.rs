@@ -1,6 +1,8 @@
-//! Frequent requests stay within a budget of rows and allocations. Unlike times, these do not depend on the machine.
+//! Frequent requests stay within a budget of rows and allocations. Unlike times, these do not
+//! depend on the machine.
 //!
-//! A budget is about a tenth above the cost. Raise it only if the benchmarks show that the change is worth it.
+//! A budget is about a tenth above the cost. Raise it only if the benchmarks show that the change
+//! is worth it.
 
 use std::{alloc::System, env, process::Command};
 
@@ -30,8 +32,8 @@ const USERS: usize = 300;
 /// Number of tries, of which the cheapest counts. The server's own tasks can only add to the cost.
 const TRIES: usize = 20;
 
-/// Filters as applications send them, with the number of results and the budgets of rows and allocations.
-/// `BASE` is the base DN, and `PERSON` the condition for that class.
+/// Filters as applications send them, with the number of results and the budgets of rows and
+/// allocations. `BASE` is the base DN, and `PERSON` the condition for that class.
 const SEARCHES: [(&str, &str, usize, u64, usize); 16] = [
     ("Keycloak: login", "(&(uid=user77)PERSON)", 1, 12, 400),
     (
@@ -141,7 +143,8 @@ const SEARCHES: [(&str, &str, usize, u64, usize); 16] = [
     ),
 ];
 
-/// Returns a complaint if a request exceeds its budget. Allocations include those of the test's client.
+/// Returns a complaint if a request exceeds its budget. Allocations include those of the test's
+/// client.
 async fn check(
     apis: &Apis,
     name: &str,
@@ -198,7 +201,8 @@ async fn add_users(apis: &Apis) {
     stream::iter(1..USERS).for_each_concurrent(16, add).await;
 }
 
-/// Runs the test in a process of its own, because `cargo test` runs others beside it. Returns false in that process.
+/// Runs the test in a process of its own, because `cargo test` runs others beside it. Returns false
+/// in that process.
 fn has_passed_alone(test: &str) -> bool {
     const ALONE: &str = "QUORID_TEST_ALONE";
     if env::var_os(ALONE).is_some() {

@@ -1,4 +1,5 @@
-//! Tests of second factors over HTTP: enrolment, logins, requirements, guessing, and the secrecy of stored factors.
+//! Tests of second factors over HTTP: enrolment, logins, requirements, guessing, and the secrecy of
+//! stored factors.
 
 mod api;
 mod bare_password;
@@ -33,7 +34,8 @@ pub(super) struct TestTotpApp {
 }
 
 impl TestTotpApp {
-    /// Adds an app to the account that is logged in at the browser. Returns it and the page after the enrolment.
+    /// Adds an app to the account that is logged in at the browser. Returns it and the page after
+    /// the enrolment.
     pub(super) async fn add(
         testbed: &SsoTestbed,
         browser: &mut SsoTestBrowser,
@@ -95,7 +97,8 @@ async fn ana_with_totp(testbed: SsoTestbed) -> (SsoTestbed, TestTotpApp, SsoTest
     (testbed, app, browser)
 }
 
-/// Adds a passkey to the account that is logged in at the browser, and returns the page after the enrolment.
+/// Adds a passkey to the account that is logged in at the browser, and returns the page after the
+/// enrolment.
 pub(super) async fn add_passkey(
     browser: &mut SsoTestBrowser,
     device: &mut TestAuthenticator,
@@ -115,7 +118,8 @@ fn passkey_options(page: &str) -> String {
     between(page, "data-options=\"", "\"").unwrap_or_else(|| panic!("no passkey request in {page}"))
 }
 
-/// Gives ana's password at the login page to which `path` leads, and returns the page for her second factor.
+/// Gives ana's password at the login page to which `path` leads, and returns the page for her
+/// second factor.
 async fn second_page(browser: &mut SsoTestBrowser, path: &str) -> String {
     let (status, page) = browser.log_in(path, "ana").await.page();
     assert!(

@@ -1,4 +1,5 @@
-//! Forward authentication, with the questions that reverse proxies send. `make sso-test` runs real proxies.
+//! Forward authentication, with the questions that reverse proxies send. `make sso-test` runs real
+//! proxies.
 
 use std::collections::BTreeMap;
 

@@ -22,8 +22,9 @@ use super::{
 const USERS: usize = 4;
 /// Number of authorization codes for each user. An account has at most 64 logins to an app.
 const CODES: usize = 20;
-/// Number of a user's codes that are redeemed at the same time. With long queues on a busy machine, the second request
-/// for a code would arrive more than ten seconds after the first, which ends the grant.
+/// Number of a user's codes that are redeemed at the same time. With long queues on a busy machine,
+/// the second request for a code would arrive more than ten seconds after the first, which ends the
+/// grant.
 const CODES_AT_ONCE: usize = 5;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -109,7 +110,8 @@ async fn a_code_that_is_sent_again_in_time_keeps_its_grant_however_slow_the_serv
     let redeem = || sso.redeem_code(&caller, &issuer, &app, &code);
     redeem().await.expect("a grant");
 
-    // The time must pass while a request waits. If this thread is interrupted, the server answers within the first poll.
+    // The time must pass while a request waits. If this thread is interrupted, the server answers
+    // within the first poll.
     let again = (0..100).find_map(|_| {
         let mut again = Box::pin(redeem());
         let Some(answer) = again.as_mut().now_or_never() else {

@@ -93,7 +93,8 @@ impl Site {
         self.servers[0].clock.now().0 / 1_000
     }
 
-    /// Lets the provider log in a user whose browser has arrived there. Returns the path of the callback.
+    /// Lets the provider log in a user whose browser has arrived there. Returns the path of the
+    /// callback.
     #[track_caller]
     fn approve(&self, at_provider: End, claims: &Value) -> String {
         self.acme.approve(&at_provider.app(), claims, self.now_s())

@@ -1,6 +1,7 @@
 //! Messages that a follower sends to the leader for each flow, without and with read leases.
 //!
-//! With three voters, a read barrier is one round trip. A command is two, because the leader then asks a majority.
+//! With three voters, a read barrier is one round trip. A command is two, because the leader then
+//! asks a majority.
 
 use std::collections::BTreeMap;
 
@@ -34,7 +35,8 @@ const MESSAGES: [(&str, u64, u64); 11] = [
     ("linearizable lookup", 1, 1),
 ];
 
-/// The fewest messages of each flow. The first use of a token, or a pause of the machine, can only add to them.
+/// The fewest messages of each flow. The first use of a token, or a pause of the machine, can only
+/// add to them.
 struct Counts<'a> {
     follower: &'a TestServer,
     fewest: BTreeMap<&'static str, u64>,
@@ -61,7 +63,8 @@ fn status(server: &TestServer) -> quorid_service::ServerStatus {
         .expect("a status")
 }
 
-/// Starts three servers. Browsers and apps ask a follower, which is the first, and the admin asks the leader.
+/// Starts three servers. Browsers and apps ask a follower, which is the first, and the admin asks
+/// the leader.
 async fn start() -> (Apis, Visitor) {
     let mut testbed = SsoTestbed::start_three().await;
     testbed.servers.swap(0, 2);

@@ -48,8 +48,8 @@ pub(super) struct SsoTestHttpClient(pub(super) SendRequest<String>);
 impl SsoTestHttpClient {
     /// Sends a request and returns the whole response. Headers without a value are left out.
     ///
-    /// Like a real client, it repeats a request that the server cannot answer now: on a busy machine, the servers may
-    /// elect another leader during the test.
+    /// Like a real client, it repeats a request that the server cannot answer now: on a busy
+    /// machine, the servers may elect another leader during the test.
     pub(super) async fn send(
         &self,
         method: &str,
@@ -341,8 +341,8 @@ impl SsoTestbed {
     }
 }
 
-/// Waits until a server has the configuration of single sign-on and the cluster secret. Setting it up waits only for a
-/// majority.
+/// Waits until a server has the configuration of single sign-on and the cluster secret. Setting it
+/// up waits only for a majority.
 async fn wait_for_keys(server: &TestServer) {
     let deadline = Instant::now() + Duration::from_secs(60);
     while !matches!(
@@ -419,8 +419,8 @@ pub(super) async fn create(
         .expect("created");
 }
 
-/// Verifies a token with the public keys that the server publishes, by RFC 7515. Returns its header and its claims, or
-/// `None` if no key fits.
+/// Verifies a token with the public keys that the server publishes, by RFC 7515. Returns its header
+/// and its claims, or `None` if no key fits.
 pub(super) fn verified(token: &Value, keys: &Value) -> Option<(Value, Value)> {
     let decode = |text: &Value| BASE64_URL_SAFE_NO_PAD.decode(text.as_str()?).ok();
     let (message, signature) = token.as_str()?.rsplit_once('.')?;

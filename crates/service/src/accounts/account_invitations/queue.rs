@@ -15,7 +15,8 @@ use crate::{
     engine::audit,
 };
 
-/// Contents of an invitation that the leader has to email. It has a secret, and so no `Debug` output.
+/// Contents of an invitation that the leader has to email. It has a secret, and so no `Debug`
+/// output.
 pub struct InvitationEmail {
     /// Id of the invited account.
     pub account: ObjectId,
@@ -43,7 +44,8 @@ pub enum InvitationOccasion {
 }
 
 impl AccountInvitations<'_> {
-    /// Returns up to `limit` accounts after `after` whose invitations are in a stage. Fails unless this server leads.
+    /// Returns up to `limit` accounts after `after` whose invitations are in a stage. Fails unless
+    /// this server leads.
     pub fn queued(
         self,
         stage: InvitationStage,
@@ -56,7 +58,8 @@ impl AccountInvitations<'_> {
         Ok(found.iter().map(|invitation| invitation.account).collect())
     }
 
-    /// Stores a new link for each account, and returns the emails for those that the rules have accepted.
+    /// Stores a new link for each account, and returns the emails for those that the rules have
+    /// accepted.
     pub async fn issue(self, accounts: &[ObjectId]) -> Result<Vec<InvitationEmail>, ServiceError> {
         let (mut links, mut secrets) = (Vec::new(), Vec::new());
         for &account in accounts {

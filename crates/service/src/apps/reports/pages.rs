@@ -19,10 +19,11 @@ use crate::{
     history::changes::{check_since, last_before},
 };
 
-/// Size of the rows from which a page takes no further account. gRPC libraries accept messages of 4 MiB.
+/// Size of the rows from which a page takes no further account. gRPC libraries accept messages of 4
+/// MiB.
 const BYTES_MAX: usize = 3 << 20;
-/// The same for a report about the present. Logins on the client's thread wait while a page is encoded. Pages about the past
-/// stay large, because each reads the history again.
+/// The same for a report about the present. Logins on the client's thread wait while a page is
+/// encoded. Pages about the past stay large, because each reads the history again.
 const PRESENT_BYTES_MAX: usize = 768 << 10;
 /// Maximum size of the index of a period. It is enough for five million changes of members.
 const INDEX_BYTES_MAX: usize = 256 << 20;
@@ -171,7 +172,8 @@ fn end(view: &ReadView, request: &Request, now: Time) -> Result<Point, Error> {
     }
 }
 
-/// The last moment before a period. A history that has lost nothing covers the time before the directory too.
+/// The last moment before a period. A history that has lost nothing covers the time before the
+/// directory too.
 fn start(view: &ReadView, since: Time, end: Point) -> Result<Point, Error> {
     if since > end.time {
         return Err(Error::Invalid(format!(

@@ -1,4 +1,5 @@
-//! The access that a token gives: decided before the token is signed, and again whenever it is presented.
+//! The access that a token gives: decided before the token is signed, and again whenever it is
+//! presented.
 
 use std::sync::Arc;
 
@@ -36,7 +37,8 @@ pub(super) struct Access {
     pub(super) login: Option<LoginMethod>,
     /// The flow by which the app or the machine got its token.
     pub(super) flow: Flow,
-    /// The earliest known end of the login or the credential, and of the tokens that were exchanged for this one.
+    /// The earliest known end of the login or the credential, and of the tokens that were exchanged
+    /// for this one.
     pub(super) until: Time,
     pub(super) roles: Vec<String>,
     pub(super) session: Option<String>,
@@ -172,7 +174,8 @@ impl Access {
         self.user().claims(&self.scopes)
     }
 
-    /// The data that the APIs of a token in Keycloak's format get. The app's own roles would pass for theirs.
+    /// The data that the APIs of a token in Keycloak's format get. The app's own roles would pass
+    /// for theirs.
     pub(super) fn claims_for_apis(&self) -> Map<String, Value> {
         let mut user = self.user();
         user.chosen.remove("roles");
@@ -186,7 +189,8 @@ impl Access {
         )
     }
 
-    /// The data of the account that the token itself has, and the first end of a membership in the groups that it names.
+    /// The data of the account that the token itself has, and the first end of a membership in the
+    /// groups that it names.
     pub(super) fn signed_data(&self) -> (Map<String, Value>, Time) {
         if self.is_keycloak() {
             return (self.claims_for_apis(), self.profile.applicant.first_end());
@@ -247,8 +251,9 @@ impl Access {
 }
 
 impl Sso<'_> {
-    /// Returns the access that a verified token gives now, which may have fewer scopes than the token. Returns none if its
-    /// grant or credential has ended, or if its account, its client, an actor or its API may no longer take part.
+    /// Returns the access that a verified token gives now, which may have fewer scopes than the
+    /// token. Returns none if its grant or credential has ended, or if its account, its client, an
+    /// actor or its API may no longer take part.
     pub(super) async fn access_of(
         self,
         claims: &OauthAccessTokenClaims,
@@ -272,7 +277,8 @@ impl Sso<'_> {
         if access.profile.subject(&api) != claims.subject {
             return Ok(None);
         }
-        // Each actor was the audience of an earlier token. All of them are decided again, so that none outlives its source.
+        // Each actor was the audience of an earlier token. All of them are decided again, so that
+        // none outlives its source.
         let mut held: Option<ScopedApi> = None;
         let earlier = access.actors.iter().map(|actor| (actor.clone(), None));
         for (api, limit) in earlier.chain([(api, Some(&signed.scopes))]) {

@@ -63,7 +63,8 @@ impl ScopedApi {
 pub struct LoginApi {
     /// The API's service account.
     pub api: SsoApp,
-    /// The scopes that the user allows by the login. Tokens have those of them that the user's groups grant.
+    /// The scopes that the user allows by the login. Tokens have those of them that the user's
+    /// groups grant.
     pub scopes: Vec<String>,
     pub(super) is_optional: bool,
 }
@@ -72,7 +73,8 @@ impl LoginApi {
     pub(super) fn new(chosen: &ChosenApi, granted: ScopedApi) -> Self {
         Self {
             api: to_sso_app(granted.api),
-            // Apps repeat their first request at each refresh, so the scopes that it named stay allowed.
+            // Apps repeat their first request at each refresh, so the scopes that it named stay
+            // allowed.
             scopes: if chosen.scopes.is_empty() {
                 granted.scopes
             } else {
@@ -102,7 +104,8 @@ pub(super) fn stored_access(chosen: &ChosenApi) -> Option<ApiAccess> {
 }
 
 impl Sso<'_> {
-    /// Chooses the API for a login that an app begins. Fails if the app lacks the flow, or would get nothing.
+    /// Chooses the API for a login that an app begins. Fails if the app lacks the flow, or would
+    /// get nothing.
     pub(super) fn choose_login_api(
         self,
         app: &SsoApp,
@@ -130,7 +133,8 @@ impl Sso<'_> {
         }))
     }
 
-    /// Like [`choose_login_api`](Self::choose_login_api) for a login in a browser, whose request may name several.
+    /// Like [`choose_login_api`](Self::choose_login_api) for a login in a browser, whose request
+    /// may name several.
     pub(super) fn choose_login_apis(
         self,
         app: &SsoApp,
@@ -234,7 +238,8 @@ impl Sso<'_> {
     }
 }
 
-/// Returns the API that a request names, or else the one that has its scopes, or else the client's only one.
+/// Returns the API that a request names, or else the one that has its scopes, or else the client's
+/// only one.
 pub(super) fn choose_api(
     view: &ReadView,
     client: &DirectoryObject,
@@ -287,7 +292,8 @@ pub(super) fn named_api(
     Ok(named.pop())
 }
 
-/// Returns the APIs that a request names by their addresses or their names. The client must call each.
+/// Returns the APIs that a request names by their addresses or their names. The client must call
+/// each.
 fn named_apis(
     view: &ReadView,
     client: &DirectoryObject,

@@ -1,4 +1,5 @@
-//! Validation of changes to the login page's appearance: name, colour, logos and texts, and the icons of apps.
+//! Validation of changes to the login page's appearance: name, colour, logos and texts, and the
+//! icons of apps.
 
 use quorid_directory::{
     AttributeSyntax, LoginPageAppearance, ObjectId, SiteText, SsoConfiguration,

@@ -31,7 +31,8 @@ pub struct SsoApp {
     pub id: ObjectId,
     /// OpenID Connect client registration of the app.
     pub registration: OidcAppRegistration,
-    /// URL of the app's start page; empty if it has none. For a SAML app without one, it is the path that begins a login.
+    /// URL of the app's start page; empty if it has none. For a SAML app without one, it is the
+    /// path that begins a login.
     pub address: String,
     /// Time for which the app's ID tokens are valid, in ms.
     pub id_token_lifetime_ms: u64,
@@ -41,7 +42,8 @@ pub struct SsoApp {
     pub needs_fresh_login: bool,
     /// Username of the service account, by which admins know it.
     pub login_name: String,
-    /// Whether any program can use the app's client id, as those of agents can. Users are then asked at each login.
+    /// Whether any program can use the app's client id, as those of agents can. Users are then
+    /// asked at each login.
     pub is_agent: bool,
     pub(crate) account: Arc<DirectoryObject>,
 }
@@ -136,7 +138,8 @@ impl Reader {
         Ok(OpenTo::new(app.text(OPEN_TO), groups))
     }
 
-    /// Returns the groups that grant a scope or a role at the service with this username, sorted by name.
+    /// Returns the groups that grant a scope or a role at the service with this username, sorted by
+    /// name.
     pub async fn groups_that_grant(
         &self,
         service: &str,
@@ -154,7 +157,8 @@ impl Reader {
         &self,
         filter: SearchFilter,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
-        // A search takes the index of the first condition that has one, and that of the kind lists all groups.
+        // A search takes the index of the first condition that has one, and that of the kind lists
+        // all groups.
         let filter = SearchFilter::And(vec![filter, SearchFilter::Kinds(ObjectKind::GROUPS)]);
         let mut groups = self.all(filter, usize::MAX).await?;
         groups.sort_by(|a, b| a.name().cmp(b.name()));
@@ -177,8 +181,8 @@ impl Reader {
 }
 
 impl Sso<'_> {
-    /// Decides whether a user may log in to an app, and returns the API that it may call for them. The strength of the
-    /// login is left to the caller, who can ask for another one.
+    /// Decides whether a user may log in to an app, and returns the API that it may call for them.
+    /// The strength of the login is left to the caller, who can ask for another one.
     pub fn admit(
         self,
         app: &SsoApp,
@@ -192,8 +196,8 @@ impl Sso<'_> {
         Ok(decision.map(|(_, api)| Some(LoginApi::new(chosen?, api?))))
     }
 
-    /// Like [`admit`](Self::admit) for a request in a browser. Of several APIs, the user needs one, and the login goes on
-    /// without the others.
+    /// Like [`admit`](Self::admit) for a request in a browser. Of several APIs, the user needs one,
+    /// and the login goes on without the others.
     pub fn admit_request(
         self,
         app: &SsoApp,

@@ -27,7 +27,8 @@ pub struct AuthenticatedClient {
     pub(crate) credential: Option<String>,
     /// Time at which its client secret, or the provider of its workload, expires.
     pub(super) credential_until: Time,
-    /// Revision before the first check of the request. Each change that would have refused it has a higher one.
+    /// Revision before the first check of the request. Each change that would have refused it has a
+    /// higher one.
     pub(super) revision: Revision,
     /// The key whose possession the request has proved. Its tokens are bound to that.
     pub proof_key: Option<ProofKey>,
@@ -53,7 +54,8 @@ impl Sso<'_> {
         Ok(client.filter(|client| self.service.passwords().may_log_in(&client.account)))
     }
 
-    /// Checks the secret or the assertion of a client. The issuer shows that this server knows of all revocations.
+    /// Checks the secret or the assertion of a client. The issuer shows that this server knows of
+    /// all revocations.
     pub async fn authenticate_client(
         self,
         caller: &Caller,
@@ -134,7 +136,8 @@ impl Sso<'_> {
         };
         let Some(token) = verified else {
             if let Some(presented) = &generated {
-                // OAuth has one error for every wrong client secret, whether or not its sender must wait.
+                // OAuth has one error for every wrong client secret, whether or not its sender must
+                // wait.
                 Box::pin(self.service.authenticator().reject_token(caller, presented)).await;
             }
             return Err(wrong());
@@ -145,7 +148,8 @@ impl Sso<'_> {
         Ok(token)
     }
 
-    /// Verifies an assertion and uses it up, unless it is the token of a workload. Returns the id of the credential.
+    /// Verifies an assertion and uses it up, unless it is the token of a workload. Returns the id
+    /// of the credential.
     async fn use_assertion(
         self,
         caller: &Caller,
@@ -212,7 +216,8 @@ impl Sso<'_> {
             .is_some_and(|token| token.account == machine.id && !token.is_expired(now)))
     }
 
-    /// Answers a request for registration with the oldest app that allows it. The caller must have passed a read barrier.
+    /// Answers a request for registration with the oldest app that allows it. The caller must have
+    /// passed a read barrier.
     pub fn register(
         self,
         caller: &Caller,
@@ -241,8 +246,8 @@ impl Sso<'_> {
     }
 }
 
-/// Finds a client by an alias, or else by its username in any case. Only admins set aliases, so no name counts that is
-/// the alias of another client.
+/// Finds a client by an alias, or else by its username in any case. Only admins set aliases, so no
+/// name counts that is the alias of another client.
 fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault> {
     let named = |account, client_id: &str| {
         let mut app = to_sso_app(Some(account).filter(is_oauth_client)?);
@@ -268,7 +273,8 @@ fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault
     Ok(named(account, &name))
 }
 
-/// Id by which access tokens name the keys that a client publishes. It changes with their address, which ends those tokens.
+/// Id by which access tokens name the keys that a client publishes. It changes with their address,
+/// which ends those tokens.
 fn published_keys_id(client: &DirectoryObject) -> Option<String> {
     let address = client.texts(CLIENT_KEYS_ADDRESS).next()?;
     Some(format!(

@@ -31,7 +31,8 @@ const ROTATION_INTERVAL: Duration = Duration::from_secs(600);
 /// conflict.
 const TRIES: usize = 5;
 
-/// Requested change of the configuration of single sign-on. Fields that are `None` keep their value.
+/// Requested change of the configuration of single sign-on. Fields that are `None` keep their
+/// value.
 #[derive(Debug, Default)]
 pub struct SsoUpdate {
     /// New issuer URL: the common address at which browsers and apps reach the cluster.
@@ -44,8 +45,8 @@ pub struct SsoUpdate {
     pub app_icon: Option<AppIconChange>,
     /// Change of email and backups.
     pub site: SiteUpdate,
-    /// Whether a new cluster secret and new signing keys replace the present ones at once, for example after a server
-    /// was stolen. All codes and tokens of apps become invalid.
+    /// Whether a new cluster secret and new signing keys replace the present ones at once, for
+    /// example after a server was stolen. All codes and tokens of apps become invalid.
     pub renews_keys: bool,
     /// Number of keys for SAML that there should be at least.
     pub saml_keys_min: usize,
@@ -198,8 +199,8 @@ impl Sso<'_> {
         Err(SsoUpdateError::ChangedMeanwhile)
     }
 
-    /// Computes the configuration that a change leads to. A new issuer gets signing keys at once, because no app knows
-    /// earlier ones.
+    /// Computes the configuration that a change leads to. A new issuer gets signing keys at once,
+    /// because no app knows earlier ones.
     async fn apply_update(
         self,
         stored: Option<SsoConfiguration>,
@@ -338,7 +339,8 @@ impl Sso<'_> {
         Ok(())
     }
 
-    /// Encrypts the present cluster secret and its predecessors with a new one, so that authenticator apps keep working.
+    /// Encrypts the present cluster secret and its predecessors with a new one, so that
+    /// authenticator apps keep working.
     fn earlier_secrets(self, new: &ClusterSecret) -> Result<Vec<Vec<u8>>, ServiceError> {
         let SsoAvailability::Ready(sso) = self.availability()? else {
             return Ok(Vec::new());
@@ -426,7 +428,8 @@ impl Sso<'_> {
         replaced().is_some_and(|time| self.service.clock.now() < time.after(age_ms))
     }
 
-    /// Does the changes of the signing keys that are due, if this server leads. An algorithm without a key gets one.
+    /// Does the changes of the signing keys that are due, if this server leads. An algorithm
+    /// without a key gets one.
     pub async fn rotate_signing_keys(
         self,
         threads: &Arc<dyn Executor>,
@@ -440,7 +443,8 @@ impl Sso<'_> {
         Ok(())
     }
 
-    /// Does the changes of the signing keys that are due, and logs a failure. The leader tries again later.
+    /// Does the changes of the signing keys that are due, and logs a failure. The leader tries
+    /// again later.
     pub async fn rotate_signing_keys_or_warn(self, threads: &Arc<dyn Executor>) {
         if let Err(error) = self.rotate_signing_keys(threads).await {
             warn!(

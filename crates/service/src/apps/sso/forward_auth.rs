@@ -1,7 +1,7 @@
 //! The values that a browser carries for an app behind a reverse proxy.
 //!
-//! The OAuth `state` of its login is the encrypted address at which the login ends. Afterwards, a cookie has the encrypted
-//! id of the grant.
+//! The OAuth `state` of its login is the encrypted address at which the login ends. Afterwards, a
+//! cookie has the encrypted id of the grant.
 
 use std::sync::Arc;
 
@@ -18,7 +18,8 @@ const GRANT: &str = "forward authentication";
 /// Labels of the keys for the two formats of a state.
 const PLAIN: &str = "forward authentication login";
 const COMPRESSED: &str = "forward authentication address";
-/// Longer addresses are compressed. The state grows on its way through the login, and nginx has 4 KiB for headers.
+/// Longer addresses are compressed. The state grows on its way through the login, and nginx has 4
+/// KiB for headers.
 const PLAIN_BYTES_MAX: usize = 1024;
 
 /// The service's operations for forward authentication.

@@ -127,8 +127,9 @@ impl Sso<'_> {
         self.sign_tokens(caller, sso, client, redeemed, api).await
     }
 
-    /// Chooses among the APIs of a login: the one that a request names, or else the first that has its scopes, or else the first.
-    /// Fails if that API needs a proof, before the request uses anything up.
+    /// Chooses among the APIs of a login: the one that a request names, or else the first that has
+    /// its scopes, or else the first. Fails if that API needs a proof, before the request uses
+    /// anything up.
     fn target<'a>(
         self,
         client: &AuthenticatedClient,
@@ -170,8 +171,9 @@ impl Sso<'_> {
         lifetime::of_refresh_token(&view, &services, grant.outlives_session())
     }
 
-    /// Returns an API of a grant with the scopes that the user has there now: of those that the login allowed, or of
-    /// the `narrowed` ones. `refused` is the variant for a user without access.
+    /// Returns an API of a grant with the scopes that the user has there now: of those that the
+    /// login allowed, or of the `narrowed` ones. `refused` is the variant for a user without
+    /// access.
     pub(super) fn api_of_grant(
         self,
         active: &ActiveGrant,
@@ -207,9 +209,11 @@ impl Sso<'_> {
         }
     }
 
-    /// Finds a valid grant for a client that presents one of its tokens. The caller must have passed a read barrier.
+    /// Finds a valid grant for a client that presents one of its tokens. The caller must have
+    /// passed a read barrier.
     ///
-    /// A grant that has lost its access is ended before the answer, so that no later change brings back what was refused.
+    /// A grant that has lost its access is ended before the answer, so that no later change brings
+    /// back what was refused.
     pub(super) async fn grant(
         self,
         id: &TokenId,
@@ -234,7 +238,8 @@ impl Sso<'_> {
         }
     }
 
-    /// Whether the app has access to all of these scopes already, so that the user need not consent again.
+    /// Whether the app has access to all of these scopes already, so that the user need not consent
+    /// again.
     pub async fn has_consented(
         self,
         app: &SsoApp,
@@ -281,7 +286,8 @@ impl Sso<'_> {
         self.apps_with_grants(&account)
     }
 
-    /// Like [`connected_apps`](Self::connected_apps), for any account whose logins the client may read.
+    /// Like [`connected_apps`](Self::connected_apps), for any account whose logins the client may
+    /// read.
     pub async fn connected_apps_of(
         self,
         caller: &Caller,

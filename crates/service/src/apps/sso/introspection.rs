@@ -1,5 +1,5 @@
-//! Answers to presented tokens: introspection (RFC 7662) and userinfo. Both read this server's own state, so the caller
-//! decides how fresh that must be.
+//! Answers to presented tokens: introspection (RFC 7662) and userinfo. Both read this server's own
+//! state, so the caller decides how fresh that must be.
 
 use quorid_directory::{InvalidGrant, PresentedToken, Time, client::Flow};
 use quorid_oidc::{OauthAccessTokenClaims, OauthScope};
@@ -12,7 +12,8 @@ use super::{
 use crate::ServiceError;
 
 impl Sso<'_> {
-    /// Describes a valid token to the client that got it, or to its API. The scopes and the data are those of now.
+    /// Describes a valid token to the client that got it, or to its API. The scopes and the data
+    /// are those of now.
     pub async fn introspect(
         self,
         sso: &CurrentIssuer,
@@ -40,7 +41,8 @@ impl Sso<'_> {
         if !access.is_held_by(&client.app.id) && !access.is_addressed_to(client) && !is_shared {
             return Ok(Err(GrantRefusal::OtherAudience));
         }
-        // Anybody can pose as a public app, and would get the data that userinfo gives only for a proof.
+        // Anybody can pose as a public app, and would get the data that userinfo gives only for a
+        // proof.
         if claims.key.is_some() && client.credential.is_none() {
             return Ok(Err(GrantRefusal::Bound));
         }

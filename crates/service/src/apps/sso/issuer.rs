@@ -25,8 +25,8 @@ pub(super) const PRIVATE_KEY: &str = "signing key";
 /// Purpose under which earlier cluster secrets are encrypted with the current one.
 pub(super) const EARLIER_SECRET: &str = "earlier secret";
 
-/// OpenID Connect issuer of this directory, as this server knows it. It may be stale, so it has no method that signs or
-/// verifies a token: those need a [`CurrentIssuer`].
+/// OpenID Connect issuer of this directory, as this server knows it. It may be stale, so it has no
+/// method that signs or verifies a token: those need a [`CurrentIssuer`].
 pub struct Issuer {
     /// Issuer URL: the common address at which browsers and apps reach the cluster.
     pub issuer: OidcIssuerUrl,
@@ -71,7 +71,8 @@ impl Issuer {
         chosen.or(self.saml_keys.first())
     }
 
-    /// Name of the organisation for authenticator apps and passkeys: that of the login page, or else the issuer's host.
+    /// Name of the organisation for authenticator apps and passkeys: that of the login page, or
+    /// else the issuer's host.
     pub fn organisation(&self) -> &str {
         match self.appearance.name.as_str() {
             "" => self
@@ -117,8 +118,8 @@ impl Issuer {
     }
 }
 
-/// The issuer as it was after a read barrier. So no request uses a key that was withdrawn before it arrived, except for the
-/// checks of tokens that `sso.stale_reads` allows without a leader.
+/// The issuer as it was after a read barrier. So no request uses a key that was withdrawn before it
+/// arrived, except for the checks of tokens that `sso.stale_reads` allows without a leader.
 pub struct CurrentIssuer(Arc<Issuer>);
 
 impl Deref for CurrentIssuer {
@@ -130,8 +131,8 @@ impl Deref for CurrentIssuer {
 }
 
 impl CurrentIssuer {
-    /// Key that signs new tokens by an algorithm. While that has no key yet, it is the key for RS256, which OpenID
-    /// Connect requires of every issuer.
+    /// Key that signs new tokens by an algorithm. While that has no key yet, it is the key for
+    /// RS256, which OpenID Connect requires of every issuer.
     pub(super) fn signing_key(&self, algorithm: JwtSigningAlgorithm) -> &Arc<JwtSigningKey> {
         match algorithm {
             JwtSigningAlgorithm::Rs256 => &self.rs256_key,
@@ -157,7 +158,8 @@ impl CurrentIssuer {
 }
 
 /// Cache of the OpenID Connect issuer with its decrypted signing key. The key is decrypted again
-/// only after the configuration has changed. The revision is the one at which that was last checked.
+/// only after the configuration has changed. The revision is the one at which that was last
+/// checked.
 #[derive(Default)]
 pub(crate) struct SsoIssuerCache(Mutex<Option<(Revision, Arc<Issuer>)>>);
 
@@ -173,7 +175,8 @@ pub enum SsoAvailability {
 }
 
 impl Sso<'_> {
-    /// Passes a read barrier and returns the issuer, with a client whose later steps in the request need no other barrier.
+    /// Passes a read barrier and returns the issuer, with a client whose later steps in the request
+    /// need no other barrier.
     pub async fn current_issuer(
         self,
         caller: &Caller,
@@ -182,7 +185,8 @@ impl Sso<'_> {
         Ok((self.issuer_behind_barrier()?, caller))
     }
 
-    /// Returns the issuer for a site that has chosen stale answers over none while no leader answers.
+    /// Returns the issuer for a site that has chosen stale answers over none while no leader
+    /// answers.
     pub async fn current_issuer_if_leader_answers(
         self,
         caller: &Caller,

@@ -19,7 +19,8 @@ const CLIENTS_MAX: usize = 1_000;
 
 /// The scopes of a request, sorted by what they mean for its client.
 pub(super) struct Requested {
-    /// Those of OpenID Connect, with the client's default ones. In Keycloak's format, a client gets only its own.
+    /// Those of OpenID Connect, with the client's default ones. In Keycloak's format, a client gets
+    /// only its own.
     pub(super) identity: OauthScopeSet,
     /// Those among the client's `optional_scope`.
     pub(super) optional: Vec<String>,
@@ -86,7 +87,8 @@ impl Requested {
 }
 
 impl SsoApp {
-    /// Whether scripts of this origin may send token requests with credentials, as keycloak-js does.
+    /// Whether scripts of this origin may send token requests with credentials, as keycloak-js
+    /// does.
     #[must_use]
     pub fn has_web_origin(&self, origin: &str) -> bool {
         let listed = || self.account.texts(WEB_ORIGIN);
@@ -118,7 +120,8 @@ impl Sso<'_> {
         Ok(false)
     }
 
-    /// The scopes that a new grant stores. In Keycloak's format, `offline_access` must be one of the client's scopes.
+    /// The scopes that a new grant stores. In Keycloak's format, `offline_access` must be one of
+    /// the client's scopes.
     pub(super) fn scopes_of_grant(
         self,
         app: &SsoApp,
@@ -172,7 +175,8 @@ impl Access {
     }
 }
 
-/// Whether an account may have `offline_access` at a client. In Keycloak's format, that usually needs a role.
+/// Whether an account may have `offline_access` at a client. In Keycloak's format, that usually
+/// needs a role.
 pub(super) fn may_be_offline(profile: &Profile, client: &DirectoryObject) -> bool {
     let offline = OauthScope::OfflineAccess.as_str();
     !has_keycloak_format(client)

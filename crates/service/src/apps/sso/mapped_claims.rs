@@ -14,7 +14,8 @@ use serde_json::{Map, Value, json};
 
 use super::profile::Profile;
 
-/// Adds the claims of a service's `mapped_claim` to the data that it gets, and the sources that its templates name.
+/// Adds the claims of a service's `mapped_claim` to the data that it gets, and the sources that its
+/// templates name.
 pub(super) fn add(
     user: &mut OidcUserClaims,
     profile: &Profile,
@@ -121,7 +122,8 @@ fn value(template: &str, sources: &Map<String, Value>) -> Value {
     }
 }
 
-/// The values of a name that is given several times form one list, unless they are equal. Where a value and an object collide, the first stays.
+/// The values of a name that is given several times form one list, unless they are equal. Where a
+/// value and an object collide, the first stays.
 fn insert(claims: &mut Map<String, Value>, path: &[String], value: Value) {
     let Some((name, rest)) = path.split_first() else {
         return;

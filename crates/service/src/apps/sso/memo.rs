@@ -1,9 +1,10 @@
 //! Results of reading the state, kept until it changes.
 //!
-//! A proxy or an API asks about the same user with each request of a page. The state is the same for all readers of one
-//! revision, so its rows need to be decoded only once for it.
+//! A proxy or an API asks about the same user with each request of a page. The state is the same
+//! for all readers of one revision, so its rows need to be decoded only once for it.
 //!
-//! **Invariant:** a value is used only for the revision at which it was read. Its user checks what depends on the time.
+//! **Invariant:** a value is used only for the revision at which it was read. Its user checks what
+//! depends on the time.
 
 use std::{borrow::Borrow, collections::HashMap, hash::Hash};
 

@@ -54,7 +54,8 @@ pub struct Preview {
 }
 
 impl Sso<'_> {
-    /// Returns the claims that an account would get. Only admins may ask, since claims can have data for staff.
+    /// Returns the claims that an account would get. Only admins may ask, since claims can have
+    /// data for staff.
     pub async fn preview(
         self,
         caller: &Caller,

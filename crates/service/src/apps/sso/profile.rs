@@ -58,7 +58,8 @@ impl Profile {
         chosen.unwrap_or_else(|| self.account().id.to_string())
     }
 
-    /// The data for the ID token and the userinfo endpoint of an app. `asked` has the scopes of its request.
+    /// The data for the ID token and the userinfo endpoint of an app. `asked` has the scopes of its
+    /// request.
     pub(super) fn for_app(
         &self,
         app: &DirectoryObject,
@@ -68,8 +69,8 @@ impl Profile {
         self.complete(self.for_service(app), app, roles, asked)
     }
 
-    /// The data for the access token of an API. Each of the `readers` has had the token or an earlier one, so its filter
-    /// of groups holds too.
+    /// The data for the access token of an API. Each of the `readers` has had the token or an
+    /// earlier one, so its filter of groups holds too.
     pub(super) fn for_api<'a>(
         &self,
         api: &DirectoryObject,
@@ -144,7 +145,8 @@ impl Profile {
     }
 }
 
-/// Converts the values of an attribute. The type of a claim depends on the attribute, not on the number of values.
+/// Converts the values of an attribute. The type of a claim depends on the attribute, not on the
+/// number of values.
 fn claim_value(row: &SchemaAttribute, values: &[AttributeValue]) -> Option<Value> {
     let convert = |value: &AttributeValue| match value {
         AttributeValue::Number(number) => json!(number),

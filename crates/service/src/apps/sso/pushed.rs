@@ -1,4 +1,5 @@
-//! Pushed authorization requests (RFC 9126). A push stores nothing; the use of its `request_uri` costs one command.
+//! Pushed authorization requests (RFC 9126). A push stores nothing; the use of its `request_uri`
+//! costs one command.
 
 use quorid_directory::{
     Assertion, NEEDS_PUSHED_REQUESTS, Operation, Principal, StateView as _, Time,
@@ -88,7 +89,8 @@ impl Sso<'_> {
         Ok(())
     }
 
-    /// Completes a request that the browser has brought itself. Fails if the app must push its requests.
+    /// Completes a request that the browser has brought itself. Fails if the app must push its
+    /// requests.
     pub fn accept_direct_request(
         self,
         app: &SsoApp,

@@ -1,11 +1,12 @@
 //! The text of refresh tokens, and the proof that this cluster has issued one.
 //!
-//! A replaced token revokes its grant, but only the last two are stored, and every API knows the grant's id. So a token
-//! ends with a tag that the cluster secret keys (RFC 9700, section 4.14.2).
+//! A replaced token revokes its grant, but only the last two are stored, and every API knows the
+//! grant's id. So a token ends with a tag that the cluster secret keys (RFC 9700, section 4.14.2).
 //!
 //! Keycloak's libraries decode a refresh token, so their clients get it inside a JWT.
 //!
-//! A token that is bound to a key is encrypted together with the key's thumbprint, so that nobody can take the binding off.
+//! A token that is bound to a key is encrypted together with the key's thumbprint, so that nobody
+//! can take the binding off.
 
 use std::iter::successors;
 
@@ -23,7 +24,8 @@ const BOUND: &str = "bound_";
 /// The encoded `{"alg":"HS256","typ":"JWT"}`, with the dot that follows.
 const JWT_HEADER: &str = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.";
 const TAG_BYTES: usize = 12;
-/// Number of rotations through which a token without a tag is followed. Anybody can cause that work.
+/// Number of rotations through which a token without a tag is followed. Anybody can cause that
+/// work.
 const UNTAGGED_ROTATIONS_MAX: usize = 1_000;
 
 /// A refresh token as a client has sent it.
@@ -68,8 +70,8 @@ impl RefreshToken {
         })
     }
 
-    /// Whether the cluster has issued this token for the grant, in any rotation. One from below feature level 14 has no
-    /// tag, but the present token is derived from it.
+    /// Whether the cluster has issued this token for the grant, in any rotation. One from below
+    /// feature level 14 has no tag, but the present token is derived from it.
     pub(super) fn was_issued(&self, sso: &CurrentIssuer, stored: &AccountToken) -> bool {
         let is_rotated = stored
             .grant

@@ -90,8 +90,8 @@ impl Sso<'_> {
             .await?)
     }
 
-    /// Ends the grant of an app's access token or refresh token. Succeeds for an unknown token too (RFC 7009), but not for
-    /// one of another client, or one that has no grant of its own.
+    /// Ends the grant of an app's access token or refresh token. Succeeds for an unknown token too
+    /// (RFC 7009), but not for one of another client, or one that has no grant of its own.
     pub async fn revoke(
         self,
         caller: &Caller,
@@ -120,8 +120,8 @@ impl Sso<'_> {
         let Ok(active) = self.grant(&id).await? else {
             return Ok(());
         };
-        // The previous refresh token is accepted too, because the app may have lost the response that
-        // replaced it.
+        // The previous refresh token is accepted too, because the app may have lost the response
+        // that replaced it.
         let digests = [Some(active.token.digest), active.grant.previous];
         if refresh.is_some_and(|token| !digests.contains(&Some(token.digest))) {
             return Ok(());
@@ -142,8 +142,8 @@ impl Sso<'_> {
         self.end_by(caller, token, operation).await
     }
 
-    /// Revokes a session or a grant, also after its time-out, and tells the apps. The client must have proved that it
-    /// holds the token.
+    /// Revokes a session or a grant, also after its time-out, and tells the apps. The client must
+    /// have proved that it holds the token.
     pub async fn end_login(
         self,
         caller: &Caller,

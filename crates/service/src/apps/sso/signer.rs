@@ -1,4 +1,5 @@
-//! Makes RSA signatures in the pool. One takes as long as twenty requests, which would wait for it on a thread for connections.
+//! Makes RSA signatures in the pool. One takes as long as twenty requests, which would wait for it
+//! on a thread for connections.
 
 use std::sync::Arc;
 
@@ -7,7 +8,8 @@ use quorid_runtime::{seams::Executor, source::SourceAddress, turns::FairSemaphor
 use quorid_storage::Fault;
 use serde_json::Value;
 
-/// Number of signatures that run at once for each core. With one, a core would idle until the next request is woken.
+/// Number of signatures that run at once for each core. With one, a core would idle until the next
+/// request is woken.
 const SIGNATURES_PER_CORE: usize = 2;
 
 /// Queue of signatures, in which client addresses take turns.

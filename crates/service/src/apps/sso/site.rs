@@ -78,7 +78,8 @@ impl Sso<'_> {
         }
     }
 
-    /// Decrypts a secret of the site's settings. `None` if there is none, or this server lacks its cluster secret.
+    /// Decrypts a secret of the site's settings. `None` if there is none, or this server lacks its
+    /// cluster secret.
     #[must_use]
     pub fn site_secret(self, wrapped: &[u8]) -> Option<Zeroizing<String>> {
         let Ok(SsoAvailability::Ready(issuer)) = self.availability() else {

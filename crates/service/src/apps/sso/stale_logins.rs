@@ -1,7 +1,8 @@
 //! The leader's search for logins that became invalid without a command for their account.
 //!
-//! New keys, or a change of a group or an app can end any number of logins, which one command must not touch.
-//! Servers refuse them at once anyway. The search ends them for good, account by account, so that their apps are told.
+//! New keys, or a change of a group or an app can end any number of logins, which one command must
+//! not touch. Servers refuse them at once anyway. The search ends them for good, account by
+//! account, so that their apps are told.
 
 mod sweep;
 
@@ -53,7 +54,8 @@ impl DirectoryService {
 }
 
 impl Sso<'_> {
-    /// Returns the pause before the next step. `running` is kept only if this server leads and the step succeeds.
+    /// Returns the pause before the next step. `running` is kept only if this server leads and the
+    /// step succeeds.
     async fn sweep_step(
         self,
         running: &mut Option<Sweep>,
@@ -94,7 +96,8 @@ impl Sso<'_> {
         Ok(pause)
     }
 
-    /// Ends a grant that a request has found without access, unless no leader answers. The search ends it then.
+    /// Ends a grant that a request has found without access, unless no leader answers. The search
+    /// ends it then.
     pub(super) async fn end_lost_grant(self, id: &TokenId) -> Result<(), Fault> {
         let node = &self.service.node;
         let token = node.read()?.token(id)?;

@@ -26,8 +26,9 @@ use crate::Caller;
 /// Maximum number of access tokens whose signatures a server remembers. One takes about 600 bytes.
 const VERIFIED_MAX: usize = 2_048;
 
-/// Claims of the access tokens with a valid signature, by the digest of the token. An API asks about one token with each
-/// request, and its signature would cost more than the rest of the answer. Nothing that the directory decides is kept.
+/// Claims of the access tokens with a valid signature, by the digest of the token. An API asks
+/// about one token with each request, and its signature would cost more than the rest of the
+/// answer. Nothing that the directory decides is kept.
 #[derive(Default)]
 pub(super) struct VerifiedTokens(Mutex<HashMap<[u8; 32], OauthAccessTokenClaims>>);
 
@@ -126,8 +127,8 @@ impl Sso<'_> {
         })
     }
 
-    /// Signs an access token that expires with the first thing that it relies on, at the latest. Returns its claims, and
-    /// a response with it alone.
+    /// Signs an access token that expires with the first thing that it relies on, at the latest.
+    /// Returns its claims, and a response with it alone.
     pub(super) async fn sign_access_token(
         self,
         caller: &Caller,
@@ -173,8 +174,8 @@ impl Sso<'_> {
         HEXLOWER.encode(&self.service.random_bytes::<16>())
     }
 
-    /// Describes a login by the values of the claim `amr` (RFC 8176). `mfa` does not depend on the request's `acr_values`,
-    /// because the browser can remove them.
+    /// Describes a login by the values of the claim `amr` (RFC 8176). `mfa` does not depend on the
+    /// request's `acr_values`, because the browser can remove them.
     pub(super) fn authentication_methods(
         self,
         app: &SsoApp,
@@ -204,7 +205,8 @@ impl Sso<'_> {
         methods
     }
 
-    /// Checks the signature and the lifetime of an access token, and returns its claims. Its grant may have ended.
+    /// Checks the signature and the lifetime of an access token, and returns its claims. Its grant
+    /// may have ended.
     pub fn verify_access_token(
         self,
         sso: &CurrentIssuer,
@@ -231,7 +233,8 @@ impl CurrentIssuer {
         Ok(claims)
     }
 
-    /// Checks the signature of an ID token that an app sends back, and returns its claims. It may have expired.
+    /// Checks the signature of an ID token that an app sends back, and returns its claims. It may
+    /// have expired.
     #[must_use]
     pub fn verify_id_token_hint(&self, text: &str) -> Option<IdTokenHintClaims> {
         IdTokenHintClaims::verify(text, &self.issuer, &self.public_keys)

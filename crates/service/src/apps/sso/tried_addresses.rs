@@ -9,8 +9,8 @@ use super::Sso;
 use crate::{Caller, ServiceError};
 
 impl Sso<'_> {
-    /// Lists a refused address at the client with this client id or entity id, if one of its patterns matches. Returns whether
-    /// it is in that list.
+    /// Lists a refused address at the client with this client id or entity id, if one of its
+    /// patterns matches. Returns whether it is in that list.
     pub async fn list_address(
         self,
         caller: &Caller,

@@ -1,7 +1,8 @@
 //! Confirmed second factors: those that a thief of the password cannot have added.
 //!
-//! A password link reaches a user by their mailbox or an administrator. The browser that uses it gets a *receipt*.
-//! Adding a factor, or logging in with one, together with the receipt confirms the account's factors.
+//! A password link reaches a user by their mailbox or an administrator. The browser that uses it
+//! gets a *receipt*. Adding a factor, or logging in with one, together with the receipt confirms
+//! the account's factors.
 
 use quorid_directory::{
     LoginRequirement, ObjectId, ObjectView as _, Operation, Principal, Revision, StateView as _,
@@ -16,9 +17,10 @@ use super::{
 use crate::{Caller, PasswordResetLinkAccount, ServiceError, SsoApp};
 
 impl Factors<'_> {
-    /// Whether a login with a factor of this user counts as `mfa` at this app. An admin who requires a factor for
-    /// the app has chosen to let users add it with their password, so unconfirmed ones count there. The requirement of
-    /// a group must not weaken the step-ups of all apps.
+    /// Whether a login with a factor of this user counts as `mfa` at this app. An admin who
+    /// requires a factor for the app has chosen to let users add it with their password, so
+    /// unconfirmed ones count there. The requirement of a group must not weaken the step-ups of all
+    /// apps.
     pub fn count_as_mfa(self, app: &SsoApp, user: &ObjectId) -> Result<bool, ServiceError> {
         let view = self.service.node.read()?;
         let Some(app) = view.object(&app.id)? else {
@@ -33,8 +35,8 @@ impl Factors<'_> {
         Ok(has_confirmed_factor(&view.tokens_at(user, None)?))
     }
 
-    /// Returns the receipt for a used link, valid with the password of `revision`. There is none for a link that the account
-    /// made itself, or without single sign-on.
+    /// Returns the receipt for a used link, valid with the password of `revision`. There is none
+    /// for a link that the account made itself, or without single sign-on.
     #[must_use]
     pub fn link_receipt(
         self,

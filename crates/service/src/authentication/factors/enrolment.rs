@@ -24,7 +24,8 @@ const ENROLMENT_MS: u64 = 15 * 60 * 1_000;
 /// New recovery codes as the user must write them down. The servers keep only their digests.
 pub type RecoveryCodeTexts = Vec<Zeroizing<String>>;
 
-/// Seed for an authenticator app that is not a second factor yet: the user must first enter one of its codes.
+/// Seed for an authenticator app that is not a second factor yet: the user must first enter one of
+/// its codes.
 pub struct TotpEnrolment {
     /// The seed as a URI, for the QR code.
     pub uri: Zeroizing<String>,
@@ -35,15 +36,16 @@ pub struct TotpEnrolment {
 }
 
 impl Factors<'_> {
-    /// Whether the user's login is recent and strong enough to begin a change of their second factors.
+    /// Whether the user's login is recent and strong enough to begin a change of their second
+    /// factors.
     #[must_use]
     pub fn may_begin_factor_change(self, user: &SessionUser) -> bool {
         let ends = self.service.clock.now().after(ENROLMENT_MS);
         check_factor_change(&user.account, (user.logged_in, user.login), ends).is_ok()
     }
 
-    /// Creates a seed for an authenticator app. With `sealed` from an earlier call, returns that seed again, because the
-    /// user's app may have it already.
+    /// Creates a seed for an authenticator app. With `sealed` from an earlier call, returns that
+    /// seed again, because the user's app may have it already.
     pub fn begin_totp_enrolment(
         self,
         user: &SessionUser,
@@ -83,7 +85,8 @@ impl Factors<'_> {
         }
     }
 
-    /// Adds an authenticator app if `code` is its current code. Returns recovery codes if it is the first second factor.
+    /// Adds an authenticator app if `code` is its current code. Returns recovery codes if it is the
+    /// first second factor.
     pub async fn add_totp(
         self,
         caller: &Caller,
@@ -115,7 +118,8 @@ impl Factors<'_> {
         })
     }
 
-    /// Creates the request to a browser to make a passkey for the user. Also returns the address at which it works.
+    /// Creates the request to a browser to make a passkey for the user. Also returns the address at
+    /// which it works.
     pub fn begin_passkey_enrolment(
         self,
         user: &SessionUser,
@@ -148,7 +152,8 @@ impl Factors<'_> {
         })
     }
 
-    /// Adds the passkey that a browser has made. Returns recovery codes if it is the first second factor.
+    /// Adds the passkey that a browser has made. Returns recovery codes if it is the first second
+    /// factor.
     pub async fn add_passkey(
         self,
         caller: &Caller,
@@ -205,7 +210,8 @@ impl Factors<'_> {
         self.add_factor(caller, user, None).await
     }
 
-    /// Adds a second factor. New recovery codes come with the first factor, or alone if `factor` is `None`.
+    /// Adds a second factor. New recovery codes come with the first factor, or alone if `factor` is
+    /// `None`.
     async fn add_factor(
         self,
         caller: &Caller,
@@ -233,7 +239,8 @@ impl Factors<'_> {
             .service
             .propose_any(caller, principal, None, operation)
             .await?;
-        // The rules store nothing if the same factor was added before. Then these recovery codes do not work.
+        // The rules store nothing if the same factor was added before. Then these recovery codes do
+        // not work.
         let is_stored =
             matches!(added.effect, Effect::Object(change) if change.version == added.revision);
         if !is_stored {

@@ -12,8 +12,8 @@ use super::{
 use crate::{Caller, LoginWay, PasswordResetLinkAccount, ServiceError};
 
 impl Factors<'_> {
-    /// Creates the request for a newcomer's passkey. Returns none for other accounts, and if this cluster cannot use
-    /// passkeys.
+    /// Creates the request for a newcomer's passkey. Returns none for other accounts, and if this
+    /// cluster cannot use passkeys.
     #[must_use]
     pub fn first_passkey_prompt(self, link: &PasswordResetLinkAccount) -> Option<PasskeyPrompt> {
         if !link.is_newcomer {
@@ -26,7 +26,8 @@ impl Factors<'_> {
             .ok()
     }
 
-    /// Uses up a newcomer's link: stores the passkey that the browser has made, applies `edits`, and begins a session.
+    /// Uses up a newcomer's link: stores the passkey that the browser has made, applies `edits`,
+    /// and begins a session.
     pub async fn add_first_passkey(
         self,
         caller: &Caller,

@@ -30,7 +30,8 @@ pub struct ForeignCredentials {
     pub seed: Option<TotpSeed>,
     /// Passkeys with their labels.
     pub passkeys: Vec<(RegisteredPasskey, TokenLabel)>,
-    /// Name of a provider, the user's subject there, and their name there. An empty subject removes the link.
+    /// Name of a provider, the user's subject there, and their name there. An empty subject removes
+    /// the link.
     pub links: Vec<(Username, String, String)>,
 }
 
@@ -212,7 +213,8 @@ impl Factors<'_> {
     }
 }
 
-/// The account that a passkey names by its user handle: its id, or for an imported passkey its former subject.
+/// The account that a passkey names by its user handle: its id, or for an imported passkey its
+/// former subject.
 pub(super) fn passkey_owner(
     view: &ReadView,
     assertion: &PasskeyAssertion,

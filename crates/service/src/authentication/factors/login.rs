@@ -18,13 +18,15 @@ use super::{
 };
 use crate::{Caller, LoginWay, ReadConsistency, ServiceError};
 
-/// Length of sessions from which users may stay logged in, in ms. A shorter one is over by the next morning.
+/// Length of sessions from which users may stay logged in, in ms. A shorter one is over by the next
+/// morning.
 const STAY_MIN_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// Properties of the browser in which a user logs in.
 #[derive(Debug, Default)]
 pub struct BrowserStateAtLogin {
-    /// Name of the browser and its operating system, for the lists of sessions and remembered devices.
+    /// Name of the browser and its operating system, for the lists of sessions and remembered
+    /// devices.
     pub label: TokenLabel,
     /// Session that the browser has already. A login of the same account continues it.
     pub session: Option<PresentedToken>,
@@ -43,7 +45,8 @@ pub struct BrowserStateAtLogin {
 pub enum PasswordLoginOutcome {
     /// The login is complete.
     LoggedIn(NewBrowserSession),
-    /// The account has a second factor. The text proves the correct password at the next step, for ten minutes.
+    /// The account has a second factor. The text proves the correct password at the next step, for
+    /// ten minutes.
     SecondFactorNeeded(String),
 }
 
@@ -114,8 +117,8 @@ impl FirstStep {
 }
 
 impl Factors<'_> {
-    /// Checks the password of a user in a browser. Begins a session, unless the account has a second factor and the
-    /// browser is not remembered.
+    /// Checks the password of a user in a browser. Begins a session, unless the account has a
+    /// second factor and the browser is not remembered.
     pub async fn begin_session(
         self,
         caller: &Caller,
@@ -179,7 +182,8 @@ impl Factors<'_> {
         self.persistent_cookie_lifetime_ms()
     }
 
-    /// Returns the lifetime in ms of a session cookie that outlasts the browser, if the site's sessions are long enough.
+    /// Returns the lifetime in ms of a session cookie that outlasts the browser, if the site's
+    /// sessions are long enough.
     #[must_use]
     pub fn persistent_cookie_lifetime_ms(self) -> Option<u64> {
         let limits = self.service.sessions().time_limits().ok()?;
@@ -214,7 +218,8 @@ impl Factors<'_> {
         Ok(None)
     }
 
-    /// Creates the request for a login with a passkey alone. Returns none if this server cannot use passkeys.
+    /// Creates the request for a login with a passkey alone. Returns none if this server cannot use
+    /// passkeys.
     #[must_use]
     pub fn passkey_login_prompt(self) -> Option<PasskeyPrompt> {
         self.passkey_prompt(None, &[]).ok()
@@ -248,7 +253,8 @@ impl Factors<'_> {
         Ok(PasskeyPrompt { options, challenge })
     }
 
-    /// Returns the second factors to offer. `verified` is the text from [`PasswordLoginOutcome::SecondFactorNeeded`].
+    /// Returns the second factors to offer. `verified` is the text from
+    /// [`PasswordLoginOutcome::SecondFactorNeeded`].
     pub fn second_factor_prompt(
         self,
         verified: &str,
@@ -301,7 +307,8 @@ impl Factors<'_> {
         ))
     }
 
-    /// Completes a login by a second factor. `verified` is the text from [`PasswordLoginOutcome::SecondFactorNeeded`].
+    /// Completes a login by a second factor. `verified` is the text from
+    /// [`PasswordLoginOutcome::SecondFactorNeeded`].
     pub async fn finish_login(
         self,
         caller: &Caller,
@@ -377,7 +384,8 @@ impl Factors<'_> {
         }
         let tokens = self.service.node.read()?.tokens_at(&account, None)?;
         let proof = self.verify_passkey(None, &tokens, challenge, &assertion);
-        // Anybody can name an account, so only failures of passkeys that the account has are logged.
+        // Anybody can name an account, so only failures of passkeys that the account has are
+        // logged.
         if let Err(SecondFactorError::Passkey(error)) = &proof {
             self.service
                 .authentication
@@ -418,8 +426,9 @@ impl Factors<'_> {
         session
     }
 
-    /// Verifies the signature of a passkey. `after_password_of` is the account whose password was right, if there is
-    /// one: only a challenge that was made after a password accepts a passkey that has not verified its user.
+    /// Verifies the signature of a passkey. `after_password_of` is the account whose password was
+    /// right, if there is one: only a challenge that was made after a password accepts a passkey
+    /// that has not verified its user.
     fn verify_passkey(
         self,
         after_password_of: Option<ObjectId>,
@@ -444,8 +453,9 @@ impl Factors<'_> {
         })
     }
 
-    /// Verifies a code of an authenticator app. The client learns that a code is wrong only after the cluster has
-    /// counted it, so neither simultaneous guesses nor a new leader give an attacker more tries.
+    /// Verifies a code of an authenticator app. The client learns that a code is wrong only after
+    /// the cluster has counted it, so neither simultaneous guesses nor a new leader give an
+    /// attacker more tries.
     async fn verify_totp(
         self,
         caller: &Caller,
@@ -528,8 +538,8 @@ impl Factors<'_> {
         Ok(self.new_browser_token(id, TokenPurpose::Session, browser, lifetime_ms))
     }
 
-    /// Creates a token for a cookie, with a random id unless one is given. Returns its description for the command, and
-    /// its text for the browser.
+    /// Creates a token for a cookie, with a random id unless one is given. Returns its description
+    /// for the command, and its text for the browser.
     pub(super) fn new_browser_token(
         self,
         id: Option<TokenId>,
@@ -553,8 +563,8 @@ impl Factors<'_> {
     }
 }
 
-/// Verifies a recovery code. Nobody can guess its 80 bits, so wrong ones lock nothing, and a right one works while
-/// one-time codes are locked.
+/// Verifies a recovery code. Nobody can guess its 80 bits, so wrong ones lock nothing, and a right
+/// one works while one-time codes are locked.
 fn verify_recovery_code(
     account: &ObjectId,
     tokens: &[AccountToken],
@@ -576,7 +586,8 @@ fn proof(token: &AccountToken, step: u64) -> SecondFactorProof {
     }
 }
 
-/// The second factors of one kind among an account's tokens, each with its public key or encrypted seed.
+/// The second factors of one kind among an account's tokens, each with its public key or encrypted
+/// seed.
 fn of_kind(
     tokens: &[AccountToken],
     kind: SecondFactorKind,

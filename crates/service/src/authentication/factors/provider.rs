@@ -1,4 +1,5 @@
-//! Logins in which a provider replaces the password. It replaces the second factor only if an admin trusts it.
+//! Logins in which a provider replaces the password. It replaces the second factor only if an admin
+//! trusts it.
 
 use quorid_directory::{
     DirectoryObject, ObjectView as _, Operation, Principal, ProviderLogin, TokenId,

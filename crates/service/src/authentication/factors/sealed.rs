@@ -8,13 +8,14 @@ use zeroize::Zeroizing;
 use super::{Factors, SecondFactorError};
 use crate::{Issuer, SsoAvailability};
 
-/// Step of a login or an enrolment for which a state is encrypted. A state is valid for its own step only.
+/// Step of a login or an enrolment for which a state is encrypted. A state is valid for its own
+/// step only.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum SecondFactorStep {
     /// The password was right, and the second factor is missing.
     PasswordVerified,
-    /// A provider has replaced the password, and the second factor is missing. The data is the id of the provider's secret,
-    /// and the link.
+    /// A provider has replaced the password, and the second factor is missing. The data is the id
+    /// of the provider's secret, and the link.
     ProviderVerified,
     PasskeyLogin,
     PasskeyEnrolment,
@@ -50,11 +51,14 @@ impl SecondFactorStep {
     }
 }
 
-/// State of a login with a second factor, or of the enrolment of one, between two requests of the browser.
+/// State of a login with a second factor, or of the enrolment of one, between two requests of the
+/// browser.
 pub(super) struct SecondFactorStepState {
-    /// Id of the user; `None` at a login with a passkey alone, because the passkey will name the user.
+    /// Id of the user; `None` at a login with a passkey alone, because the passkey will name the
+    /// user.
     pub(super) account: Option<ObjectId>,
-    /// Version of the verified or new password. For other steps, the revision at which the page was made.
+    /// Version of the verified or new password. For other steps, the revision at which the page was
+    /// made.
     pub(super) revision: Revision,
     /// Challenge for a passkey, or the seed of a new authenticator app.
     pub(super) data: Zeroizing<Vec<u8>>,

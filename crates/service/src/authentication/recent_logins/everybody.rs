@@ -22,7 +22,8 @@ pub struct AllLogins {
 }
 
 impl Logins<'_> {
-    /// Returns about `limit` entries whose last login was before a time, for those who may read the history.
+    /// Returns about `limit` entries whose last login was before a time, for those who may read the
+    /// history.
     pub async fn all(
         self,
         caller: &Caller,
@@ -79,7 +80,8 @@ impl Logins<'_> {
         )
     }
 
-    /// Returns this server's logins, without those of purged accounts. It reads each account, so it belongs in the pool.
+    /// Returns this server's logins, without those of purged accounts. It reads each account, so it
+    /// belongs in the pool.
     pub fn save(self) -> Result<RecentLoginsResponse, ServiceError> {
         let table = self.table();
         let all = table.all(self.service.clock.now());
@@ -102,7 +104,8 @@ impl Logins<'_> {
     }
 }
 
-/// The newest logins in a range. Those of one millisecond stay together, so that a time is enough to continue.
+/// The newest logins in a range. Those of one millisecond stay together, so that a time is enough
+/// to continue.
 pub(super) fn newest(
     mut logins: Vec<(ObjectId, Repeats)>,
     range: PeerLoginRange,

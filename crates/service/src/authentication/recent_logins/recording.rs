@@ -24,8 +24,8 @@ impl Logins<'_> {
         self.record(account, attempt(caller, way, Some(failure)));
     }
 
-    /// Records a right password. In a browser, that is no login yet: a second factor may fail, or the password only
-    /// confirms a form.
+    /// Records a right password. In a browser, that is no login yet: a second factor may fail, or
+    /// the password only confirms a form.
     pub(crate) fn password_accepted(self, caller: &Caller, account: ObjectId) {
         if caller.interface != Interface::Web {
             self.succeeded(caller, account, LoginWay::Password);
@@ -81,7 +81,8 @@ impl Logins<'_> {
         Ok(())
     }
 
-    /// Records the outcome of a login with a second factor or a passkey, unless the server or the page is at fault.
+    /// Records the outcome of a login with a second factor or a passkey, unless the server or the
+    /// page is at fault.
     pub(crate) fn record_factor_check(
         self,
         caller: &Caller,

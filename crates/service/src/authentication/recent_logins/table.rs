@@ -55,7 +55,8 @@ impl Repeats {
     }
 }
 
-/// Successes and failures are kept apart, so that a guesser cannot push a successful login out of sight.
+/// Successes and failures are kept apart, so that a guesser cannot push a successful login out of
+/// sight.
 #[derive(Debug, Default)]
 pub(crate) struct LoginTable {
     successes: Entries,
@@ -184,7 +185,8 @@ impl Entries {
         }
     }
 
-    /// Shortens the longest lists. An account loses its newest entry only when no account has a second one.
+    /// Shortens the longest lists. An account loses its newest entry only when no account has a
+    /// second one.
     fn evict(&mut self) {
         let key = |account: &ObjectId, rank: usize, entry: &Repeats| {
             (rank, Reverse(entry.last), *account)
@@ -198,7 +200,8 @@ impl Entries {
         self.retain(|account, rank, entry| key(account, rank, entry) < first_evicted);
     }
 
-    /// Cuts each list at its first entry that is not kept. `is_kept` also gets the position in the list.
+    /// Cuts each list at its first entry that is not kept. `is_kept` also gets the position in the
+    /// list.
     fn retain(&mut self, is_kept: impl Fn(&ObjectId, usize, &Repeats) -> bool) {
         self.len = 0;
         self.by_account.retain(|account, entries| {

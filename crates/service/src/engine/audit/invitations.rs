@@ -1,5 +1,5 @@
-//! Audit lines for the invitations of accounts. The line of a request is cut after a few names, but the leader's rounds
-//! are so small that their lines name every account.
+//! Audit lines for the invitations of accounts. The line of a request is cut after a few names, but
+//! the leader's rounds are so small that their lines name every account.
 
 use quorid_directory::{DeliveryOutcome, InvitationStep};
 use quorid_runtime::audit::AuditLine;

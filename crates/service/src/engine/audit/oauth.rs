@@ -11,7 +11,8 @@ use crate::{Audit, AuthenticatedClient, Caller};
 const CLIENT_ID_MAX: usize = 200;
 
 impl Audit<'_> {
-    /// Writes a token of a machine or an exchanged token to the audit log. `account` is its subject.
+    /// Writes a token of a machine or an exchanged token to the audit log. `account` is its
+    /// subject.
     pub(crate) fn token_issued(
         self,
         caller: &Caller,
@@ -45,7 +46,8 @@ impl Audit<'_> {
         self.add_client_line(caller, "register_client", client_id, None);
     }
 
-    /// Writes a refused request of an OAuth client to the audit log. The client id is the one that it has claimed.
+    /// Writes a refused request of an OAuth client to the audit log. The client id is the one that
+    /// it has claimed.
     pub fn client_refused(
         self,
         caller: &Caller,

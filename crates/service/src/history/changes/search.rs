@@ -51,8 +51,8 @@ pub struct FoundChanges {
 }
 
 impl History<'_> {
-    /// Returns the latest changes that this server has applied and that match. A page that is not full although it has a
-    /// successor has run out of time.
+    /// Returns the latest changes that this server has applied and that match. A page that is not
+    /// full although it has a successor has run out of time.
     pub async fn latest_changes(
         self,
         caller: &Caller,
@@ -115,8 +115,8 @@ impl History<'_> {
     }
 }
 
-/// Finds by bisection the last revision up to `until` whose changes were made before a time. The times come from the
-/// clocks of several servers, so the border is as exact as those.
+/// Finds by bisection the last revision up to `until` whose changes were made before a time. The
+/// times come from the clocks of several servers, so the border is as exact as those.
 pub(crate) fn last_before(view: &ReadView, time: Time, until: Revision) -> Result<Revision, Fault> {
     let (mut low, mut high) = (0, until.0);
     while low < high {

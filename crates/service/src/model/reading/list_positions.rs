@@ -1,8 +1,9 @@
 //! Pages of search results that a client selects by their index, as SCIM's `startIndex` does.
 //!
-//! Finding such a page and the number of all results takes a search from the first object to the last. For a client that
-//! reads all accounts page by page, the total time would grow with the square of their number. So the server remembers
-//! where recent pages of unfiltered lists have ended, and corrects these positions by the history of changes.
+//! Finding such a page and the number of all results takes a search from the first object to the
+//! last. For a client that reads all accounts page by page, the total time would grow with the
+//! square of their number. So the server remembers where recent pages of unfiltered lists have
+//! ended, and corrects these positions by the history of changes.
 
 use std::collections::VecDeque;
 
@@ -48,7 +49,8 @@ struct ListPosition {
 }
 
 impl Reader {
-    /// Counts all users, or those who have an attribute. The first call reads all users; later calls only read recent changes.
+    /// Counts all users, or those who have an attribute. The first call reads all users; later
+    /// calls only read recent changes.
     pub async fn count_users(
         &self,
         having: Option<AttributeNumber>,
@@ -64,7 +66,8 @@ impl Reader {
         Ok(self.page_of(list, search, 0, 0).await?.1)
     }
 
-    /// Returns the ids of up to `limit` results of a new search after the first `skip`, and the number of all results.
+    /// Returns the ids of up to `limit` results of a new search after the first `skip`, and the
+    /// number of all results.
     pub async fn page_by_index(
         &self,
         search: RunningDirectorySearch,
@@ -137,7 +140,8 @@ fn only_kinds(filter: &SearchFilter) -> Option<&'static [ObjectKind]> {
 }
 
 impl RecentListPositions {
-    /// Returns the last position in a list that has passed at most `skip` objects, and is not newer than `revision`.
+    /// Returns the last position in a list that has passed at most `skip` objects, and is not newer
+    /// than `revision`.
     fn nearest(&self, list: List, skip: usize, revision: Revision) -> Option<ListPosition> {
         let all = self.0.lock();
         let usable = all.iter().filter(|position| {
@@ -157,7 +161,8 @@ impl RecentListPositions {
 }
 
 impl List {
-    /// Returns 1 if an object joins the list with this change, and -1 if it leaves. `None` if the history cannot tell.
+    /// Returns 1 if an object joins the list with this change, and -1 if it leaves. `None` if the
+    /// history cannot tell.
     fn growth(self, record: &ChangeRecord) -> Option<isize> {
         let Some(attribute) = self.having else {
             return Some(match record.done {
@@ -176,8 +181,8 @@ impl List {
 }
 
 impl ListPosition {
-    /// Returns this position with the numbers at the revision of `view`. `None` if there were too many changes since, or
-    /// the history no longer has all of them.
+    /// Returns this position with the numbers at the revision of `view`. `None` if there were too
+    /// many changes since, or the history no longer has all of them.
     fn advance_to(mut self, view: &ReadView) -> Result<Option<Self>, Fault> {
         if view.changes_floor()? > self.revision {
             return Ok(None);

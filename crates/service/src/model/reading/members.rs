@@ -22,8 +22,8 @@ pub struct GroupMemberCursor {
 }
 
 impl Reader {
-    /// Reads at most `limit` visible direct members of a group that follow `after`. The position of the next step may
-    /// be that of a hidden member, so it must not be sent to a client.
+    /// Reads at most `limit` visible direct members of a group that follow `after`. The position of
+    /// the next step may be that of a hidden member, so it must not be sent to a client.
     pub fn members_step(
         &self,
         group: &ObjectId,
@@ -36,8 +36,8 @@ impl Reader {
         Ok(step)
     }
 
-    /// Returns the `limit` visible direct members of a group that follow `after`, and whether there are more. Only the
-    /// last page has fewer.
+    /// Returns the `limit` visible direct members of a group that follow `after`, and whether there
+    /// are more. Only the last page has fewer.
     pub async fn members_page(
         &self,
         group: &ObjectId,
@@ -46,7 +46,8 @@ impl Reader {
     ) -> Result<(Vec<GroupMembership>, bool), ServiceError> {
         let mut members = Vec::new();
         loop {
-            // One member more than the limit is read, so that hidden or removed members do not decide whether a page follows.
+            // One member more than the limit is read, so that hidden or removed members do not
+            // decide whether a page follows.
             let step = self.members_step(group, after.as_ref(), limit.saturating_add(1))?;
             members.extend(step.members);
             after = step.next;
@@ -119,8 +120,8 @@ impl Reader {
         Ok(named)
     }
 
-    /// Whether a large change of members is not settled yet in one of the listed groups. The list may then take many
-    /// steps, because it skips the rows of removed members.
+    /// Whether a large change of members is not settled yet in one of the listed groups. The list
+    /// may then take many steps, because it skips the rows of removed members.
     pub fn has_unsettled_members(&self, members: &GroupMemberCursor) -> Result<bool, ServiceError> {
         let mut changes = self.view.staged_changes()?.into_iter();
         Ok(changes.any(|change| {

@@ -31,7 +31,8 @@ impl Objects<'_> {
 }
 
 impl Reader {
-    /// Judges a scan by its first page. Each page is a search of its own, and may stay below the limit.
+    /// Judges a scan by its first page. Each page is a search of its own, and may stay below the
+    /// limit.
     pub(super) fn report_if_pages_are_slow(
         &self,
         search: &RunningDirectorySearch,

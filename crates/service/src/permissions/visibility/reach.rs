@@ -19,7 +19,8 @@ enum Reach<'s> {
 }
 
 impl Visibility {
-    /// The error that replaces an empty result of this search, if any. Reads nothing of other accounts.
+    /// The error that replaces an empty result of this search, if any. Reads nothing of other
+    /// accounts.
     pub(crate) fn denial(
         &self,
         view: &ReadView,

@@ -18,13 +18,15 @@ pub(super) const ATTRIBUTES: [AttributeNumber; 7] = [
     DESCRIPTION,
 ];
 
-/// The position and the text of a value that marks the rows of service accounts, which no stored index lists.
+/// The position and the text of a value that marks the rows of service accounts, which no stored
+/// index lists.
 pub(super) const SERVICE_MARK: (u8, &str) = (ATTRIBUTES.len() as u8, "\0svc");
 
 /// A set of rows in a block, with one bit for each.
 pub(super) type Rows = u64;
 pub(super) const ROWS_MAX: usize = Rows::BITS as usize;
-/// Flag in a row's number of values. The starts and lengths of its values take two bytes each, instead of one.
+/// Flag in a row's number of values. The starts and lengths of its values take two bytes each,
+/// instead of one.
 const WIDE: u8 = 0x80;
 
 /// The positions of these rows, in ascending order.
@@ -48,8 +50,8 @@ pub(super) struct Row {
     stamp: Stamp,
     pub(super) signature: Signature,
     pub(super) variants: Vec<Variant>,
-    /// The number of values; for each the position of its attribute in [`ATTRIBUTES`], its start and its length; and their texts.
-    /// Empty if they do not fit into that form.
+    /// The number of values; for each the position of its attribute in [`ATTRIBUTES`], its start
+    /// and its length; and their texts. Empty if they do not fit into that form.
     packed: Vec<u8>,
 }
 
@@ -152,7 +154,8 @@ impl Block {
         }
     }
 
-    /// Whether a value of a row passes a test, which gets the position of its attribute in [`ATTRIBUTES`].
+    /// Whether a value of a row passes a test, which gets the position of its attribute in
+    /// [`ATTRIBUTES`].
     pub(super) fn any_value(&self, row: usize, passes: impl Fn(u8, &[u8]) -> bool) -> bool {
         let Some((count, rest)) = self.packed[self.start(row)..self.start(row + 1)].split_first()
         else {

@@ -64,8 +64,8 @@ struct Text {
 type Lookup<'a> = dyn FnMut(&SearchFilter) -> Result<Option<Vec<ObjectId>>, Fault> + 'a;
 
 impl Prefilter {
-    /// Returns `None` if the search index cannot narrow this filter down. It ignores attributes that
-    /// are not visible, and calls `lookup` for the alternatives that it cannot check itself.
+    /// Returns `None` if the search index cannot narrow this filter down. It ignores attributes
+    /// that are not visible, and calls `lookup` for the alternatives that it cannot check itself.
     pub(crate) fn new(
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
@@ -201,7 +201,8 @@ impl Condition {
         attribute: u8,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
     ) -> Self {
-        // A signature mixes all attributes. The duration of a search and the ends of its pages would reveal hidden ones.
+        // A signature mixes all attributes. The duration of a search and the ends of its pages
+        // would reveal hidden ones.
         let bits_max = if ATTRIBUTES.into_iter().all(is_visible) {
             BITS_MAX
         } else {
@@ -244,7 +245,8 @@ impl Condition {
         Some(text)
     }
 
-    /// Adds an alternative. A people picker looks for one text in many attributes, which then takes one pass.
+    /// Adds an alternative. A people picker looks for one text in many attributes, which then takes
+    /// one pass.
     fn add_to(self, any: &mut Vec<Self>) {
         if let Self::Any(inner) = self {
             return inner

@@ -1,6 +1,7 @@
 //! A Bloom filter of each row's texts. It excludes most rows without a look at their texts.
 //!
-//! The filters are stored by bit, not by row, so a search reads only the few columns that its text sets.
+//! The filters are stored by bit, not by row, so a search reads only the few columns that its text
+//! sets.
 
 use super::block::Rows;
 
@@ -41,7 +42,8 @@ impl Default for Signatures {
 impl Signatures {
     pub(super) const BYTES_PER_BLOCK: usize = BITS * size_of::<Rows>();
 
-    /// Removes the rows that lack one of the bits. `rows` are those of consecutive blocks, from `first` on.
+    /// Removes the rows that lack one of the bits. `rows` are those of consecutive blocks, from
+    /// `first` on.
     pub(super) fn narrow(&self, bits: &[u8], first: usize, rows: &mut [Rows]) {
         for bit in bits {
             let mut left = 0;

@@ -61,7 +61,8 @@ fn flip(folder: &TempDir, offset: usize, bit: usize) {
         .expect("written");
 }
 
-/// Whether a start refuses the log as damaged. The reader of `quorid check` must agree, and no file may change.
+/// Whether a start refuses the log as damaged. The reader of `quorid check` must agree, and no file
+/// may change.
 fn is_refused(folder: &TempDir) -> bool {
     let content = || {
         paths(folder)

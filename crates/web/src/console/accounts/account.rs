@@ -1,5 +1,5 @@
-//! The page of an account, which answers the help desk's questions and has the actions at the top, and its page for a new
-//! password.
+//! The page of an account, which answers the help desk's questions and has the actions at the top,
+//! and its page for a new password.
 
 mod access;
 mod activity;
@@ -164,7 +164,8 @@ fn with_links(
     page
 }
 
-/// Creates the buttons that unlock or enable an account. Each sends one field of the form behind *Edit*.
+/// Creates the buttons that unlock or enable an account. Each sends one field of the form behind
+/// *Edit*.
 fn switches(
     language: Language,
     reading: &Reader,
@@ -199,7 +200,8 @@ fn switches(
     buttons
 }
 
-/// Creates the page on which the help desk gives an account a link for a new password, or a password.
+/// Creates the page on which the help desk gives an account a link for a new password, or a
+/// password.
 pub(crate) async fn password_page(
     visit: &Visit,
     named: &ObjectSelector,

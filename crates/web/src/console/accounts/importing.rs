@@ -1,5 +1,6 @@
-//! Import of accounts from a file that was uploaded to the web console. The server keeps the file, shows a dry run as a
-//! preview, and creates the accounts after a confirmation. Repeating an import, at any server, creates no duplicates.
+//! Import of accounts from a file that was uploaded to the web console. The server keeps the file,
+//! shows a dry run as a preview, and creates the accounts after a confirmation. Repeating an
+//! import, at any server, creates no duplicates.
 
 mod file;
 mod mapping;
@@ -40,7 +41,8 @@ use crate::{
     url::Url,
 };
 
-/// Maximum size in bytes of an import file that is uploaded to the web console. The command line imports larger files.
+/// Maximum size in bytes of an import file that is uploaded to the web console. The command line
+/// imports larger files.
 const FILE_BYTES_MAX: usize = 1024 * 1024;
 const FORM: FileForm = FileForm {
     role: Role::UserManager,
@@ -55,8 +57,8 @@ const CREATE_GROUPS: &str = "create-groups";
 const ENCODING: &str = "encoding";
 /// Maximum number of uploaded imports that a server keeps. Each account has one at most.
 const KEPT_MAX: usize = 4;
-/// Maximum number of lines in the form fields for the column options of an import. Each line is compared with each
-/// column of the file.
+/// Maximum number of lines in the form fields for the column options of an import. Each line is
+/// compared with each column of the file.
 const OPTIONS_MAX: usize = 100;
 /// Time after which an uploaded import is deleted if it is not running.
 const KEPT_FOR: Duration = Duration::from_secs(30 * 60);
@@ -110,7 +112,8 @@ struct WebConsoleImportProgress {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum WebConsoleImportPhase {
-    /// The visitor chooses the meanings of the columns. The field says why the last ones did not fit, if so.
+    /// The visitor chooses the meanings of the columns. The field says why the last ones did not
+    /// fit, if so.
     Mapping(String),
     /// The import only shows a preview, and nothing was changed yet.
     Planned,
@@ -131,8 +134,8 @@ impl Imports {
         self.lock().get(visitor).cloned()
     }
 
-    /// Stores an import and replaces the previous import of the same account. Returns false if the previous import is
-    /// running, or if too many accounts have an import.
+    /// Stores an import and replaces the previous import of the same account. Returns false if the
+    /// previous import is running, or if too many accounts have an import.
     fn keep(&self, visitor: ObjectId, import: WebConsoleImportJob) -> bool {
         let mut all = self.lock();
         let before = all.get(&visitor);
@@ -226,7 +229,8 @@ pub(crate) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response
     respond_to(&visit, preview(&visit, upload).await)
 }
 
-/// Reads a file and keeps its import. If the columns of a CSV file do not fit, the visitor is asked for their meanings.
+/// Reads a file and keeps its import. If the columns of a CSV file do not fit, the visitor is asked
+/// for their meanings.
 async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, ServiceError> {
     let refuse = |status, why: &str| Ok(Reply::Page(page(visit).error(status, why)));
     let name = upload.name.clone();

@@ -1,4 +1,5 @@
-//! Invitations of accounts by email: the actions of the page *Invitations*, and the parts that other pages have for them.
+//! Invitations of accounts by email: the actions of the page *Invitations*, and the parts that
+//! other pages have for them.
 
 mod page;
 
@@ -187,7 +188,8 @@ pub(crate) async fn change(
     )))
 }
 
-/// Shows the page *Invitations*. The parameter `do` asks about an action on all of them, and the form executes it.
+/// Shows the page *Invitations*. The parameter `do` asks about an action on all of them, and the
+/// form executes it.
 pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
     let Some(choice) = visit.form.find(ACTION).or(visit.query.find(ACTION)) else {
         return page::show(visit).await;
@@ -209,7 +211,8 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
     confirm(visit, action, &accounts, form).await
 }
 
-/// Shows what an action would do, with `form` to repeat the request. Executes the action once it is confirmed.
+/// Shows what an action would do, with `form` to repeat the request. Executes the action once it is
+/// confirmed.
 pub(crate) async fn confirm(
     visit: &Visit,
     action: Action,
@@ -304,7 +307,8 @@ pub(crate) fn by_id(ids: impl IntoIterator<Item = ObjectId>) -> Vec<ObjectSelect
     ids.into_iter().map(ObjectSelector::AccountId).collect()
 }
 
-/// Finds all accounts that match a filter and are wanted. Only their ids are kept, so there may be any number.
+/// Finds all accounts that match a filter and are wanted. Only their ids are kept, so there may be
+/// any number.
 pub(crate) async fn matching(
     reading: &Reader,
     filter: SearchFilter,

@@ -8,7 +8,8 @@ use crate::{
     html::page::{FormInputType, HtmlFormField, SuggestionKind},
 };
 
-/// Maximum number of groups in a list to choose from. With more, the field suggests those that match what is typed.
+/// Maximum number of groups in a list to choose from. With more, the field suggests those that
+/// match what is typed.
 const LISTED_MAX: usize = 50;
 
 /// The names of all groups. `None` if there are too many for a list.

@@ -318,7 +318,8 @@ fn needs_metadata(visit: &Visit, kind: Kind) -> bool {
     kind == Kind::App && saml::is_chosen(visit)
 }
 
-/// Creates an app, an API or a machine, and shows its settings and, only this once, its client secret.
+/// Creates an app, an API or a machine, and shows its settings and, only this once, its client
+/// secret.
 pub(crate) async fn create(visit: &Visit, kind: Kind) -> Result<Reply, ServiceError> {
     let (wrong, status, text) = match write(visit, kind).await {
         Ok(reply) => return Ok(reply),

@@ -66,8 +66,8 @@ pub(super) fn texts(edit: &AttributeEdit) -> Vec<String> {
 
 /// Checks the edits of an app's form as `quorid app apply` would.
 ///
-/// There is no plan if a spec has no key for any of them. So an app that breaks a newer rule can still be disabled.
-/// Nor is there one for an app that stays unfinished.
+/// There is no plan if a spec has no key for any of them. So an app that breaks a newer rule can
+/// still be disabled. Nor is there one for an app that stays unfinished.
 pub(crate) async fn of_edits(
     visit: &Visit,
     app: &DirectoryObject,

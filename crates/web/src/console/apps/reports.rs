@@ -32,7 +32,8 @@ const PAGE: usize = 50;
 const BATCH: u32 = 500;
 /// Parameter with the position of a page. A URL without it and without filters shows the summary.
 const OFFSET: &str = "offset";
-/// Number of rows from which a file is left to the command line. The server has all of them in memory.
+/// Number of rows from which a file is left to the command line. The server has all of them in
+/// memory.
 const DOWNLOADED_MAX: usize = 50_000;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 const FIELDS: [&str; 6] = ["account", "app", "group", "show", "since", "at"];
@@ -187,7 +188,8 @@ fn url<'a>(fields: impl IntoIterator<Item = (&'a str, &'a str)>) -> String {
 
 /// Creates one page of a batch of rows.
 ///
-/// `from` is the batch's page token, `skipped` the number of rows before the batch, and `offset` the position in it.
+/// `from` is the batch's page token, `skipped` the number of rows before the batch, and `offset`
+/// the position in it.
 fn section(visit: &Visit, batch: &Table) -> PageSection {
     let number = |name| visit.query.get(name).parse::<u32>().unwrap_or(0) as usize;
     let (head, rows) = batch.shown();

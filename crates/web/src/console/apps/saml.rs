@@ -1,4 +1,5 @@
-//! SAML parts of the pages of apps: metadata in the form of a new app, and the settings to enter in the app.
+//! SAML parts of the pages of apps: metadata in the form of a new app, and the settings to enter in
+//! the app.
 
 use quorid_directory::{DirectoryObject, SAML_KEY};
 use quorid_saml::{LOGIN_PATH, METADATA_PATH};

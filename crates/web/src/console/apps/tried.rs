@@ -70,7 +70,8 @@ pub(super) fn section(app: &DirectoryObject) -> Option<PageSection> {
     )
 }
 
-/// Accepts or dismisses an address. The page that refuses an unregistered redirect URI has such a button too.
+/// Accepts or dismisses an address. The page that refuses an unregistered redirect URI has such a
+/// button too.
 pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let kind = if visit.form.get("kind") == LOGOUT {
         AddressKind::Logout

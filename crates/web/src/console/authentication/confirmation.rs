@@ -1,5 +1,6 @@
-//! Confirmation of changes that outlive a session, so that nobody else can make them at an unattended browser. A visitor
-//! enters their password again. One who has no password logs in again.
+//! Confirmation of changes that outlive a session, so that nobody else can make them at an
+//! unattended browser. A visitor enters their password again. One who has no password logs in
+//! again.
 
 use quorid_directory::{ClearTextPassword, Username, check_factor_change};
 use quorid_runtime::access::AccessDenied;
@@ -23,7 +24,8 @@ pub(crate) fn field(visit: &Visit) -> Option<HtmlFormField> {
     })
 }
 
-/// Returns the client of a confirmed form: authenticated by the password in it, or by a recent login without one.
+/// Returns the client of a confirmed form: authenticated by the password in it, or by a recent
+/// login without one.
 pub(crate) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
     let (service, user) = (visit.service(), &visit.visitor);
     if !visit.has_password() {
@@ -37,8 +39,8 @@ pub(crate) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
     Ok(visit.with(Some(LoginCredentials::new(username, password))))
 }
 
-/// Returns the URL path of the login that a visitor without a password must pass first, if the route needs a
-/// confirmation. A form is opened only while there is still time to fill it in.
+/// Returns the URL path of the login that a visitor without a password must pass first, if the
+/// route needs a confirmation. A form is opened only while there is still time to fill it in.
 #[allow(
     clippy::wildcard_enum_match_arm,
     reason = "few routes need a confirmation"

@@ -39,7 +39,8 @@ pub(crate) enum FactorPage {
     ForgetDevice,
 }
 
-/// Returns the URL path at which the visitor continues after adding a required second factor. Empty if there is none.
+/// Returns the URL path at which the visitor continues after adding a required second factor. Empty
+/// if there is none.
 fn next(visit: &Visit) -> &str {
     let next = visit.form.find("next").or(visit.query.find("next"));
     next.filter(|next| !next.is_empty())
@@ -49,7 +50,8 @@ fn next(visit: &Visit) -> &str {
 pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, ServiceError> {
     let (service, caller) = (visit.service(), &visit.caller);
     let changes_factors = !matches!(route, FactorPage::Overview | FactorPage::ForgetDevice);
-    // The form of an enrolment was made while the login was recent enough, and the rules allow time to fill it in.
+    // The form of an enrolment was made while the login was recent enough, and the rules allow time
+    // to fill it in.
     let is_enrolment = matches!(route, FactorPage::AddTotp | FactorPage::AddPasskey);
     if changes_factors
         && !(is_enrolment && visit.is_form())
@@ -240,7 +242,8 @@ fn of_kind(
     factors.filter(move |factor| factor.second_factor() == Some(kind))
 }
 
-/// Creates the table row of a second factor or a remembered device. Its button sends a form to `to`.
+/// Creates the table row of a second factor or a remembered device. Its button sends a form to
+/// `to`.
 fn row(
     visit: &Visit,
     token: &AccountToken,
@@ -270,7 +273,8 @@ fn row(
     ]
 }
 
-/// Shows the QR code for an authenticator app, or adds the app once the visitor has entered one of its codes.
+/// Shows the QR code for an authenticator app, or adds the app once the visitor has entered one of
+/// its codes.
 async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
     let language = visit.language;
     let (service, user) = (visit.service(), &visit.visitor);
@@ -312,7 +316,8 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
                 autocomplete: Some("one-time-code"),
                 is_required: true,
                 has_focus: is_refused,
-                // A phone scrolls to the focused field, so an error at the top of the page would be out of sight.
+                // A phone scrolls to the focused field, so an error at the top of the page would be
+                // out of sight.
                 error: is_refused.then(|| language.text("login-wrong-code").to_owned()),
                 ..HtmlFormField::new("code", language.text("login-code"), "")
             }),

@@ -1,10 +1,10 @@
-//! Password links: one-time links with which the owner of an account sets a new password without a login. A user
-//! who has no way to log in yet may choose a passkey or a provider instead. If an LDAP source checks the password, the
-//! link only confirms MFA methods.
+//! Password links: one-time links with which the owner of an account sets a new password without a
+//! login. A user who has no way to log in yet may choose a passkey or a provider instead. If an
+//! LDAP source checks the password, the link only confirms MFA methods.
 //!
-//! Opening a password link does not use it up, because email scanners open links too. Only sending the form does. If the
-//! response is lost, the form can be sent again: the link is invalid then, but the password in the form is the current
-//! one.
+//! Opening a password link does not use it up, because email scanners open links too. Only sending
+//! the form does. If the response is lost, the form can be sent again: the link is invalid then,
+//! but the password in the form is the current one.
 
 use std::{fmt::Display, sync::Arc};
 
@@ -38,7 +38,8 @@ use crate::{
 
 /// Value of the form field `way` that selects delivery of a password link by email.
 const BY_EMAIL: &str = "mail";
-/// Hidden field of the form for a first password. A form that is sent again comes without a valid link to tell that.
+/// Hidden field of the form for a first password. A form that is sent again comes without a valid
+/// link to tell that.
 const FIRST: &str = "first";
 /// Query parameter with the provider that a newcomer has chosen.
 const PROVIDER: &str = "provider";
@@ -130,7 +131,8 @@ pub(crate) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Repl
     }))
 }
 
-/// Sends a password link to the email address of the account. Returns the page that confirms the sending.
+/// Sends a password link to the email address of the account. Returns the page that confirms the
+/// sending.
 async fn send(
     visit: &Visit,
     email: &EmailClient,
@@ -156,7 +158,8 @@ async fn send(
     }))
 }
 
-/// Responds to a request with a password link. The response is the link's form, or the result of sending that form.
+/// Responds to a request with a password link. The response is the link's form, or the result of
+/// sending that form.
 pub(crate) async fn follow(
     web: &Arc<Web>,
     caller: Caller,
@@ -191,7 +194,8 @@ pub(crate) async fn follow(
     match &form {
         None if link.holder.only_confirms => Ok(Reply::Page(link.confirmation_page())),
         Some(_) if link.holder.only_confirms => link.confirm(&caller, headers).await,
-        // Another site could otherwise have a visitor's account at the provider linked to the holder of its link.
+        // Another site could otherwise have a visitor's account at the provider linked to the
+        // holder of its link.
         None if query.find(PROVIDER).is_some() && is_same_origin(headers, &parts.uri) => Ok(link
             .go_to_provider(&caller, headers, query.get(PROVIDER))
             .await),
@@ -385,7 +389,8 @@ impl OpenLink<'_> {
         Ok(Reply::Page(self.page(form)?.error(status, text)))
     }
 
-    /// Creates the link's page. Its one form is that for a password; the script adds the button for a passkey.
+    /// Creates the link's page. Its one form is that for a password; the script adds the button for
+    /// a passkey.
     fn page(&self, form: &FormValues) -> Result<Page, ServiceError> {
         let (service, language, account) = (&self.web.service, self.language, &self.holder.account);
         let (username_label, full_name) = (
@@ -446,7 +451,8 @@ impl OpenLink<'_> {
         })))
     }
 
-    /// Adds the buttons of providers. They lead to the issuer's host, because the provider's answer arrives there.
+    /// Adds the buttons of providers. They lead to the issuer's host, because the provider's answer
+    /// arrives there.
     fn with_providers(&self, mut page: Page) -> Page {
         if let Ok(SsoAvailability::Ready(sso)) = self.web.service.sso().availability() {
             let url = |name: &str| format!("{}?{PROVIDER}={name}", sso.issuer.url(&self.path()));
@@ -473,9 +479,9 @@ impl OpenLink<'_> {
     }
 }
 
-/// Starts a web console session with the new password after a password link was used. `is_set` tells whether this
-/// request has set the password. If not, an earlier request may have set it, and a wrong password means that the link
-/// was already used or has expired.
+/// Starts a web console session with the new password after a password link was used. `is_set`
+/// tells whether this request has set the password. If not, an earlier request may have set it, and
+/// a wrong password means that the link was already used or has expired.
 async fn log_in_after_link(
     web: &Web,
     language: Language,
@@ -500,7 +506,8 @@ async fn log_in_after_link(
     })
 }
 
-/// Creates the login after a link. It leads to the app from which the user came, or else to the console.
+/// Creates the login after a link. It leads to the app from which the user came, or else to the
+/// console.
 fn login_forms<'a>(
     web: &'a Web,
     language: Language,

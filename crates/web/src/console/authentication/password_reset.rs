@@ -1,5 +1,6 @@
-//! Web console form for forgotten passwords, which sends a link by email. The response is the same whether or not the
-//! account exists, and does not wait for the email, so that it does not reveal which accounts exist.
+//! Web console form for forgotten passwords, which sends a link by email. The response is the same
+//! whether or not the account exists, and does not wait for the email, so that it does not reveal
+//! which accounts exist.
 
 use std::sync::Arc;
 
@@ -74,8 +75,8 @@ async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
     }
 }
 
-/// Sends a password link by email and logs the result. There is no metric for such emails, because metrics are public and
-/// would reveal which accounts exist.
+/// Sends a password link by email and logs the result. There is no metric for such emails, because
+/// metrics are public and would reveal which accounts exist.
 pub(crate) async fn post(
     web: &Web,
     email_client: &EmailClient,

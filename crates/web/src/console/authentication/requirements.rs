@@ -1,5 +1,5 @@
-//! The page *Login rules*: the groups, apps and roles that require a second factor or a fresh login. Before a requirement
-//! is set, the page shows whom it affects.
+//! The page *Login rules*: the groups, apps and roles that require a second factor or a fresh
+//! login. Before a requirement is set, the page shows whom it affects.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -87,7 +87,8 @@ impl Scope {
         })
     }
 
-    /// The fields from which [`parse`](Self::parse) and [`requirement`] read this scope and a requirement.
+    /// The fields from which [`parse`](Self::parse) and [`requirement`] read this scope and a
+    /// requirement.
     fn fields(&self, requirement: LoginRequirement) -> Vec<(&'static str, String)> {
         let (scope, name) = match self {
             Self::Everybody => ("everybody", ""),
@@ -112,7 +113,8 @@ impl Scope {
         }
     }
 
-    /// The setting that stores a requirement. `None` for groups and apps, which store it themselves.
+    /// The setting that stores a requirement. `None` for groups and apps, which store it
+    /// themselves.
     fn setting(&self, requirement: LoginRequirement) -> Option<DirectorySetting> {
         match self {
             Self::Everybody => requirement.setting_for_everybody(),
@@ -160,7 +162,8 @@ fn requirement(values: &FormValues) -> LoginRequirement {
     named.unwrap_or(LoginRequirement::SecondFactor)
 }
 
-/// Shows the requirements that are set. With a scope in the query, shows whom a new one would affect.
+/// Shows the requirements that are set. With a scope in the query, shows whom a new one would
+/// affect.
 pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
     if visit.query.find("scope").is_none() {

@@ -213,7 +213,8 @@ impl<E: Into<ServiceError>> From<E> for CreateError {
     }
 }
 
-/// Creates an access token or a client secret. It outlives the session, so the form needs a [`confirmation`].
+/// Creates an access token or a client secret. It outlives the session, so the form needs a
+/// [`confirmation`].
 ///
 /// Client secrets do not expire, because an expired one would break all logins to the app.
 pub(crate) async fn create(

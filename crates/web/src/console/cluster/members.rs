@@ -1,5 +1,6 @@
-//! Web console pages with which admins change the members of the Raft cluster. Only the leader can make these
-//! changes. Each change needs the admin's password, so that nobody else can make it at an unattended browser.
+//! Web console pages with which admins change the members of the Raft cluster. Only the leader can
+//! make these changes. Each change needs the admin's password, so that nobody else can make it at
+//! an unattended browser.
 
 use std::sync::Arc;
 
@@ -135,8 +136,8 @@ fn question(
     page.section(PageSection::default().lead(lead).form(form))
 }
 
-/// Creates the page that shows the command to invite a new server. The invitation needs the key of the certificate
-/// authority, which no server has, so the web console cannot invite servers itself.
+/// Creates the page that shows the command to invite a new server. The invitation needs the key of
+/// the certificate authority, which no server has, so the web console cannot invite servers itself.
 pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
     let is_form = visit.is_form();
     let text = |name| {

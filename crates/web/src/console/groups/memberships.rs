@@ -1,4 +1,5 @@
-//! Memberships on the pages of the web console: the groups of an account, and the members of a group.
+//! Memberships on the pages of the web console: the groups of an account, and the members of a
+//! group.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -184,8 +185,8 @@ fn add_form(
         ))
 }
 
-/// Creates the page sections with the members of a group. With a search text, they list the accounts and groups that
-/// match, whether they are members or not.
+/// Creates the page sections with the members of a group. With a search text, they list the
+/// accounts and groups that match, whether they are members or not.
 pub(crate) async fn members(
     visit: &Visit,
     reading: &Reader,
@@ -341,7 +342,8 @@ fn head(language: Language, allowed: &AllowedObjectActions) -> Vec<&'static str>
     all.map(|id| language.text(id))[..3 + usize::from(allowed.members)].to_vec()
 }
 
-/// Creates the row of an account or group, with the text for a direct member. Its button returns to the results of the search for `text`.
+/// Creates the row of an account or group, with the text for a direct member. Its button returns to
+/// the results of the search for `text`.
 fn row(
     language: Language,
     group: &DirectoryObject,
@@ -468,7 +470,8 @@ fn refuse((status, why): (StatusCode, String)) -> FormOutcome {
     Err((status, format!("{why} Nobody was added.")))
 }
 
-/// Finds a group whose members the visitor may change. Returns a message for the visitor if there is none.
+/// Finds a group whose members the visitor may change. Returns a message for the visitor if there
+/// is none.
 pub(crate) async fn find_changeable_group(
     visit: &Visit,
     reading: &Reader,
@@ -501,10 +504,11 @@ pub(crate) async fn find_changeable_group(
     })
 }
 
-/// Finds the account or group with a name that a visitor typed: `ana`, `account:ana` or `group:staff`. Returns a message
-/// for the visitor if there is none.
+/// Finds the account or group with a name that a visitor typed: `ana`, `account:ana` or
+/// `group:staff`. Returns a message for the visitor if there is none.
 ///
-/// An account and a group can have the same name. Guessing could add the wrong one, so the visitor has to choose.
+/// An account and a group can have the same name. Guessing could add the wrong one, so the visitor
+/// has to choose.
 pub(crate) fn find_member(
     reading: &Reader,
     typed: &str,

@@ -1,4 +1,5 @@
-//! The page *Requests and reviews*, on which users request apps and groups, and owners answer. It is translated.
+//! The page *Requests and reviews*, on which users request apps and groups, and owners answer. It
+//! is translated.
 
 mod form;
 

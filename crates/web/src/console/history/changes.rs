@@ -1,5 +1,5 @@
-//! Web console pages with recorded changes: the history of an object and the latest changes of the directory. Visitors
-//! can undo changes there.
+//! Web console pages with recorded changes: the history of an object and the latest changes of the
+//! directory. Visitors can undo changes there.
 
 mod filter;
 
@@ -83,7 +83,8 @@ pub(crate) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Rep
     Ok(Reply::Page(page.section(section)))
 }
 
-/// Web console page with the latest changes of the whole directory that match the visitor's filters.
+/// Web console page with the latest changes of the whole directory that match the visitor's
+/// filters.
 pub(crate) async fn latest(visit: &Visit) -> Result<Reply, ServiceError> {
     let filter = Filter::parse(visit, &visit.reading().await?)?;
     let search = ChangeSearch {
@@ -214,7 +215,8 @@ fn of_object(
     if let Some(reverts) = record.reverts {
         lines.push(format!("undid the change of revision {reverts}"));
     }
-    // The page does not show the attributes of a deleted object, which are only recorded for restoring it.
+    // The page does not show the attributes of a deleted object, which are only recorded for
+    // restoring it.
     let is_deleted = matches!(record.done, ObjectChangeKind::Deleted);
     if !is_deleted {
         for (number, values) in &record.attributes {

@@ -1,5 +1,5 @@
-//! Conversion between attributes and form fields of the web console. The fields come from the schema, so they include
-//! attributes that an administrator added.
+//! Conversion between attributes and form fields of the web console. The fields come from the
+//! schema, so they include attributes that an administrator added.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,8 +31,8 @@ pub(crate) type FormFieldErrors = BTreeMap<AttributeNumber, String>;
 pub(crate) struct WebFormWithErrors<'a> {
     pub(crate) form: &'a FormValues,
     pub(crate) wrong: FormFieldErrors,
-    /// Whether another client changed the object in the meantime. If so, the page shows the current values next to the
-    /// entered ones.
+    /// Whether another client changed the object in the meantime. If so, the page shows the current
+    /// values next to the entered ones.
     pub(crate) is_conflict: bool,
     pub(crate) language: Language,
 }
@@ -56,8 +56,8 @@ pub(crate) fn label_from_name(name: &str) -> String {
         .replace(" dpop", " DPoP")
 }
 
-/// Formats the values of an attribute for a web console page, one on each line. References to accounts are shown as
-/// usernames.
+/// Formats the values of an attribute for a web console page, one on each line. References to
+/// accounts are shown as usernames.
 pub(crate) fn format_values(
     reading: &Reader,
     row: &SchemaAttribute,
@@ -255,7 +255,8 @@ pub(super) fn row_of<'a>(schema: &'a Schema, input: &HtmlFormField) -> Option<&'
     schema.rows().iter().find(|row| name(row) == input.name)
 }
 
-/// Help text for a flag by which a group or an app sets a requirement for logins. `None` for other attributes.
+/// Help text for a flag by which a group or an app sets a requirement for logins. `None` for other
+/// attributes.
 fn requirement_help(row: &SchemaAttribute, object: &DirectoryObject) -> Option<String> {
     let requirement = LoginRequirement::ALL
         .into_iter()
@@ -358,14 +359,15 @@ pub(crate) fn parse(
         .map_err(|why| InvalidInput(sentence(&why.to_string())))
 }
 
-/// Name of the form field for an attribute. The prefix `a-` avoids conflicts with other form fields.
+/// Name of the form field for an attribute. The prefix `a-` avoids conflicts with other form
+/// fields.
 pub(crate) fn name(row: &SchemaAttribute) -> String {
     format!("a-{}", row.name)
 }
 
-/// Returns the value that the visitor entered for an attribute. `None` if the form field is missing or the visitor did
-/// not change it. In the second case, the stored value must stay, because another client may have changed it since the
-/// page was loaded.
+/// Returns the value that the visitor entered for an attribute. `None` if the form field is missing
+/// or the visitor did not change it. In the second case, the stored value must stay, because
+/// another client may have changed it since the page was loaded.
 fn changed_value(form: &FormValues, row: &SchemaAttribute) -> Option<String> {
     let name = name(row);
     let was = form.find(&format!("was-{name}"));
@@ -388,8 +390,8 @@ fn value_fingerprint(value: &str) -> String {
     fingerprint(b"quorid console field", value.trim())
 }
 
-/// Creates the edits for the form fields that the visitor changed, or error messages for invalid values. `object` is
-/// `None` for an object that the form creates.
+/// Creates the edits for the form fields that the visitor changed, or error messages for invalid
+/// values. `object` is `None` for an object that the form creates.
 pub(crate) fn edits(
     reading: &Reader,
     object: Option<&DirectoryObject>,
@@ -448,7 +450,8 @@ pub(crate) fn edits(
     })
 }
 
-/// Splits the text of a field for public keys. A pasted PEM block is one key, and so is each line outside of a block.
+/// Splits the text of a field for public keys. A pasted PEM block is one key, and so is each line
+/// outside of a block.
 fn keys(text: &str) -> Vec<&str> {
     let (mut keys, mut start, mut end, mut in_block) = (Vec::new(), 0, 0, false);
     for line in text.split_inclusive('\n') {

@@ -43,7 +43,8 @@ const LANGUAGES: [(&str, &str); 5] = [
     ("pt", "Português"),
 ];
 
-/// Like [`LABELS`], for those that only the staff needs. The attributes of apps and providers keep their names.
+/// Like [`LABELS`], for those that only the staff needs. The attributes of apps and providers keep
+/// their names.
 const STAFF_LABELS: [(&str, &str); 4] = [
     ("role", "desk-roles"),
     ("disabled", "desk-is-disabled"),

@@ -224,7 +224,8 @@ fn table(
     Ok(table)
 }
 
-/// Creates the menu of a user's row. Each of its pages says whether the visitor may do that to this user.
+/// Creates the menu of a user's row. Each of its pages says whether the visitor may do that to this
+/// user.
 fn menu(visit: &Visit, user: &DirectoryObject) -> HtmlTableCell {
     let text = |id| visit.language.text(id);
     let mut links = vec![

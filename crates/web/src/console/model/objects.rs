@@ -44,8 +44,8 @@ pub(crate) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply,
     Ok(Reply::Page(page.with_success(done)))
 }
 
-/// Message of the web console after a successful action. The URL contains only a keyword, so that a link cannot make
-/// the page show other text.
+/// Message of the web console after a successful action. The URL contains only a keyword, so that a
+/// link cannot make the page show other text.
 fn success_message(language: Language, what: &str) -> &'static str {
     match what {
         "saved" | apps::GRANTED | apps::SECRET_REVOKED => language.text("profile-saved"),
@@ -202,7 +202,8 @@ fn version(visit: &Visit) -> Option<Revision> {
     u64::from_str_radix(digits, 16).ok().map(Revision)
 }
 
-/// Changes attributes of an object, unless another client has changed it since the web console form was created.
+/// Changes attributes of an object, unless another client has changed it since the web console form
+/// was created.
 pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
     let found = reading.find(named)?;
@@ -322,7 +323,8 @@ pub(crate) async fn set_password(
     Ok(Reply::Page(page.error(refused.0, refused.1)))
 }
 
-/// Number of accounts after which the page before a deletion stops counting, so that it appears at once.
+/// Number of accounts after which the page before a deletion stops counting, so that it appears at
+/// once.
 const EFFECTS_MAX: u32 = 1_000;
 
 /// Says who would lose what by a deletion, above its button.
@@ -376,8 +378,8 @@ pub(crate) async fn delete(visit: &Visit, named: &ObjectSelector) -> Result<Repl
     Ok(Reply::To(list.done("deleted")))
 }
 
-/// Creates the web console form for a new account or group with its most important attributes. The other attributes can
-/// be set later on the page of the new object.
+/// Creates the web console form for a new account or group with its most important attributes. The
+/// other attributes can be set later on the page of the new object.
 pub(crate) async fn new(visit: &Visit, is_group: bool) -> Result<Reply, ServiceError> {
     Ok(Reply::Page(
         new_page(visit, is_group, FormFieldErrors::new()).await?,

@@ -1,4 +1,5 @@
-//! The common parts of the pages of accounts, groups and apps: the object, its paths, and the sections that all of them have.
+//! The common parts of the pages of accounts, groups and apps: the object, its paths, and the
+//! sections that all of them have.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -18,7 +19,8 @@ use crate::{
     url::Url,
 };
 
-/// The answer to a form on the page of an object, or the status and text with which that page is shown again.
+/// The answer to a form on the page of an object, or the status and text with which that page is
+/// shown again.
 pub(crate) type FormOutcome = Result<Reply, (StatusCode, String)>;
 
 /// The account or group that a page is about, as the visitor sees it.

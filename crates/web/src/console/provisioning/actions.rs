@@ -1,4 +1,5 @@
-//! The forms of the pages *Deliveries*. Those that decide where data goes need the admin's confirmation.
+//! The forms of the pages *Deliveries*. Those that decide where data goes need the admin's
+//! confirmation.
 
 use http::StatusCode;
 use quorid_api::{AccountName, Read};

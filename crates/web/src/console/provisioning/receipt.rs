@@ -1,4 +1,5 @@
-//! The deprovisioning status of an account: which apps have confirmed its present state, and what is left to do by hand.
+//! The deprovisioning status of an account: which apps have confirmed its present state, and what
+//! is left to do by hand.
 
 use std::time::Duration;
 
@@ -33,7 +34,8 @@ enum Action {
     Undo,
 }
 
-/// Creates the section of an account's page, for a visitor who may read it. Adds a warning about open tasks to the page.
+/// Creates the section of an account's page, for a visitor who may read it. Adds a warning about
+/// open tasks to the page.
 pub(crate) async fn read_for(
     page: &mut Page,
     visit: &Visit,

@@ -19,7 +19,8 @@ use crate::{
     url::Url,
 };
 
-/// URL path at which the browser continues after its visitor has set a password, or a first passkey.
+/// URL path at which the browser continues after its visitor has set a password, or a first
+/// passkey.
 pub(crate) fn password_set(is_first: bool) -> String {
     Url::Console.done(if is_first { "welcome" } else { "password" })
 }
@@ -99,8 +100,9 @@ pub(crate) fn password_page(visit: &Visit) -> Result<Page, ServiceError> {
     Ok(Page::translated(language, title).section(section))
 }
 
-/// Changes the visitor's own password. The form must contain the current password, so that nobody else can take over
-/// the account at an unattended browser. For a first password, the rules ask for a recent login instead.
+/// Changes the visitor's own password. The form must contain the current password, so that nobody
+/// else can take over the account at an unattended browser. For a first password, the rules ask for
+/// a recent login instead.
 pub(crate) async fn change_password(
     visit: &Visit,
     headers: &HeaderMap,
@@ -159,7 +161,8 @@ pub(crate) async fn change_password(
     let begun = forms.with_password(&visit.caller, headers, account.username(), new.expose());
     Ok(match begun.await {
         Ok(outcome) => outcome.console_response(language, &next),
-        // The password was changed, but no new session could be started, so the visitor has to log in.
+        // The password was changed, but no new session could be started, so the visitor has to log
+        // in.
         Err(_) => Reply::LoggedOut,
     })
 }

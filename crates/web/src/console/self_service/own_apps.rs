@@ -1,4 +1,5 @@
-//! Home of users without a role: the apps that the visitor may open or request, and those that have access to their data.
+//! Home of users without a role: the apps that the visitor may open or request, and those that have
+//! access to their data.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -160,7 +161,8 @@ fn row(
     ])
 }
 
-/// Describes each API that an app may call in the visitor's name, with the scopes of all its grants.
+/// Describes each API that an app may call in the visitor's name, with the scopes of all its
+/// grants.
 fn apis(visit: &Visit, grants: &[Arc<ActiveGrant>]) -> Result<Vec<String>, ServiceError> {
     let mut scopes_by_api = BTreeMap::<_, BTreeSet<_>>::new();
     for access in grants.iter().flat_map(|active| active.token.apis()) {

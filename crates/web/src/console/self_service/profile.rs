@@ -1,5 +1,5 @@
-//! *My account*: what the directory has about the visitor, and the form for the part that everybody may change. Both are
-//! translated.
+//! *My account*: what the directory has about the visitor, and the form for the part that everybody
+//! may change. Both are translated.
 
 use quorid_directory::{ObjectSelector, SchemaAttribute, WriteAccess, providers::has_link};
 use quorid_service::ServiceError;

@@ -25,7 +25,8 @@ use crate::{
     url::Url,
 };
 
-/// The colour of `style.css` for light pages. A picker cannot be empty, so choosing it means no colour of the site's own.
+/// The colour of `style.css` for light pages. A picker cannot be empty, so choosing it means no
+/// colour of the site's own.
 const DEFAULT_COLOR: &str = "#1f5fa8";
 
 const DARK_LOGO: &str = "dark-logo";
@@ -192,7 +193,8 @@ pub(crate) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response
     .await
 }
 
-/// Stores the update that a form asks for and leads to `next`, or shows the form again with the reason.
+/// Stores the update that a form asks for and leads to `next`, or shows the form again with the
+/// reason.
 pub(crate) async fn save(
     form: &FileForm,
     visit: &Visit,

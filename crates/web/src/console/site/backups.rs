@@ -1,4 +1,5 @@
-//! Web console pages on which admins see the scheduled backups, and choose their schedule, key and bucket.
+//! Web console pages on which admins see the scheduled backups, and choose their schedule, key and
+//! bucket.
 
 use http::StatusCode;
 use quorid_api::proto::{BackupPlace, BackupSettings, ChangeSiteRequest};

@@ -1,4 +1,5 @@
-//! Web console page on which admins change the domain, and invite again those whom that has locked out.
+//! Web console page on which admins change the domain, and invite again those whom that has locked
+//! out.
 
 use std::time::Duration;
 

@@ -8,7 +8,8 @@ use super::Avatar;
 #[derive(Debug)]
 pub(crate) struct AccessMap {
     pub(super) columns: [Column; 3],
-    /// Number of boxes in the longest column. Shorter columns spread their boxes over the same height.
+    /// Number of boxes in the longest column. Shorter columns spread their boxes over the same
+    /// height.
     pub(super) rows: usize,
 }
 

@@ -1,4 +1,5 @@
-//! Forms whose fields are declared once: each shows a value, and puts into it what the visitor has sent.
+//! Forms whose fields are declared once: each shows a value, and puts into it what the visitor has
+//! sent.
 
 use super::{FormInputType, HtmlFormField, non_empty};
 use crate::html::forms::FormValues;

@@ -12,7 +12,8 @@ pub(crate) struct WebPageBranding {
     pub(crate) has_logo: bool,
     pub(crate) has_dark_logo: bool,
     pub(crate) has_color: bool,
-    /// Checksum of the logos and the colour. It is part of their URLs, so that browsers do not keep old ones.
+    /// Checksum of the logos and the colour. It is part of their URLs, so that browsers do not keep
+    /// old ones.
     pub(crate) version: u32,
     /// Where users get help.
     pub(crate) help: Option<String>,

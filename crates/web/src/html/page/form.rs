@@ -38,7 +38,8 @@ impl ButtonForm {
 /// HTML form on a page of the web console.
 #[derive(Debug, Default)]
 pub(crate) struct PageForm {
-    /// Id of the form's element, by which inputs outside of it belong to it. `None` if there are none.
+    /// Id of the form's element, by which inputs outside of it belong to it. `None` if there are
+    /// none.
     pub(crate) id: Option<&'static str>,
     pub(crate) to: String,
     /// Whether the browser sends the form by GET, so that the entered values are part of the URL.
@@ -46,16 +47,18 @@ pub(crate) struct PageForm {
     /// Whether the form is sent by GET like a search, but its result is another page.
     pub(crate) is_query: bool,
     pub(crate) hidden: Vec<(&'static str, String)>,
-    /// Username of the account whose password the form sets, under which password managers store the password. `None`
-    /// if the form sets none, or has a field for the username.
+    /// Username of the account whose password the form sets, under which password managers store
+    /// the password. `None` if the form sets none, or has a field for the username.
     pub(crate) username: Option<String>,
     pub(crate) fields: Vec<HtmlFormField>,
     pub(crate) submit: &'static str,
-    /// Buttons that replace `submit`: the value that each sends as the form's action, and its label.
+    /// Buttons that replace `submit`: the value that each sends as the form's action, and its
+    /// label.
     pub(crate) actions: Vec<(&'static str, &'static str)>,
     /// Label of a second button, which previews or tests the form and changes nothing.
     pub(crate) dry_run: Option<&'static str>,
-    /// Whether the form has a destructive action, such as deleting an account. Its button is red then.
+    /// Whether the form has a destructive action, such as deleting an account. Its button is red
+    /// then.
     pub(crate) is_danger: bool,
     /// Whether the form's submit button has a less prominent style.
     pub(crate) is_quiet: bool,
@@ -99,14 +102,16 @@ pub(crate) struct HtmlFormField {
     pub(crate) input: FormInputType,
     pub(crate) autocomplete: Option<&'static str>,
     pub(crate) is_required: bool,
-    /// Minimum length of the new password that the field takes, in characters. `None` for other fields.
+    /// Minimum length of the new password that the field takes, in characters. `None` for other
+    /// fields.
     pub(crate) password_length_min: Option<usize>,
     /// Whether the visitor can type into the field at once after the page has loaded.
     pub(crate) has_focus: bool,
-    /// Fingerprint of the form field's original value, with which the server detects an unchanged field. `None` if the
-    /// server need not detect that.
+    /// Fingerprint of the form field's original value, with which the server detects an unchanged
+    /// field. `None` if the server need not detect that.
     pub(crate) was: Option<String>,
-    /// Heading of the group of fields that begins with this one. `None` if the field continues a group.
+    /// Heading of the group of fields that begins with this one. `None` if the field continues a
+    /// group.
     pub(crate) legend: Option<&'static str>,
     /// Values that the page's script suggests while the visitor types.
     pub(crate) suggestions: Option<SuggestionKind>,
@@ -149,7 +154,8 @@ pub(crate) enum FormInputType {
     Checkbox {
         is_checked: bool,
     },
-    /// Several boxes, as pairs of value and label. The field's value has those that are selected, one on each line.
+    /// Several boxes, as pairs of value and label. The field's value has those that are selected,
+    /// one on each line.
     Checkboxes(Vec<(&'static str, &'static str)>),
     /// Selection from a list of choices, which are pairs of value and label.
     Choice(Vec<(String, String)>),
@@ -287,7 +293,8 @@ impl HtmlFormField {
         self
     }
 
-    /// Value of the HTML attribute `type` for the form field's `input` element. `None` if the field is another element.
+    /// Value of the HTML attribute `type` for the form field's `input` element. `None` if the field
+    /// is another element.
     pub(super) fn kind(&self) -> Option<&'static str> {
         match self.input {
             FormInputType::Line => Some("text"),

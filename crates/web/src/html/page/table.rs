@@ -2,7 +2,8 @@
 
 use super::{Avatar, Badge, ButtonForm, PageForm, PageLink};
 
-/// Table on a page of the web console. On small screens, each cell is shown with its column heading.
+/// Table on a page of the web console. On small screens, each cell is shown with its column
+/// heading.
 #[derive(Debug, Default)]
 pub(crate) struct HtmlTable {
     pub(crate) head: Vec<HtmlTableHeading>,

@@ -1,4 +1,5 @@
-//! Tabs of a page. The page has the sections of all its tabs, so that the script can switch between them without a request.
+//! Tabs of a page. The page has the sections of all its tabs, so that the script can switch between
+//! them without a request.
 
 use super::{Page, PageLink, PageSection};
 
@@ -13,7 +14,8 @@ pub(super) struct Panel<'a> {
 }
 
 impl Page {
-    /// Adds a tab, unless it has no sections. The first tab is shown by default, and the forms of the others return to their tab.
+    /// Adds a tab, unless it has no sections. The first tab is shown by default, and the forms of
+    /// the others return to their tab.
     pub(crate) fn add_tab(
         &mut self,
         key: &'static str,
@@ -48,7 +50,8 @@ impl Page {
 
     /// Shows the tab with this key, if there is one. Call it after the last tab was added.
     ///
-    /// `url` is that of the page. The tabs need it, because the page may be the answer to a form at another URL.
+    /// `url` is that of the page. The tabs need it, because the page may be the answer to a form at
+    /// another URL.
     pub(crate) fn open_tab(&mut self, url: &str, key: &str) {
         let mut keys = self.sections.iter().filter_map(|section| section.tab);
         self.current_tab = keys.find(|known| *known == key).or(self.current_tab);

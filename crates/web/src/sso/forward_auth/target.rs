@@ -1,7 +1,8 @@
 //! The address that a browser has requested from a reverse proxy.
 //!
-//! A browser can forge each of these headers that its proxy does not set. So the address decides only where a login
-//! ends, among the app's registered hosts. The app's name in the proxy's configuration and the cookie decide who passes.
+//! A browser can forge each of these headers that its proxy does not set. So the address decides
+//! only where a login ends, among the app's registered hosts. The app's name in the proxy's
+//! configuration and the cookie decide who passes.
 
 use http::HeaderMap;
 use quorid_directory::app::PROXY_CALLBACK as CALLBACK;
@@ -55,7 +56,8 @@ impl Target {
         })
     }
 
-    /// Restores the host that a proxy in front of the issuer has replaced with its own, if the app has only one.
+    /// Restores the host that a proxy in front of the issuer has replaced with its own, if the app
+    /// has only one.
     pub(super) fn restore_host(&mut self, issuer: &str, redirect_uris: &[String]) {
         let mut origins = homes(redirect_uris).map(|(home, _)| home.origin);
         if Self::parse(issuer).is_some_and(|issuer| issuer.origin == self.origin)

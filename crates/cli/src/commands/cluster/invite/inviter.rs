@@ -46,7 +46,8 @@ pub(super) struct InviterSession<'a> {
     others: Vec<(String, String)>,
     /// The machine that has used the invitation. None if no machine has used it yet.
     taken: Option<Invitee>,
-    /// The last request of the invited machine and the answer to it, each authenticated with the invitation's secret.
+    /// The last request of the invited machine and the answer to it, each authenticated with the
+    /// invitation's secret.
     answered: (Vec<u8>, Vec<u8>),
 }
 
@@ -67,7 +68,8 @@ pub(super) fn refused(refusal: Refusal, why: String) -> InvitedAnswer {
 }
 
 impl<'a> InviterSession<'a> {
-    /// Checks that the certificate authority can sign certificates, and prints the invitation token.
+    /// Checks that the certificate authority can sign certificates, and prints the invitation
+    /// token.
     pub(super) async fn new(
         invited: Invited,
         args: &InviteCommandOptions,
@@ -152,8 +154,8 @@ impl<'a> InviterSession<'a> {
         }
     }
 
-    /// Explains why the invited server's addresses are invalid. None if they are valid. The addresses are checked
-    /// because they are part of commands that users paste into a shell.
+    /// Explains why the invited server's addresses are invalid. None if they are valid. The
+    /// addresses are checked because they are part of commands that users paste into a shell.
     fn unusable_addresses(&self, request: &InvitedRequest) -> Option<String> {
         let Invited::Server(name) = &self.invited else {
             return None;
@@ -226,7 +228,8 @@ impl<'a> InviterSession<'a> {
         })
     }
 
-    /// Waits for a new request of the invited machine. Returns it with the address from which it was sent.
+    /// Waits for a new request of the invited machine. Returns it with the address from which it
+    /// was sent.
     async fn next_request(&mut self) -> CommandResult<(InvitedRequest, String)> {
         loop {
             match self.exchange(false).await {
@@ -236,8 +239,8 @@ impl<'a> InviterSession<'a> {
                         return Ok((request, host_of(&waiting.client_address)));
                     }
                 }
-                // No request has arrived, or the cluster is unavailable, for example without a leader. The invited
-                // machine's request may still arrive later.
+                // No request has arrived, or the cluster is unavailable, for example without a
+                // leader. The invited machine's request may still arrive later.
                 Ok(_) | Err(Error::Unavailable(_)) => {}
                 Err(error) => return Err(error.into()),
             }
@@ -272,7 +275,8 @@ impl<'a> InviterSession<'a> {
     pub(super) async fn while_held<T>(&self, something: impl Future<Output = T>) -> T {
         let holding = async {
             loop {
-                // A failed renewal of the invitation is ignored, because the next round of the loop tries again.
+                // A failed renewal of the invitation is ignored, because the next round of the loop
+                // tries again.
                 let _ = self.exchange(false).await;
                 sleep(HOLD_EVERY).await;
             }
@@ -283,7 +287,8 @@ impl<'a> InviterSession<'a> {
         }
     }
 
-    /// Stores renewals for the new member, if the other servers have them and `--days` is the default.
+    /// Stores renewals for the new member, if the other servers have them and `--days` is the
+    /// default.
     pub(super) async fn add_renewals(&self, name: &str) {
         let client = &self.context.client;
         let pem = self.taken.as_ref().map_or("", |taken| &taken.certificate);
@@ -310,8 +315,8 @@ impl<'a> InviterSession<'a> {
         }
     }
 
-    /// Tells the invited machine that it has joined the cluster. If this message is lost, the machine finds out by
-    /// itself.
+    /// Tells the invited machine that it has joined the cluster. If this message is lost, the
+    /// machine finds out by itself.
     pub(super) async fn confirm_joined(self) {
         self.end(&InvitedAnswer::default()).await;
     }
@@ -334,8 +339,8 @@ impl<'a> InviterSession<'a> {
         self.answered.1 = self.invitation.seal_answer(&self.answered.0, answer);
     }
 
-    /// Renews the invitation at the leader, and sends the last answer for the invited machine. A newly elected leader
-    /// learns of the invitation from this message.
+    /// Renews the invitation at the leader, and sends the last answer for the invited machine. A
+    /// newly elected leader learns of the invitation from this message.
     async fn exchange(&self, last: bool) -> Result<HoldResponse, Error> {
         let (request, answer) = self.answered.clone();
         let hold = HoldRequest {
@@ -349,8 +354,9 @@ impl<'a> InviterSession<'a> {
     }
 }
 
-/// Explains why a new server gets no certificate for these hosts: clients reach another server at one of them, so it
-/// could impersonate that server. Servers on the same machine may share its address. None if the hosts are allowed.
+/// Explains why a new server gets no certificate for these hosts: clients reach another server at
+/// one of them, so it could impersonate that server. Servers on the same machine may share its
+/// address. None if the hosts are allowed.
 fn host_of_another(others: &[(String, String)], hosts: &[String], from: &str) -> Option<String> {
     let asked = |host: &String| hosts.iter().any(|known| known.eq_ignore_ascii_case(host));
     let mut others = others.iter();

@@ -175,8 +175,9 @@ fn certificates_that_expire_soon_are_shown_with_the_command_that_renews_them() {
         assert_eq!(lines, expected);
     }
 
-    // The directory of the certificate authority has no copy of the server's certificate, because the server sent a
-    // certificate request. So the command that the warning suggests must name the hosts.
+    // The directory of the certificate authority has no copy of the server's certificate, because
+    // the server sent a certificate request. So the command that the warning suggests must name the
+    // hosts.
     let folder = tempfile::tempdir().expect("a folder");
     std::fs::write(folder.path().join("ca.key"), "").expect("written");
     let members = [ending(1, 40, 90), ending(2, 12, 90)];
@@ -253,7 +254,8 @@ fn status_says_what_there_is_to_do_about_the_feature_level() {
             &[Some(2), Some(1)],
             Some("some servers support feature level 2; install the same Quorid version on s2 too"),
         ),
-        // One server does not answer. It may have an older version, so no higher feature level is suggested.
+        // One server does not answer. It may have an older version, so no higher feature level is
+        // suggested.
         (&[Some(2), None], None),
     ] {
         let (view, members) = at_levels(levels);

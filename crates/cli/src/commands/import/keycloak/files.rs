@@ -92,7 +92,8 @@ impl Export {
         self.parts.iter().map(|part| part.2).sum()
     }
 
-    /// Passes each user to `take`, with the name of the file. Positions count the bytes of all files.
+    /// Passes each user to `take`, with the name of the file. Positions count the bytes of all
+    /// files.
     pub(super) fn users(
         &self,
         mut take: impl FnMut(&str, FilePosition, User) -> CommandResult,
@@ -147,7 +148,8 @@ fn choose(
     })
 }
 
-/// Keycloak numbers the files of users from 0. With a gap, `--delete` would delete those of the missing one.
+/// Keycloak numbers the files of users from 0. With a gap, `--delete` would delete those of the
+/// missing one.
 fn check_numbers(parts: &[(PathBuf, usize, u64)]) -> CommandResult {
     let number = |path: &PathBuf| {
         path.file_stem()?

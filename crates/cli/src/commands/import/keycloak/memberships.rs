@@ -20,8 +20,8 @@ use uuid::Uuid;
 use super::Report;
 use crate::shared::errors::CommandResult;
 
-/// Number of users who get all their groups before the next ones. Their rows fit into a server's cache, whereas each
-/// group of a large realm would touch most pages of the state.
+/// Number of users who get all their groups before the next ones. Their rows fit into a server's
+/// cache, whereas each group of a large realm would touch most pages of the state.
 const WINDOW_USERS: usize = 20_000;
 
 /// The changes of members, by the index of the group.

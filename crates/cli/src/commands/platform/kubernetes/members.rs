@@ -1,8 +1,10 @@
 //! Keeps the members of the cluster equal to the pods of the StatefulSet.
 //!
-//! **Invariant:** a member is replaced only if an empty server answers in its place, never because it is silent.
+//! **Invariant:** a member is replaced only if an empty server answers in its place, never because
+//! it is silent.
 //!
-//! **Invariant:** a volume is deleted only right after its member was removed. Any other may have the last copy of the data.
+//! **Invariant:** a volume is deleted only right after its member was removed. Any other may have
+//! the last copy of the data.
 
 use futures_util::future::join_all;
 use quorid_api::{AddServerRequest, Client, ClusterView, ReplaceServerRequest, Server};
@@ -44,7 +46,8 @@ fn next_step(entries: &[&Server], state: State) -> Option<Step> {
 
 /// Chooses the step for a member whose pod is scaled away.
 fn last_step(state: State) -> Step {
-    // A removed server stops at once, but proxies send it requests until its shutdown delay is over.
+    // A removed server stops at once, but proxies send it requests until its shutdown delay is
+    // over.
     match state {
         State::Unreachable => Step::Remove,
         State::Empty | State::HasData => Step::Report("is stopping"),

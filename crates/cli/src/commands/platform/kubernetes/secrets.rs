@@ -1,4 +1,5 @@
-//! Creates the missing Secrets. Without `ca.key` in the admin's Secret, somebody else manages the certificates.
+//! Creates the missing Secrets. Without `ca.key` in the admin's Secret, somebody else manages the
+//! certificates.
 
 use std::{fs, path::Path};
 
@@ -122,9 +123,9 @@ impl Secrets<'_> {
         Ok(())
     }
 
-    /// Returns the files that the servers' Secret needs. Pods beyond the replicas get theirs in advance, because the
-    /// kubelet takes a minute to notice a change. Scaling down revokes certificates, so those are
-    /// reissued.
+    /// Returns the files that the servers' Secret needs. Pods beyond the replicas get theirs in
+    /// advance, because the kubelet takes a minute to notice a change. Scaling down revokes
+    /// certificates, so those are reissued.
     fn issue_servers(&self, present: &Files, revoked: &[Revocation]) -> CommandResult<Files> {
         let mut issued = Files::new();
         let ca = credentials::read(&self.dir.join(CA_CERT))?;

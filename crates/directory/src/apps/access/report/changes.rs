@@ -166,7 +166,8 @@ impl<V: StateView> Report<'_, V> {
         Ok(None)
     }
 
-    /// The revisions in the period that have changed anything which decisions about this account read.
+    /// The revisions in the period that have changed anything which decisions about this account
+    /// read.
     fn revisions(&self, account: &ObjectId) -> Result<BTreeSet<Revision>, V::Error> {
         let timeline = self.period.first.timeline;
         let mut revisions: BTreeSet<_> = timeline.raises().collect();

@@ -27,7 +27,8 @@ struct Touched {
     services: BTreeSet<ObjectId>,
 }
 
-/// Calls `visit` with the changes of each account that a draft may concern, until it breaks. An account may have none.
+/// Calls `visit` with the changes of each account that a draft may concern, until it breaks. An
+/// account may have none.
 pub fn effects<V: StateView>(
     draft: &Draft<'_, V>,
     mut setup: Setup,

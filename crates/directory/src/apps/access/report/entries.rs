@@ -142,7 +142,8 @@ impl<'a, V: StateView> Catalog<'a, V> {
         })
     }
 
-    /// The entries of an account. With `explains`, also those for services that none of its groups opens.
+    /// The entries of an account. With `explains`, also those for services that none of its groups
+    /// opens.
     pub(super) fn entries(
         &self,
         account: &ObjectId,
@@ -259,7 +260,8 @@ impl<'a, V: StateView> Catalog<'a, V> {
         Ok(entries)
     }
 
-    /// Follows the calls, and the exchanges of their tokens. An API gets one entry for all ways to it.
+    /// Follows the calls, and the exchanges of their tokens. An API gets one entry for all ways to
+    /// it.
     fn of_apis<'c>(
         &'c self,
         applicant: &Applicant,

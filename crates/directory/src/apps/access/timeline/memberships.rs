@@ -1,7 +1,8 @@
 //! Memberships at earlier revisions.
 //!
-//! The next record about a membership says what it was before. But the deletion of a group does not record its members,
-//! and no deletion records the ends of memberships. These come from earlier records, and from what a restore would add.
+//! The next record about a membership says what it was before. But the deletion of a group does not
+//! record its members, and no deletion records the ends of memberships. These come from earlier
+//! records, and from what a restore would add.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -194,7 +195,8 @@ impl Events {
 }
 
 impl<V: StateView> Timeline<'_, V> {
-    /// The end that a membership had after a revision at which both sides existed. `None` if it was as it is now.
+    /// The end that a membership had after a revision at which both sides existed. `None` if it was
+    /// as it is now.
     pub(super) fn former_end(
         &self,
         member: &ObjectId,
@@ -251,8 +253,8 @@ impl<V: StateView> Timeline<'_, V> {
         Ok(Some(end))
     }
 
-    /// Whether the member or its deleted group was restored after the membership's end, between an event and a revision. No record
-    /// has the removal of such a membership.
+    /// Whether the member or its deleted group was restored after the membership's end, between an
+    /// event and a revision. No record has the removal of such a membership.
     fn has_ended_while_deleted(
         &self,
         last: &Event,
@@ -272,7 +274,8 @@ impl<V: StateView> Timeline<'_, V> {
         Ok(false)
     }
 
-    /// Whether an account was restored without its existing group, between an event and a revision. A rule has that effect.
+    /// Whether an account was restored without its existing group, between an event and a revision.
+    /// A rule has that effect.
     fn was_left_out(&self, last: &Event, until: Revision) -> Result<bool, V::Error> {
         if self.index.memberships.groups.contains(&last.member) {
             return Ok(false);
@@ -291,7 +294,8 @@ impl<V: StateView> Timeline<'_, V> {
         Ok(false)
     }
 
-    /// The later versions of an object, the newest first, each with its time if it is a restoration.
+    /// The later versions of an object, the newest first, each with its time if it is a
+    /// restoration.
     fn versions_after(
         &self,
         id: &ObjectId,

@@ -31,8 +31,9 @@ const MEMO_MAX: usize = 16_384;
 /// The direct groups of an object, each with the end of the membership.
 type Groups = Rc<BTreeMap<ObjectId, Time>>;
 
-/// Objects, memberships, settings and the feature level are those of a revision. All else is as it is now, and the index
-/// has groups alone. An account that was purged later has no attributes, and such a group only its permissions.
+/// Objects, memberships, settings and the feature level are those of a revision. All else is as it
+/// is now, and the index has groups alone. An account that was purged later has no attributes, and
+/// such a group only its permissions.
 pub struct Moment<'a, V> {
     pub(in crate::apps::access) timeline: &'a Timeline<'a, V>,
     pub(in crate::apps::access) revision: Revision,

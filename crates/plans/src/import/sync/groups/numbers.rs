@@ -61,8 +61,8 @@ impl Groups {
         numbers
     }
 
-    /// Gives the groups the new numbers that they want. `taken` has those that others have after the
-    /// run, each with the reason.
+    /// Gives the groups the new numbers that they want. `taken` has those that others have after
+    /// the run, each with the reason.
     pub(in crate::import::sync) fn assign_numbers(&mut self, mut taken: HashMap<u64, String>) {
         let mut groups: Vec<_> = self.list.iter_mut().collect();
         groups.sort_by(|a, b| a.name.cmp(&b.name));

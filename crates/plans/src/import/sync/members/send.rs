@@ -73,8 +73,8 @@ impl Plan {
             }
         }
         let is_group = |joiner: &Joiner| matches!(joiner, Joiner::Group(inner) if self.groups.list[*inner].is_saved());
-        // Users leave last, so that a mover keeps an app that both groups grant. Groups leave before
-        // they join, or a nesting that was turned around would be a cycle.
+        // Users leave last, so that a mover keeps an app that both groups grant. Groups leave
+        // before they join, or a nesting that was turned around would be a cycle.
         let mut steps: [Vec<_>; 4] = Default::default();
         for change in &self.members.changes {
             let group = &self.groups.list[change.group];

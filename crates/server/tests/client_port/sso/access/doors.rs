@@ -27,7 +27,8 @@ use crate::sso::{
     testbed::ISSUER,
 };
 
-/// Apps with a SCIM target. They have no secret for it, so nothing is sent, and the plan has everybody in scope.
+/// Apps with a SCIM target. They have no secret for it, so nothing is sent, and the plan has
+/// everybody in scope.
 const TARGETS: [Key; 2] = ["gitea", "crm"];
 
 /// What the apps and APIs hold between steps.
@@ -313,7 +314,8 @@ impl Doors {
         self.check_token(world, &door, expected, &answer);
     }
 
-    /// Compares an answer with the expected token for an API, and keeps the token for the next check.
+    /// Compares an answer with the expected token for an API, and keeps the token for the next
+    /// check.
     fn check_token(&mut self, world: &World, door: &str, expected: Option<Token>, answer: &Value) {
         let jwt = &answer["access_token"];
         assert_eq!(jwt.is_string(), expected.is_some(), "{door}: {answer}");

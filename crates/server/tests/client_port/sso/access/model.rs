@@ -1,4 +1,5 @@
-//! Who gets in, according to docs/reference/access.md and apis.md. The model uses no code of the product.
+//! Who gets in, according to docs/reference/access.md and apis.md. The model uses no code of the
+//! product.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -158,7 +159,8 @@ impl Model {
             && self.subject(user, app).is_some()
     }
 
-    /// Whether a step that was just taken may give an account access. A change of a group concerns only its members.
+    /// Whether a step that was just taken may give an account access. A change of a group concerns
+    /// only its members.
     pub(super) fn concerns(&self, step: &Step, account: Key) -> bool {
         let is_within = |key| key == account || self.groups(account).contains_key(key);
         match *step {
@@ -190,7 +192,8 @@ impl Model {
         has_scope.then(|| access.limit(self.expiry(client)))
     }
 
-    /// The time at which a new access token of a client ends at the latest. `audience` is its API, or the client itself.
+    /// The time at which a new access token of a client ends at the latest. `audience` is its API,
+    /// or the client itself.
     pub(super) fn token_end_s(&self, client: Key, audience: Key) -> u64 {
         let chosen = [client, audience]
             .into_iter()
@@ -246,7 +249,8 @@ impl Model {
             .max()
     }
 
-    /// The direct and indirect groups of an account, each with the end of the longest-lasting path to it.
+    /// The direct and indirect groups of an account, each with the end of the longest-lasting path
+    /// to it.
     pub(super) fn groups(&self, account: Key) -> BTreeMap<Key, u64> {
         let mut reached = BTreeMap::from([(account, NEVER)]);
         for group in GROUPS.into_iter().filter(|group| self.exists(group)) {

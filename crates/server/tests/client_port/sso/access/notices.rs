@@ -1,4 +1,5 @@
-//! Back-channel logouts: an app is told of each login that ends, under the subject that it knows, and of none that goes on.
+//! Back-channel logouts: an app is told of each login that ends, under the subject that it knows,
+//! and of none that goes on.
 
 use serde_json::Value;
 use tokio::net::TcpListener;

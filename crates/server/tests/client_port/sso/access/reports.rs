@@ -11,7 +11,8 @@ use super::{
     world::World,
 };
 
-/// An account, a resource, and one of its roles or scopes there. `None` stands for the access itself.
+/// An account, a resource, and one of its roles or scopes there. `None` stands for the access
+/// itself.
 type Right = (String, String, Option<String>);
 
 /// The report after each step.

@@ -11,7 +11,8 @@ const STEPS: usize = 140;
 const DRAWS_MAX: usize = 40;
 /// Number of random steps among which a missing case is sought at once.
 const CANDIDATES: usize = 30;
-/// Number of differences from the baseline at which every step is a repair. Without repairs, soon nobody gets in.
+/// Number of differences from the baseline at which every step is a repair. Without repairs, soon
+/// nobody gets in.
 const DIFFERENCES_MAX: usize = 24;
 /// The same while a case is missing. Most cases need a login that they can end.
 const DIFFERENCES_MAX_IN_SEARCH: usize = 8;
@@ -165,7 +166,8 @@ pub(super) fn plan(seed: u64, start: &Model) -> Vec<Step> {
     panic!("each plan lacks rare cases: {missed:?}");
 }
 
-/// Draws steps, and prefers those that are a missing case. Fails with the cases that have not occurred.
+/// Draws steps, and prefers those that are a missing case. Fails with the cases that have not
+/// occurred.
 fn draw(rng: &mut StdRng, start: &Model) -> Result<Vec<Step>, BTreeSet<&'static str>> {
     let mut state = State::new(start.clone());
     let mut missing: BTreeSet<_> = rare_cases(&state, &Step::Pass(0), &state)
@@ -268,7 +270,8 @@ fn random_step(rng: &mut StdRng, model: &Model) -> Step {
             Step::Set(pick(rng, &CLIENTS), "client_flow", flows)
         }
         18 => {
-            // An app without any API would ignore the address of a deleted one, and log users in without it.
+            // An app without any API would ignore the address of a deleted one, and log users in
+            // without it.
             let (client, _) = pick(rng, &CALLS);
             Step::Set(client, "calls_api", vec!["archive"])
         }

@@ -156,7 +156,8 @@ impl World {
                 *secret = create_secret(&self.site.admin, self.model.name(client)).await;
             }
         }
-        // A restored app may be told of its former logins at any time. New sessions keep its next logins apart.
+        // A restored app may be told of its former logins at any time. New sessions keep its next
+        // logins apart.
         let deletes_service = matches!(step, Step::Delete(key) if self.secrets.contains_key(key));
         for user in USERS {
             if self.model.has_session(user) && (!old.has_session(user) || deletes_service) {
@@ -341,7 +342,8 @@ impl World {
         self.browsers.insert(user, browser);
     }
 
-    /// Waits until the leader has removed the members whose time is over, so that the next step does not race with it.
+    /// Waits until the leader has removed the members whose time is over, so that the next step
+    /// does not race with it.
     pub(super) async fn wait_for_ended_memberships(&self) {
         for group in GROUPS.into_iter().filter(|group| self.model.exists(group)) {
             wait_until("ended memberships are removed", async || {

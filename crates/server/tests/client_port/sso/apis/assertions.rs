@@ -23,7 +23,8 @@ impl Key {
         Self(pair)
     }
 
-    /// Signs an assertion of `reports`. `changes` replaces its claims, and removes those that are null.
+    /// Signs an assertion of `reports`. `changes` replaces its claims, and removes those that are
+    /// null.
     fn sign(&self, apis: &Apis, header: &Value, changes: &Value) -> String {
         let now_s = apis.servers[0].server.service().time().0 / 1_000;
         let mut claims = json!({ "iss": "reports", "sub": "reports", "aud": ISSUER, "exp": now_s + 300, "jti": "1" });

@@ -23,7 +23,8 @@ use crate::{
 const KEY: &str =
     "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB";
 
-/// Starts a server with ben, and with the admin ana, who has a second factor. Also returns her browser.
+/// Starts a server with ben, and with the admin ana, who has a second factor. Also returns her
+/// browser.
 async fn start() -> (SsoTestbed, SsoTestBrowser) {
     let (testbed, _, browser) = ana_with_totp(SsoTestbed::start().await).await;
     testbed

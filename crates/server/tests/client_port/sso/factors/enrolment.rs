@@ -268,7 +268,8 @@ async fn the_help_desk_resets_factors_with_an_audit_line() {
     assert_logged_in(testbed.browser().log_in(LOGIN, "ana").await);
 }
 
-/// Logs in a member of the help desk. Returns their browser, and their page for an action on ana's account.
+/// Logs in a member of the help desk. Returns their browser, and their page for an action on ana's
+/// account.
 async fn help_desk_at_ana(
     testbed: &SsoTestbed,
     ana: &mut SsoTestBrowser,

@@ -1,4 +1,5 @@
-//! Tests that the whole cluster accepts each code and each signature once, and limits guesses of codes.
+//! Tests that the whole cluster accepts each code and each signature once, and limits guesses of
+//! codes.
 
 use futures_util::future::{join, join_all};
 use http::{StatusCode, header};
@@ -13,7 +14,8 @@ use crate::sso::{
     testbed::{ISSUER, SsoTestbed, tries},
 };
 
-/// Sends one form to two servers at the same moment, and asserts that exactly one of them begins a session.
+/// Sends one form to two servers at the same moment, and asserts that exactly one of them begins a
+/// session.
 async fn assert_accepted_once(
     testbed: &SsoTestbed,
     round: usize,
@@ -61,7 +63,8 @@ async fn two_servers_that_get_one_signature_at_the_same_moment_accept_it_once() 
     (device.is_backup_eligible, device.counts) = (true, false);
     add_passkey(&mut testbed.browser_of_ana().await, &mut device).await;
     for round in 0..tries() {
-        // The page comes from a server that has answered the previous login, so that its challenge is newer.
+        // The page comes from a server that has answered the previous login, so that its challenge
+        // is newer.
         let mut browser = SsoTestBrowser::new(testbed.http[round % 3].clone());
         let (_, page) = browser.open(LOGIN).await.page();
         let response = device.assert(ISSUER, &passkey_options(&page));

@@ -1,4 +1,5 @@
-//! Tests that SCIM, LDAP and the API show the attribute `second_factors`, and that none of them changes it.
+//! Tests that SCIM, LDAP and the API show the attribute `second_factors`, and that none of them
+//! changes it.
 
 use ldap3_proto::proto::{LdapModifyType, LdapOp, LdapResultCode, LdapSearchScope};
 use quorid_api::proto::{Account, AttributeEdit, GetAccountRequest, UpdateAccountRequest};

@@ -1,4 +1,5 @@
-//! Tests of recent logins: their reasons by each interface, the merge of all servers, and the help desk's view of sessions.
+//! Tests of recent logins: their reasons by each interface, the merge of all servers, and the help
+//! desk's view of sessions.
 
 use std::time::Duration;
 
@@ -38,7 +39,8 @@ async fn list(channel: &Channel, request: Request<ListLoginsRequest>) -> ListLog
         .into_inner()
 }
 
-/// Returns the entries of an account as sorted lines, once only the `missing` servers give no answer.
+/// Returns the entries of an account as sorted lines, once only the `missing` servers give no
+/// answer.
 async fn lines_without(testbed: &SsoTestbed, username: &str, missing: &[String]) -> Vec<String> {
     let complete = async {
         loop {

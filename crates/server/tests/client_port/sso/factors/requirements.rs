@@ -53,7 +53,8 @@ pub(super) async fn login_claims(testbed: &SsoTestbed, code: &str) -> Value {
     json!([claims["acr"], claims["amr"]])
 }
 
-/// Adds an authenticator app on the page that asks for a second factor, and returns the code for the app after it.
+/// Adds an authenticator app on the page that asks for a second factor, and returns the code for
+/// the app after it.
 pub(super) async fn enrol_and_continue(
     testbed: &SsoTestbed,
     browser: &mut SsoTestBrowser,

@@ -1,4 +1,5 @@
-//! Tests of `acr=mfa`: a factor that rests on the password alone does not give it, and a password link confirms one.
+//! Tests of `acr=mfa`: a factor that rests on the password alone does not give it, and a password
+//! link confirms one.
 
 use quorid_api::proto::{CreatePasswordLinkRequest, tokens_client::TokensClient};
 use quorid_factors::TestAuthenticator;

@@ -10,7 +10,8 @@ use crate::sso::testbed::{
 
 const SUBJECT: &str = "system:serviceaccount:shop:Reports";
 
-/// Adds the API `billing`, and two machines that call it. Only `reports` is the workload with [`SUBJECT`].
+/// Adds the API `billing`, and two machines that call it. Only `reports` is the workload with
+/// [`SUBJECT`].
 async fn with_machines(site: &Site) -> SsoTestAppCredentials {
     create(
         &site.admin,

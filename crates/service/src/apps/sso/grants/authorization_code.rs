@@ -1,6 +1,7 @@
 //! The authorization code grant (RFC 6749, section 4.1).
 //!
-//! No server stores a request or a code: the browser carries them, encrypted with the cluster secret.
+//! No server stores a request or a code: the browser carries them, encrypted with the cluster
+//! secret.
 
 use std::ops::Deref;
 
@@ -44,20 +45,22 @@ impl Deref for VerifiedCode {
 }
 
 impl Sso<'_> {
-    /// Encrypts an authorization request for the time in which the user logs in. The request proves nothing, so a
-    /// stale issuer will do.
+    /// Encrypts an authorization request for the time in which the user logs in. The request proves
+    /// nothing, so a stale issuer will do.
     #[must_use]
     pub fn seal_authorization(self, sso: &Issuer, pending: &PendingAuthorization) -> String {
         pending.seal(&sso.secret, self.service.random_bytes())
     }
 
-    /// Decrypts an authorization request. Returns none unless the current cluster secret has encrypted it.
+    /// Decrypts an authorization request. Returns none unless the current cluster secret has
+    /// encrypted it.
     #[must_use]
     pub fn open_authorization(self, sso: &Issuer, sealed: &str) -> Option<PendingAuthorization> {
         PendingAuthorization::open(&sso.secret, sealed, self.service.clock.now().0).ok()
     }
 
-    /// Returns a code for a user who is logged in. The rules check the user's access when it is redeemed.
+    /// Returns a code for a user who is logged in. The rules check the user's access when it is
+    /// redeemed.
     #[must_use]
     pub fn issue_code(
         self,
@@ -88,7 +91,8 @@ impl Sso<'_> {
         code.seal(&sso.secret, self.service.random_bytes())
     }
 
-    /// Decrypts a code, and checks that it is fresh and was issued for this app, redirect URI and PKCE verifier.
+    /// Decrypts a code, and checks that it is fresh and was issued for this app, redirect URI and
+    /// PKCE verifier.
     pub fn verify_code(
         self,
         sso: &CurrentIssuer,
@@ -108,8 +112,9 @@ impl Sso<'_> {
 
     /// Redeems a verified code: creates a grant that gives the app access to the user's data.
     ///
-    /// Ids and secrets are derived from the code, so two servers that get it create only one grant. A retry within a few
-    /// seconds returns the same grant. A later one means that the code was stolen, so it ends the grant.
+    /// Ids and secrets are derived from the code, so two servers that get it create only one grant.
+    /// A retry within a few seconds returns the same grant. A later one means that the code was
+    /// stolen, so it ends the grant.
     pub async fn redeem_code(
         self,
         caller: &Caller,
@@ -127,7 +132,8 @@ impl Sso<'_> {
             "refresh token",
             &[request.as_bytes(), key.as_bytes()].concat(),
         );
-        // The wait for the command is not the app's delay, so it must not make a retry look like a theft.
+        // The wait for the command is not the app's delay, so it must not make a retry look like a
+        // theft.
         let asked = self.service.clock.now();
         let principal = Principal::Token {
             id: session,

@@ -2,8 +2,9 @@
 //! the login in a browser on another machine.
 //!
 //! For each device that waits for a login, the directory stores a token of the device's app. When a
-//! user approves the login, a grant takes its place. The id and the secret of the grant are derived from the random
-//! digest of that token, which the device code carries, so that every server can find the grant.
+//! user approves the login, a grant takes its place. The id and the secret of the grant are derived
+//! from the random digest of that token, which the device code carries, so that every server can
+//! find the grant.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -91,8 +92,8 @@ impl Sso<'_> {
     /// Minimum interval at which a device may poll for its tokens, in seconds.
     pub const DEVICE_POLL_S: u64 = POLL_INTERVAL.as_secs();
 
-    /// Stores a pending login of an app on a device. Returns the user code, which the device shows, and the device code,
-    /// with which it polls.
+    /// Stores a pending login of an app on a device. Returns the user code, which the device shows,
+    /// and the device code, with which it polls.
     pub async fn begin_device_login(
         self,
         caller: &Caller,
@@ -132,8 +133,9 @@ impl Sso<'_> {
         Ok((code, SecretFromOauthClient::new(sealed)))
     }
 
-    /// Finds a device's pending login by the code that a user has typed. Returns none if the code has expired or was
-    /// used. Wrong codes are delayed like wrong passwords, for the session and its address (RFC 8628, section 5.1).
+    /// Finds a device's pending login by the code that a user has typed. Returns none if the code
+    /// has expired or was used. Wrong codes are delayed like wrong passwords, for the session and
+    /// its address (RFC 8628, section 5.1).
     pub async fn waiting_device(
         self,
         caller: &Caller,
@@ -141,7 +143,8 @@ impl Sso<'_> {
         user: &SessionUser,
         code: &DeviceLoginUserCode,
     ) -> Result<Option<PendingDeviceLogin>, ServiceError> {
-        // Apps know the session's id, and wrong tokens with it are counted too. They must not hold the user up.
+        // Apps know the session's id, and wrong tokens with it are counted too. They must not hold
+        // the user up.
         let counter = sso.derive_id("device code guesses", user.session.as_bytes());
         let target = LoginTarget::of_token(counter);
         self.service.passwords().check_delay(caller, target)?;

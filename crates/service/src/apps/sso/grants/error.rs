@@ -115,7 +115,8 @@ pub enum GrantError {
     Failed(#[from] ServiceError),
 }
 
-/// Reason why a code or a token leads to no access. It is for the logs; only an API that exchanges a token learns it.
+/// Reason why a code or a token leads to no access. It is for the logs; only an API that exchanges
+/// a token learns it.
 #[derive(Debug, thiserror::Error)]
 pub enum GrantRefusal {
     /// The text is no token.

@@ -21,8 +21,8 @@ use crate::{
 };
 
 impl Sso<'_> {
-    /// Redeems a refresh token. A confidential app keeps it. A public app gets a new one, which is derived from the old
-    /// one so that a retry returns the same token.
+    /// Redeems a refresh token. A confidential app keeps it. A public app gets a new one, which is
+    /// derived from the old one so that a retry returns the same token.
     pub(super) async fn redeem_refresh_token(
         self,
         caller: &Caller,

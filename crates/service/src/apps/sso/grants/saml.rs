@@ -1,4 +1,5 @@
-//! Logins to apps by SAML. Each stores a grant, as a login by OpenID Connect does, so the same rules admit the user.
+//! Logins to apps by SAML. Each stores a grant, as a login by OpenID Connect does, so the same
+//! rules admit the user.
 
 mod attributes;
 pub(in crate::apps::sso) mod logout;

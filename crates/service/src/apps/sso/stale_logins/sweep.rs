@@ -1,7 +1,7 @@
 //! The order in which the leader visits accounts. The history is the queue.
 //!
-//! Each step does a part of each kind of work. So a large group delays no single account, and a pass over everybody delays
-//! no group.
+//! Each step does a part of each kind of work. So a large group delays no single account, and a
+//! pass over everybody delays no group.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,8 @@ use quorid_storage::Fault;
 
 /// Number of changes, of members and of tokens after which a step ends each kind of work.
 const STEP_ROWS: usize = 1_024;
-/// Minimum time between two stored cursors, in ms. A new leader repeats the work since the last one.
+/// Minimum time between two stored cursors, in ms. A new leader repeats the work since the last
+/// one.
 const NOTE_INTERVAL_MS: u64 = 5_000;
 /// Interval between routine passes, in ms. They find what a wrong clock has hidden from a visit.
 const ROUTINE_INTERVAL_MS: u64 = 24 * 60 * 60 * 1_000;

@@ -1,4 +1,5 @@
-//! The picture of a user's access. It has the entries of the access report, so it shows what a login would decide.
+//! The picture of a user's access. It has the entries of the access report, so it shows what a
+//! login would decide.
 
 use std::{collections::BTreeMap, pin::pin};
 

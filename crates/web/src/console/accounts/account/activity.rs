@@ -1,4 +1,5 @@
-//! The sections of an account's page about its logins: the ways to log in, sessions and connected apps.
+//! The sections of an account's page about its logins: the ways to log in, sessions and connected
+//! apps.
 
 use quorid_api::AccountName;
 use quorid_directory::{
@@ -35,7 +36,8 @@ pub(super) struct Activity {
     pub(super) apps: Option<PageSection>,
 }
 
-/// Reads the sections. Adds the button that ends all sessions to the page, and a warning if the last login failed.
+/// Reads the sections. Adds the button that ends all sessions to the page, and a warning if the
+/// last login failed.
 pub(super) async fn read(
     page: &mut Page,
     visit: &Visit,
@@ -103,7 +105,8 @@ pub(super) async fn read(
     Ok(activity)
 }
 
-/// Lists the apps whose access has ended, but that may still treat the account as logged in, as `quorid disable` does.
+/// Lists the apps whose access has ended, but that may still treat the account as logged in, as
+/// `quorid disable` does.
 async fn former_apps(
     visit: &Visit,
     account: &DirectoryObject,

@@ -51,8 +51,8 @@ impl UploadedImportFile {
         self.encoding.is_some() || read_text(&self.content[..]).is_err()
     }
 
-    /// Parses the file in the thread pool, because this can take seconds. Also returns the columns of a CSV file, unless
-    /// it has an error that no choice of columns can mend.
+    /// Parses the file in the thread pool, because this can take seconds. Also returns the columns
+    /// of a CSV file, unless it has an error that no choice of columns can mend.
     pub(super) async fn read_in_pool(
         &self,
         web: &Web,

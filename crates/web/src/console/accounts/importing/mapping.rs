@@ -33,11 +33,13 @@ pub(super) struct ImportColumn {
     automatic: Option<String>,
     /// Value of the choice that is selected. Empty if the visitor has to choose.
     chosen: String,
-    /// Whether the column's name is not recognised, and the visitor has neither mapped nor ignored it.
+    /// Whether the column's name is not recognised, and the visitor has neither mapped nor ignored
+    /// it.
     is_undecided: bool,
 }
 
-/// Describes the columns of a file by their names and first values. Empty if they are too many for the form.
+/// Describes the columns of a file by their names and first values. Empty if they are too many for
+/// the form.
 pub(super) fn columns(
     found: Vec<(String, String)>,
     rules: &ImportColumnRules<'_>,
@@ -81,7 +83,8 @@ pub(super) fn columns(
         .unwrap_or_default()
 }
 
-/// Says which choices the columns still need. The messages of the file's reader name options of the command line instead.
+/// Says which choices the columns still need. The messages of the file's reader name options of the
+/// command line instead.
 pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
     let undecided = columns.iter().filter(|column| column.is_undecided);
     let names: Vec<_> = undecided

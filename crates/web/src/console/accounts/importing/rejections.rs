@@ -23,8 +23,8 @@ impl RejectedImportLine {
     }
 }
 
-/// Lines of an import file that were rejected. Only the first ones are stored, because the error messages for a whole
-/// file could need more memory than the file.
+/// Lines of an import file that were rejected. Only the first ones are stored, because the error
+/// messages for a whole file could need more memory than the file.
 #[derive(Default)]
 pub(super) struct RejectedImportLines {
     count: usize,

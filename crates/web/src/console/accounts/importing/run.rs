@@ -28,7 +28,8 @@ use crate::{Web, console::visit::Visit, html::problem};
 const IN_FLIGHT: usize = 16;
 
 impl WebConsoleImportJob {
-    /// Starts an import whose preview the visitor has confirmed. It stops when the visitor's session ends.
+    /// Starts an import whose preview the visitor has confirmed. It stops when the visitor's
+    /// session ends.
     pub(super) fn begin(self: Arc<Self>, visit: &Visit) {
         let upload = {
             let mut state = self.state.lock();
@@ -60,8 +61,8 @@ impl WebConsoleImportJob {
         });
     }
 
-    /// Waits for `run`, which creates the accounts of an import. If it panics, the import is marked as stopped, so that
-    /// its page does not show it as running forever.
+    /// Waits for `run`, which creates the accounts of an import. If it panics, the import is marked
+    /// as stopped, so that its page does not show it as running forever.
     async fn until_end_of(&self, run: impl Future<Output = ()>) {
         if AssertUnwindSafe(run).catch_unwind().await.is_err() {
             let fault = Fault::new("importing accounts", "a task of this server panicked");

@@ -211,8 +211,8 @@ fn url(stage: Option<InvitationStage>, parameters: &[String]) -> String {
     format!("{}{separator}{}", Url::Invitations, all.join("&"))
 }
 
-/// Redirects to the list of a `state`, with the result of an action. The URL has only numbers, so that a link cannot make
-/// the page show other text.
+/// Redirects to the list of a `state`, with the result of an action. The URL has only numbers, so
+/// that a link cannot make the page show other text.
 pub(super) fn result(action: Action, tally: &Tally, state: &str) -> Reply {
     let skipped = tally
         .skipped

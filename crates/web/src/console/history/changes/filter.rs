@@ -126,7 +126,8 @@ fn selection<T>(choices: &[Choice<T>]) -> FormInputType {
     FormInputType::choice([("", "any")].into_iter().chain(labels))
 }
 
-/// Returns the URL of the page with the visitor's filters that begins at a revision, or with the newest change.
+/// Returns the URL of the page with the visitor's filters that begins at a revision, or with the
+/// newest change.
 pub(super) fn url(visit: &Visit, until: Option<Revision>, is_complete: bool) -> String {
     let given = PARAMETERS.map(|name| (name, visit.query.get(name)));
     let query = form_urlencoded::Serializer::new(String::new())

@@ -205,8 +205,9 @@ impl ListColumn {
         })
     }
 
-    /// The text by which an object is sorted. Objects with the same value are in the order of their names. Case and
-    /// accents make no difference, except in usernames, which are in the order of their index.
+    /// The text by which an object is sorted. Objects with the same value are in the order of their
+    /// names. Case and accents make no difference, except in usernames, which are in the order of
+    /// their index.
     pub(super) fn key(
         self,
         reading: &Reader,

@@ -1,4 +1,5 @@
-//! The filters and the order of a list of accounts or groups, as the parameters of its URL give them.
+//! The filters and the order of a list of accounts or groups, as the parameters of its URL give
+//! them.
 
 use quorid_directory::{
     AttributeValue, DEPARTMENT, DirectoryObject, ObjectKind, SearchFilter, Time,
@@ -58,7 +59,8 @@ pub(super) const LAST_LOGINS: [(&str, &str, LastLoginCondition); 6] = [
 #[derive(Debug, Clone, Copy)]
 pub(super) enum LastLoginCondition {
     WithinDays(u64),
-    /// Needs a recorded login. An account without one may be new, or may have logged in before logins were recorded.
+    /// Needs a recorded login. An account without one may be new, or may have logged in before
+    /// logins were recorded.
     OverDaysAgo(u64),
     NoneRecorded,
 }
@@ -111,7 +113,8 @@ impl ListQuery {
             last_login: text("login"),
             sort: ListColumn::parse(parameters.get("sort")),
             is_descending: parameters.get("order") == "descending",
-            // Service accounts are few among many users, so a partial search would find almost none.
+            // Service accounts are few among many users, so a partial search would find almost
+            // none.
             is_complete: parameters.get("complete") == "yes" || kind == ListKind::ServiceAccounts,
         }
     }
@@ -125,7 +128,8 @@ impl ListQuery {
         self.state.is_some() || texts.iter().any(|text| !text.is_empty())
     }
 
-    /// The column by which the list is sorted. `None` for the results of a text, whose best matches are first.
+    /// The column by which the list is sorted. `None` for the results of a text, whose best matches
+    /// are first.
     pub(super) fn sorted_by(&self) -> Option<ListColumn> {
         let name = if self.is_of_groups() {
             ListColumn::GroupName
@@ -186,7 +190,8 @@ impl ListQuery {
                 if kinds != ObjectKind::USERS || reading.shows_of_users(row.number) {
                     return like;
                 }
-                // Only the visitor can match by a hidden attribute. Saying so lets the search use the index.
+                // Only the visitor can match by a hidden attribute. Saying so lets the search use
+                // the index.
                 let own = SearchFilter::Ids(reading.own_id().into_iter().collect());
                 SearchFilter::And(vec![own, like])
             });

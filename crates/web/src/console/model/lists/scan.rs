@@ -1,5 +1,5 @@
-//! Finds the objects on one page of a list. A list that no index helps may be unfinished in a large directory, so that
-//! its page takes little time.
+//! Finds the objects on one page of a list. A list that no index helps may be unfinished in a large
+//! directory, so that its page takes little time.
 
 use std::{cmp::Ordering, time::Duration};
 
@@ -14,7 +14,8 @@ use super::{ListKind, columns::ListColumn, query::ListQuery};
 
 /// Time after which the search for a page ends, unless the visitor wants a complete one.
 const SEARCH_TIME: Duration = Duration::from_millis(25);
-/// Number of objects that a search examines in any case, so that a small directory has only complete results.
+/// Number of objects that a search examines in any case, so that a small directory has only
+/// complete results.
 const EXAMINED_MIN: usize = 1_000;
 const FIRST_ID: ObjectId = ObjectId::from_bytes([0; 16]);
 
@@ -28,7 +29,8 @@ pub(crate) struct FoundPage {
     pub(crate) is_unfinished: bool,
 }
 
-/// Position in a list: the sort key and the id of an object. An unsorted list is in the order of ids.
+/// Position in a list: the sort key and the id of an object. An unsorted list is in the order of
+/// ids.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ListPosition {
     pub(super) key: String,
@@ -71,7 +73,8 @@ pub(crate) async fn by_filter(
     find(reading, &query, filter, None, limit).await
 }
 
-/// Finds up to `limit` objects of a list that follow the position `after`. `filter` is that of the query.
+/// Finds up to `limit` objects of a list that follow the position `after`. `filter` is that of the
+/// query.
 pub(super) async fn find(
     reading: &Reader,
     query: &ListQuery,
@@ -115,8 +118,8 @@ impl ListScan<'_> {
         !self.search.has_ended() && (has_time || self.search.examined() < EXAMINED_MIN)
     }
 
-    /// Lists the objects whose names begin with the text, and then the other matches in the order of their ids.
-    /// The search index finds them, so the page is always complete.
+    /// Lists the objects whose names begin with the text, and then the other matches in the order
+    /// of their ids. The search index finds them, so the page is always complete.
     async fn by_relevance(mut self, is_first_page: bool) -> Result<FoundPage, ServiceError> {
         let mut objects = Vec::new();
         for (attribute, prefix) in self.prefixes() {
@@ -138,7 +141,8 @@ impl ListScan<'_> {
             found.retain(|object| !by_prefix.contains(&object.id));
             self.add_new(&mut objects, found);
         }
-        // If the prefixes have filled the page, the scan has not begun, and the next page is its first one.
+        // If the prefixes have filled the page, the scan has not begun, and the next page is its
+        // first one.
         let next = (!self.search.has_ended()).then(|| ListPosition {
             key: String::new(),
             id: self.search.after().unwrap_or(FIRST_ID),
@@ -150,7 +154,8 @@ impl ListScan<'_> {
         })
     }
 
-    /// The beginnings that an index finds: of a name, of an email address, and of a family name in the text's last word.
+    /// The beginnings that an index finds: of a name, of an email address, and of a family name in
+    /// the text's last word.
     fn prefixes(&self) -> Vec<(AttributeNumber, String)> {
         let text = &self.query.text;
         if self.query.is_of_groups() {
@@ -209,8 +214,8 @@ impl ListScan<'_> {
         })
     }
 
-    /// Compares all matches, and keeps those that come first. An unfinished page has no successor, because objects that
-    /// were not examined could belong before its end.
+    /// Compares all matches, and keeps those that come first. An unfinished page has no successor,
+    /// because objects that were not examined could belong before its end.
     async fn by_column(
         mut self,
         column: ListColumn,

@@ -96,8 +96,8 @@ pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
     }
 }
 
-/// Executes the action of the form. Destructive actions, and changes to accounts that the visitor has not seen, are
-/// confirmed first.
+/// Executes the action of the form. Destructive actions, and changes to accounts that the visitor
+/// has not seen, are confirmed first.
 pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceError> {
     let form = &visit.form;
     let query = ListQuery::parse(&FormValues::parse(form.get("list").as_bytes()), kind);
@@ -267,8 +267,8 @@ async fn all_matching(
     })
 }
 
-/// Creates the section that names the accounts of an action. Its form has their ids, so that accounts which match only
-/// later are not affected.
+/// Creates the section that names the accounts of an action. Its form has their ids, so that
+/// accounts which match only later are not affected.
 fn confirmation(
     form: &FormValues,
     query: &ListQuery,
@@ -363,7 +363,8 @@ async fn add_to_group(
         .map(drop)
 }
 
-/// Disables, enables or deletes each account. Returns the usernames of those that stayed, with the reasons.
+/// Disables, enables or deletes each account. Returns the usernames of those that stayed, with the
+/// reasons.
 async fn change_each(
     visit: &Visit,
     action: SelectionAction,

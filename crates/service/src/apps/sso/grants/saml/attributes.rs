@@ -16,7 +16,8 @@ const UNUSUAL_CLAIMS: [&str; 3] = ["account_id", "email_verified", "updated_at"]
 
 /// The attributes of one assertion.
 pub(super) struct Attributes<'a> {
-    /// Values by name. An attribute has one for each value of its claim, and is left out if there is none.
+    /// Values by name. An attribute has one for each value of its claim, and is left out if there
+    /// is none.
     pub(super) values: BTreeMap<String, Vec<String>>,
     /// Names of the groups among the values.
     pub(super) groups: &'a [String],

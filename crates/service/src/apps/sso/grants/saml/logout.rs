@@ -329,8 +329,8 @@ impl Sso<'_> {
     }
 }
 
-/// The `SessionIndex` of a grant. From feature level 16, it names the session too, which can outlast
-/// the stored grant.
+/// The `SessionIndex` of a grant. From feature level 16, it names the session too, which can
+/// outlast the stored grant.
 pub(super) fn session_index(
     sso: &CurrentIssuer,
     app: ObjectId,

@@ -30,7 +30,8 @@ fn ids(numbers: Range<u64>) -> BTreeSet<ObjectId> {
     numbers.map(id).collect()
 }
 
-/// A directory in which everybody has a grant of a deleted app, so that each visit finds a stale login.
+/// A directory in which everybody has a grant of a deleted app, so that each visit finds a stale
+/// login.
 struct Site {
     store: DirectoryStore,
     revision: u64,
