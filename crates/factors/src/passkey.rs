@@ -62,7 +62,7 @@ pub struct PasskeyChallenge {
     pub state: Vec<u8>,
 }
 
-/// Passkey whose registration passed all checks. The caller must refuse it if any account has its
+/// Passkey whose registration passed all checks. The caller must reject it if any account has its
 /// `id_digest`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RegisteredPasskey {
@@ -127,7 +127,7 @@ impl RelyingParty {
     ) -> Result<PasskeyChallenge, PasskeyError> {
         let (descriptors, id_digests) = describe(existing)?;
         // "preferred" also admits security keys that have no PIN and no storage for credentials.
-        let wanted = if is_passwordless {
+        let requirement = if is_passwordless {
             "required"
         } else {
             "preferred"
@@ -149,9 +149,9 @@ impl RelyingParty {
             "timeout": TIMEOUT_MS,
             "excludeCredentials": descriptors,
             "authenticatorSelection": {
-                "residentKey": wanted,
+                "residentKey": requirement,
                 "requireResidentKey": is_passwordless,
-                "userVerification": wanted,
+                "userVerification": requirement,
             },
             "attestation": "none",
         });
@@ -205,7 +205,7 @@ impl RelyingParty {
         let passkey = StoredPasskey {
             user_handle: owner.to_vec(),
             is_backup_eligible: Some(data.is_backup_eligible()),
-            // Whoever finds a security key without a PIN can give it one, so its later verification
+            // Anyone who finds a security key without a PIN can set one, so later user verification
             // proves nothing.
             needs_password: !data.is_backup_eligible() && !data.is_user_verified(),
             id: response.id,
@@ -300,8 +300,7 @@ impl RelyingParty {
         })
     }
 
-    /// Checks the browser's statement of the operation, the challenge and the page that requested
-    /// it.
+    /// Checks the operation, challenge and origin in the client data.
     fn check_client_data(
         &self,
         json: &[u8],
@@ -325,8 +324,7 @@ impl RelyingParty {
         Ok(())
     }
 
-    /// Checks the parts of the authenticator's statement that registration and login have in
-    /// common.
+    /// Checks the parts of the authenticator data that registration and login have in common.
     fn check_authenticator_data(
         &self,
         data: &PasskeyAuthenticatorData<'_>,

@@ -7,7 +7,7 @@ use zeroize::Zeroizing;
 
 use crate::{in_groups_of_four, typed};
 
-/// Douglas Crockford's base32 alphabet. It lacks i, l, o and u, so that no two characters look
+/// Douglas Crockford's base32 alphabet. It omits i, l, o and u, so that no two characters look
 /// alike.
 const ALPHABET: &str = "0123456789abcdefghjkmnpqrstvwxyz";
 const CHARACTERS: usize = 16;

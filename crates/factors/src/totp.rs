@@ -80,7 +80,7 @@ impl TotpSeed {
 
     /// Returns the latest time step whose code is `code`, among the step of the Unix time `now_ms`
     /// and its two neighbours. Spaces are ignored, and codes are compared in constant time. The
-    /// caller must refuse a step that is not later than the last accepted one (RFC 6238, section
+    /// caller must reject a step that is not later than the last accepted one (RFC 6238, section
     /// 5.2).
     pub fn matching_step(&self, code: &str, now_ms: u64) -> Option<u64> {
         let typed = digits(code)?;
@@ -97,7 +97,8 @@ impl TotpSeed {
     }
 
     fn code_of_step(&self, step: u64) -> String {
-        // The library wants 16 bytes. HMAC pads a short key with zeros anyway.
+        // The library requires at least 16 bytes. Padding does not change the code, because HMAC
+        // pads a short key with zeros anyway.
         let mut key = Zeroizing::new([0; 64]);
         key[..self.0.len()].copy_from_slice(&self.0);
         let totp = Builder::new()

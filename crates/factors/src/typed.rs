@@ -1,4 +1,4 @@
-//! Codes as phones type and copy them, in any language.
+//! Normalizes codes that are typed or pasted in any script.
 
 /// The zero of each set of decimal digits in Unicode 14 (category Nd). The other nine digits follow
 /// it.

@@ -68,7 +68,7 @@ impl Source {
     }
 }
 
-/// The messages of one language, and the English ones that it lacks.
+/// The messages of one language, with English as the fallback.
 pub(crate) struct Catalogue {
     bundle: FluentBundle<FluentResource>,
     /// Messages without variables, by id.

@@ -24,9 +24,9 @@ pub struct Language {
 }
 
 impl Language {
-    /// The language of the original texts, and of every message that a translation lacks.
+    /// The language of the original texts, and of every message that is missing from a translation.
     pub const ENGLISH: Self = Self { index: 0 };
-    /// English with an accent on every letter, in which a text without a message stands out.
+    /// English with an accent on every letter, so that untranslated text stands out.
     const PSEUDO: Self = Self {
         index: SOURCES.len() - 1,
     };
@@ -81,7 +81,8 @@ impl Language {
         self.message(id, &values)
     }
 
-    /// Formats a duration in the largest unit that fits, such as `90 minutes` or `12 hours`.
+    /// Formats a duration in the largest unit that divides it evenly, such as `90 minutes` or `12
+    /// hours`.
     #[must_use]
     pub fn duration(self, ms: u64) -> String {
         let minutes = (ms / 60_000).max(1);

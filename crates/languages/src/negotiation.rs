@@ -5,7 +5,7 @@ use crate::Language;
 /// Maximum number of entries of `Accept-Language` that are read.
 const RANGES_MAX: usize = 32;
 
-/// The wishes for a language, strongest first. Each may be empty.
+/// Language preferences, highest priority first. Each may be empty.
 #[derive(Debug, Default, Clone, Copy)]
 pub struct Preferences<'a> {
     /// An app's parameter `ui_locales`: tags with spaces between them (OpenID Connect Core, section
@@ -27,7 +27,7 @@ impl Preferences<'_> {
     }
 }
 
-/// Returns the language with the highest weight, and the first of equal ones.
+/// Returns the language with the highest weight, or the first of those that tie.
 fn accepted(header: &str) -> Option<Language> {
     let weighted = header.split(',').take(RANGES_MAX).filter_map(|range| {
         let (tag, weight) = range.split_once(';').unwrap_or((range, "q=1"));

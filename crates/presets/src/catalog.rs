@@ -1,55 +1,55 @@
-//! Programs whose settings for single sign-on are known. A new app gets their redirect URIs, and
-//! the admin their settings.
+//! The app catalog: applications with known single sign-on settings. A new app gets a preset's
+//! redirect URIs, and the admin gets the settings to paste.
 //!
-//! In the texts, `{url}` is the app's address without a slash at its end, and `{issuer}`,
-//! `{client_id}` and `{client_secret}` are what the app needs to know. `{origin}` and `{path}` are
-//! the two parts of `{url}`, and `{authorities}` is the file that verifies the issuer's
-//! certificate. docs/decisions/forward-auth.md explains the lines for reverse proxies.
+//! In the texts, `{url}` is the app's URL without a trailing slash, and `{issuer}`, `{client_id}`
+//! and `{client_secret}` are what the app needs to know. `{origin}` and `{path}` are the two parts
+//! of `{url}`, and `{authorities}` is the CA file that verifies the issuer's certificate.
+//! docs/decisions/forward-auth.md explains the lines for reverse proxies.
 
 use crate::{is_plain_name, split_path};
 
-/// Known settings of a program that logs users in by OpenID Connect.
+/// Known settings of an application that logs users in by OpenID Connect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SsoAppPreset {
     /// Name of the preset on the command line.
     pub name: &'static str,
-    /// Display name of the program, such as `Gitea`. Empty for a web server that only authenticates
-    /// users for another program.
+    /// Display name of the application, such as `Gitea`. Empty for a web server that only
+    /// authenticates users for another application.
     pub title: &'static str,
-    /// Name of such a web server. Empty for other programs.
+    /// Name of such a web server. Empty for other applications.
     pub web_server: &'static str,
-    /// Redirect URIs of the program: addresses to which the browser returns after a login.
+    /// URLs to which the browser returns after a login.
     pub redirect_uris: &'static [&'static str],
-    /// Addresses to which the browser returns after a logout from the program.
+    /// URLs to which the browser returns after a logout.
     pub logout_uris: &'static [&'static str],
-    /// Address at which the program takes back-channel logouts. Empty if it has none.
+    /// The application's back-channel logout URL. Empty if it has none.
     pub backchannel_logout: &'static str,
-    /// Whether the program is a public OAuth client, which cannot store a client secret safely.
+    /// Whether the application is a public OAuth client, which cannot store a client secret safely.
     pub is_public: bool,
-    /// Lifetime of ID tokens, for a program whose sessions end when its ID token expires. Empty for
-    /// the default.
+    /// Lifetime of ID tokens, for an application whose sessions end when its ID token expires.
+    /// Empty for the default.
     pub id_token_lifetime: &'static str,
-    /// Heading that tells the admin where in the program to enter the single sign-on settings.
+    /// Heading that tells the admin where in the application to enter the single sign-on settings.
     pub place: &'static str,
-    /// Template of the single sign-on settings, in the program's own configuration format.
+    /// Template of the single sign-on settings, in the application's own configuration format.
     pub settings: &'static str,
-    /// How long a disabled user stays in. Completes the sentence "A disabled person".
+    /// How long a disabled user keeps access. Completes the sentence "A disabled user".
     pub disabled: &'static str,
-    /// Settings by which an installation may know users by username, unlike `settings`. It must
-    /// keep them.
+    /// Settings with which an existing installation may identify users by username, unlike
+    /// `settings`. Such an installation must keep them.
     pub by_name: &'static str,
-    /// Further advice for the admin.
+    /// Additional advice for the admin.
     pub note: &'static str,
 }
 
 const PROXY_CALLBACK: &[&str] = &["{url}/.quorid/callback"];
 
-const AT_ONCE: &str = "is denied at the next request; open WebSockets stay open";
-const WITH_ID_TOKEN: &str =
+const IMMEDIATELY: &str = "is denied at the next request; open WebSockets stay open";
+const AT_ID_TOKEN_EXPIRY: &str =
     "stays logged in until the ID token expires (up to {id_token_lifetime})";
 const UNTIL_BLOCKED: &str = "cannot log in again, but keeps their sessions, tokens and keys until \
     you disable the user in the app too";
-const BY_NOTICE: &str = "is logged out within seconds via back-channel logout, but keeps app \
+const VIA_BACKCHANNEL_LOGOUT: &str = "is logged out within seconds via back-channel logout, but keeps app \
     passwords and API keys until disabled in the app too";
 
 /// Values of the fields that a preset leaves out.
@@ -114,7 +114,7 @@ oidc.config: |
   clientID: {client_id}
   clientSecret: $oidc.quorid.clientSecret
   requestedScopes: [openid, profile, email, groups]",
-        disabled: WITH_ID_TOKEN,
+        disabled: AT_ID_TOKEN_EXPIRY,
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -124,7 +124,7 @@ oidc.config: |
         is_public: true,
         place: "In the argocd-cm ConfigMap, under oidc.config",
         settings: "  cliClientID: {client_id}",
-        disabled: WITH_ID_TOKEN,
+        disabled: AT_ID_TOKEN_EXPIRY,
         ..DEFAULTS
     },
     SsoAppPreset {
@@ -133,7 +133,7 @@ oidc.config: |
         redirect_uris: PROXY_CALLBACK,
         place: "In the Caddyfile (no client secret needed)",
         settings: include_str!("catalog/Caddyfile"),
-        disabled: AT_ONCE,
+        disabled: IMMEDIATELY,
         note: "Put your own `handle` blocks below these lines.",
         ..DEFAULTS
     },
@@ -223,7 +223,7 @@ Client ID:      {client_id}
 Client secret:  {client_secret}
 Scope:          openid email profile",
         backchannel_logout: "{url}/api/oauth/backchannel-logout",
-        disabled: BY_NOTICE,
+        disabled: VIA_BACKCHANNEL_LOGOUT,
         note: "If your Immich version has no back-channel logout, sessions stay active too. Log in \
             as the Immich admin first: Immich links an existing account to the first user who logs \
             in with its email address.",
@@ -243,7 +243,7 @@ kubectl config set-credentials quorid --exec-api-version=client.authentication.k
   --exec-interactive-mode=Never --exec-command=kubectl --exec-arg=oidc-login --exec-arg=get-token \\
   --exec-arg=--oidc-issuer-url={issuer} --exec-arg=--oidc-client-id={client_id} \\
   --exec-arg=--oidc-extra-scope=profile --exec-arg=--oidc-extra-scope=groups",
-        disabled: WITH_ID_TOKEN,
+        disabled: AT_ID_TOKEN_EXPIRY,
         by_name: "`--oidc-username-claim=preferred_username`",
         note: "In role bindings, group names have the prefix `quorid:`. Add the prefixed names to \
             existing bindings first.",
@@ -282,7 +282,7 @@ php occ user_oidc:provider quorid --clientid={client_id} --clientsecret={client_
   --discoveryuri={issuer}/.well-known/openid-configuration --scope=\"openid profile email groups\" \\
   --unique-uid=1 --mapping-uid=sub --mapping-groups=groups --group-provisioning=1",
         backchannel_logout: "{url}/index.php/apps/user_oidc/backchannel-logout/quorid",
-        disabled: BY_NOTICE,
+        disabled: VIA_BACKCHANNEL_LOGOUT,
         by_name: "`--unique-uid=0 --mapping-uid=preferred_username`",
         note: "Keep a local admin: each login replaces the user's groups in Nextcloud.",
         ..DEFAULTS
@@ -293,7 +293,7 @@ php occ user_oidc:provider quorid --clientid={client_id} --clientsecret={client_
         redirect_uris: PROXY_CALLBACK,
         place: "In the nginx server block (no client secret needed)",
         settings: include_str!("catalog/nginx.conf"),
-        disabled: AT_ONCE,
+        disabled: IMMEDIATELY,
         note: "On the nginx host, proxy_ssl_trusted_certificate must include the CA certificate \
             for {issuer}.",
         ..DEFAULTS
@@ -334,7 +334,7 @@ pveum realm add quorid --type openid --issuer-url {issuer} \\
         redirect_uris: PROXY_CALLBACK,
         place: "In Traefik's dynamic configuration, as a router middleware (no client secret needed)",
         settings: include_str!("catalog/traefik.yaml"),
-        disabled: AT_ONCE,
+        disabled: IMMEDIATELY,
         note: "Add `middlewares: [quorid-{client_id}]` to the router. If {issuer} is behind \
             another Traefik, add this proxy's IP address to forwardedHeaders.trustedIPs there.",
         ..DEFAULTS
@@ -377,18 +377,19 @@ impl SsoAppPreset {
         wanted: Option<&str>,
     ) -> Vec<&'static Self> {
         let is_registered = |uri: &&str| redirect_uris.contains(&uri.replace("{url}", url));
-        // Other interfaces accept names that have a meaning in commands and configuration files.
-        let fits =
+        // Skip names with characters that are special in commands or configuration files, which
+        // other interfaces accept.
+        let is_match =
             |preset: &&Self| is_plain_name(name) && preset.redirect_uris.iter().all(is_registered);
-        match (Self::named(wanted.unwrap_or(name)).filter(fits), wanted) {
+        match (Self::named(wanted.unwrap_or(name)).filter(is_match), wanted) {
             (Some(preset), _) => vec![preset],
-            (None, None) => PRESETS.iter().filter(fits).collect(),
+            (None, None) => PRESETS.iter().filter(is_match).collect(),
             (None, Some(_)) => Vec::new(),
         }
     }
 
-    /// Spells an app's address as the program will send it. Browsers send the host to a proxy in
-    /// small letters; other programs send their redirect URI as it was typed.
+    /// Normalizes an app's URL to what the application will send. Browsers send the host to a proxy
+    /// in lower case; other applications send their redirect URI as it was typed.
     #[must_use]
     pub fn spell(&self, url: &str) -> String {
         let (origin, path) = split_path(url);
@@ -399,7 +400,7 @@ impl SsoAppPreset {
         }
     }
 
-    /// Name of the program, for a list of presets.
+    /// Name of the application, for a list of presets.
     #[must_use]
     pub fn program(&self) -> &'static str {
         match self.title {
@@ -419,13 +420,13 @@ impl SsoAppPreset {
         all.into_iter().filter(|(_, value)| !value.is_empty())
     }
 
-    /// Whether the program is a reverse proxy that uses forward authentication.
+    /// Whether the application is a reverse proxy that uses forward authentication.
     #[must_use]
     pub fn is_proxy(&self) -> bool {
         self.redirect_uris == PROXY_CALLBACK
     }
 
-    /// Whether the preset's redirect URIs contain the placeholder `{url}` for the app's address.
+    /// Whether the preset's redirect URIs contain the placeholder `{url}` for the app's URL.
     #[must_use]
     pub fn needs_url(&self) -> bool {
         self.redirect_uris.iter().any(|uri| uri.contains("{url}"))

@@ -1,4 +1,4 @@
-//! An icon for each preset. They show what a program does, and are not its logo.
+//! An icon for each preset. They show what an application does, and are not its logo.
 
 use crate::{PRESETS, SAML_PRESETS};
 
@@ -55,7 +55,7 @@ const ICONS: &[(&str, &str)] = &[
     ),
 ];
 
-/// The icon of the known program that has this display name, as the data of an SVG path.
+/// The icon of the catalog application that has this display name, as the data of an SVG path.
 #[must_use]
 pub fn icon(title: &str) -> Option<&'static str> {
     let (name, _) = titles().find(|(_, known)| known.eq_ignore_ascii_case(title))?;

@@ -1,5 +1,5 @@
-//! Settings for single sign-on and provisioning of known programs, for the command line and the web
-//! console.
+//! Settings for single sign-on and provisioning of the applications in the app catalog, for the
+//! command line and the web console.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -25,8 +25,8 @@ pub fn is_plain_name(name: &str) -> bool {
     !name.is_empty() && name.chars().all(is_valid)
 }
 
-/// Returns a valid web address without slashes at its end. `None` if it has a character with a
-/// meaning in commands and configuration files.
+/// Returns a valid URL without trailing slashes. `None` if it has a character with a meaning in
+/// commands and configuration files.
 #[must_use]
 pub fn plain_address(address: &str) -> Option<&str> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-._~:/[]%".contains(c);
@@ -34,7 +34,7 @@ pub fn plain_address(address: &str) -> Option<&str> {
     is_plain.then(|| address.trim_end_matches('/'))
 }
 
-/// Splits an address into its origin and its path.
+/// Splits a URL into its origin and its path.
 fn split_path(url: &str) -> (&str, &str) {
     let third_slash = url.match_indices('/').nth(2);
     third_slash.map_or((url, ""), |(at, _)| url.split_at(at))

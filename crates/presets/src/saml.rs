@@ -1,7 +1,7 @@
-//! Services that log users in by SAML. Each is known from its own documentation, and was not tried.
+//! Services that log users in by SAML. Each preset follows the service's documentation, and was not
+//! tested against it.
 
-/// The addresses and attributes of a service. `{tenant}` stands for the organisation's account
-/// there.
+/// The URLs and attributes of a service. `{tenant}` stands for the organisation's account there.
 #[derive(Debug, PartialEq, Eq)]
 pub struct SamlPreset {
     /// Value of `--preset`.
@@ -12,7 +12,7 @@ pub struct SamlPreset {
     pub tenant: &'static str,
     /// The service's entity id.
     pub entity_id: &'static str,
-    /// Its assertion consumer.
+    /// Its ACS URL.
     pub consumer: &'static str,
     /// Values of `saml_attribute`.
     pub attributes: &'static [&'static str],

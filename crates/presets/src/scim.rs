@@ -5,11 +5,11 @@
 pub struct ScimPreset {
     /// Name on the command line and in files.
     pub name: &'static str,
-    /// Name of the app, for people.
+    /// Display name of the app.
     pub title: &'static str,
     /// Whether the app needs the email address as `userName`.
     pub needs_address: bool,
-    /// Values of `scim_lacks`: requests that the app refuses, ignores or misreads.
+    /// Values of `scim_lacks`: requests that the app rejects, ignores or misreads.
     pub lacks: &'static [&'static str],
 }
 
@@ -49,7 +49,7 @@ pub const SCIM_PRESETS: [ScimPreset; 10] = [
         ],
     ),
     preset("grafana", "Grafana", false, &[]),
-    // Nobody could leave a group there.
+    // Members cannot be removed from a group there.
     preset("nextcloud", "Nextcloud", false, &["patch", "groups"]),
     preset(
         "sentry",

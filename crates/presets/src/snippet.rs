@@ -6,7 +6,7 @@ use crate::{SsoAppPreset, is_plain_name, split_path};
 
 /// Placeholder for an existing client secret, because servers cannot show a secret again.
 pub const HIDDEN_SECRET: &str = "CLIENT_SECRET";
-/// Public certificate authorities on Debian, Ubuntu and Alpine.
+/// Bundle of public CAs on Debian, Ubuntu and Alpine.
 pub const PUBLIC_AUTHORITIES: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 /// The facts about an app that a preset needs.
@@ -16,29 +16,30 @@ pub struct SnippetValues<'a> {
     pub name: &'a str,
     /// The first alias, or else the name.
     pub client_id: &'a str,
-    /// Address of the app. It must be [plain](crate::plain_address).
+    /// URL of the app. It must be [plain](crate::plain_address).
     pub url: &'a str,
     /// Client secret, if it was just made.
     pub secret: Option<&'a str>,
     /// Lifetime of ID tokens, unless it is the default.
     pub id_token_lifetime: Option<&'a str>,
-    /// Whether the app has an address for back-channel logouts.
+    /// Whether the app has a back-channel logout URL.
     pub takes_backchannel_logouts: bool,
-    /// Address of single sign-on.
+    /// The issuer URL.
     pub issuer: &'a str,
-    /// File that most likely verifies the issuer's certificate. With a wrong one, nobody gets in.
+    /// CA file that most likely verifies the issuer's certificate. With a wrong one, nobody can log
+    /// in.
     pub authorities: &'a str,
 }
 
-/// Settings in a program's own format. All fields are empty for an API, and for an app without a
-/// preset.
+/// Settings in an application's own format. All fields are empty for an API, and for an app without
+/// a preset.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Snippet {
     /// Text to paste.
     pub settings: String,
     /// Advice to read before pasting the settings.
     pub notes: Vec<String>,
-    /// Where in the program they belong.
+    /// Where in the application they belong.
     #[serde(skip)]
     pub place: &'static str,
 }
@@ -48,7 +49,7 @@ impl Snippet {
     #[must_use]
     pub fn new(preset: &SsoAppPreset, app: &SnippetValues<'_>) -> Self {
         let (origin, path) = split_path(app.url);
-        // The file's name stands in double quotes.
+        // The template has the file name in double quotes.
         let authorities = app.authorities.escape_debug().to_string();
         // Back-channel logouts are addressed to the first alias. The name works for logins too, and
         // needs no escaping.

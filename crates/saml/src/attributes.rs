@@ -6,7 +6,7 @@ pub const SCOPED_ATTRIBUTES: [&str; 2] = [
     "urn:oasis:names:tc:SAML:attribute:subject-id",
 ];
 
-/// Beginnings of names that say nothing about the attribute.
+/// Namespace prefixes, which are stripped before a name is looked up.
 const PREFIXES: [&str; 5] = [
     "urn:oid:",
     "urn:mace:dir:attribute-def:",
@@ -41,8 +41,8 @@ const VALUES: [(&str, &str); 10] = [
     ("SCOPE", "1.3.6.1.4.1.25178.1.2.9 schacHomeOrganization"),
 ];
 
-/// The value of a well-known attribute, with its claim in braces. `None` also if it needs a
-/// `scope`, and that is empty.
+/// The value of a well-known attribute, with its claim in braces. `None` if the attribute is
+/// unknown, or needs a scope and `scope` is empty.
 pub fn usual_value(name: &str, scope: &str) -> Option<String> {
     let short = PREFIXES.iter().find_map(|prefix| name.strip_prefix(prefix));
     let is_named = |known: &str| known.eq_ignore_ascii_case(short.unwrap_or(name));

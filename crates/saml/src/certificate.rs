@@ -20,10 +20,8 @@ impl Certificate {
         parameters
             .distinguished_name
             .push(DnType::CommonName, "Quorid SAML");
-        (parameters.not_before, parameters.not_after) = (
-            date_time_ymd(year - 1, 12, 31),
-            date_time_ymd(year + 10, 12, 31),
-        );
+        parameters.not_before = date_time_ymd(year - 1, 12, 31);
+        parameters.not_after = date_time_ymd(year + 10, 12, 31);
         Ok(Self(
             parameters
                 .self_signed(&KeyPair::try_from(private_key)?)?
@@ -32,7 +30,8 @@ impl Certificate {
         ))
     }
 
-    /// Name by which admins choose the key: the beginning of the certificate's SHA-256 fingerprint.
+    /// Name by which admins choose the key: the first 8 bytes of the certificate's SHA-256
+    /// fingerprint.
     pub fn id(&self) -> String {
         let digest = Sha256::digest(&self.0);
         format!(

@@ -13,7 +13,7 @@ const TWO_FACTORS: [&str; 2] = [
     "http://schemas.microsoft.com/claims/multipleauthn",
 ];
 
-/// The way in which a login must compare with the requested contexts.
+/// How a login must compare with the requested contexts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Comparison {
     /// It meets one of them. That is also enough for `minimum`.
@@ -35,14 +35,13 @@ pub(crate) fn possible(
     let is_better = comparison == Comparison::Better;
     let mut possible = Vec::new();
     for context in requested.iter().map(String::as_str) {
-        let is_weak = ONE_FACTOR.contains(&context);
-        let met = if !is_better
-            && (is_weak || TWO_FACTORS.contains(&context) || levels.contains(&context))
-        {
+        let is_one_factor = ONE_FACTOR.contains(&context);
+        let is_known = is_one_factor || TWO_FACTORS.contains(&context) || levels.contains(&context);
+        let met = if is_known && !is_better {
             context
         } else if context == ONE_FACTOR[0] {
             TWO_FACTORS[0]
-        } else if is_weak {
+        } else if is_one_factor {
             ONE_FACTOR[0]
         } else {
             continue;

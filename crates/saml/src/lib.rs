@@ -1,8 +1,8 @@
 //! The messages of a SAML 2.0 identity provider for the Web Browser SSO profile.
 //!
 //! **Invariant:** this crate signs XML, and never verifies it. A login request is not trusted, so
-//! its signature is ignored: answers go only to registered addresses. A logout request is trusted
-//! only by the signature of its query.
+//! its signature is ignored: responses go only to registered URLs. A logout request is trusted only
+//! by the signature of its query.
 //!
 //! This crate is internal: its public items may change in any version.
 
@@ -43,7 +43,7 @@ pub const CERTIFICATE_PATH: &str = "/saml/certificate";
 pub const LOGIN_PATH: &str = "/saml/sso";
 /// Path that receives the logout requests and responses of apps.
 pub const LOGOUT_PATH: &str = "/saml/slo";
-/// Path at which a user begins a login to an app that has not asked for one.
+/// Path for IdP-initiated logins.
 pub const START_PATH: &str = "/saml/start";
 
 const ASSERTION: &str = "urn:oasis:names:tc:SAML:2.0:assertion";

@@ -81,7 +81,7 @@ impl LogoutRequest {
         if self.destination.as_deref() != Some(url) {
             Err("its Destination is not this endpoint")
         } else if !self.issued_at_ms.is_some_and(is_recent)
-            || self.expires_at_ms.is_some_and(|end_ms| end_ms <= now_ms)
+            || self.expires_at_ms.is_some_and(|expiry_ms| expiry_ms <= now_ms)
         {
             Err("it has expired, or the app's clock is wrong")
         } else {
@@ -146,7 +146,7 @@ impl QuerySignature {
         else {
             return Ok(None);
         };
-        let known = match &*algorithm.1 {
+        let signature_algorithm = match &*algorithm.1 {
             RSA_SHA256 => SignatureAlgorithm::RsaSha256,
             RSA_SHA384 => SignatureAlgorithm::RsaSha384,
             RSA_SHA512 => SignatureAlgorithm::RsaSha512,
@@ -160,13 +160,13 @@ impl QuerySignature {
                 .map(|(pair, _)| pair)
                 .collect::<Vec<_>>()
                 .join("&"),
-            algorithm: known,
+            algorithm: signature_algorithm,
             signature: BASE64_STANDARD.decode(signature).unwrap_or_default(),
         }))
     }
 }
 
-/// The way in which a browser carries a message.
+/// How the browser carries a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Binding {
     /// In the query of a URL.
@@ -186,7 +186,7 @@ pub struct LogoutMessage {
     pub destination: String,
     /// The binding of that endpoint.
     pub binding: Binding,
-    /// The present time, in ms since 1970.
+    /// The current time, in ms since 1970.
     pub issued_at_ms: u64,
     /// The request or the response.
     pub content: Content,
@@ -197,9 +197,9 @@ pub struct LogoutMessage {
 pub enum Content {
     /// Asks the app to end its session.
     Request {
-        /// The `NameID` that the app has got.
+        /// The `NameID` that the app received.
         name: (NameFormat, String),
-        /// The `SessionIndex` that it has got.
+        /// The `SessionIndex` that the app received.
         session: String,
     },
     /// Answers the app's request.

@@ -12,7 +12,7 @@ use crate::{
     writer::{Element, MD, SHIBMD},
 };
 
-/// The metadata of AD FS has 80 KiB.
+/// Maximum size of metadata. That of AD FS has 80 KiB.
 const KIB_MAX: usize = 1024;
 
 /// The parts of an app's metadata that an identity provider needs.
@@ -20,9 +20,9 @@ const KIB_MAX: usize = 1024;
 pub struct ServiceProvider {
     /// The app's entity id.
     pub entity_id: String,
-    /// Addresses that accept responses by POST, the default first. There is one at least.
+    /// ACS URLs with the binding HTTP-POST, the default first. Never empty.
     pub consumers: Vec<String>,
-    /// Whether the only format of names that the app lists is that of email addresses.
+    /// Whether email address is the only `NameID` format that the app lists.
     pub needs_email: bool,
     /// The consumers by their indexes.
     pub indexes: Vec<(u16, String)>,
@@ -48,7 +48,7 @@ pub struct LogoutEndpoint {
 pub struct RequestedAttribute {
     /// Its name in assertions.
     pub name: String,
-    /// Its name for people; may be empty.
+    /// Its human-readable name; may be empty.
     pub friendly_name: String,
     /// Whether the app needs it.
     pub is_required: bool,
@@ -172,8 +172,8 @@ fn signing_keys(provider: Node<'_, '_>) -> Vec<String> {
 
 /// Writes the metadata of the identity provider whose paths are below the URL `origin`.
 ///
-/// For an `app`, it has the app's scope, and only its format of names: libraries ask for the first
-/// one that is listed.
+/// For an `app`, it includes the app's scope and lists only the app's `NameID` format, because
+/// libraries request the first one listed.
 pub fn identity_provider(
     origin: &str,
     certificates: &[&Certificate],

@@ -1,11 +1,11 @@
-//! Reads foreign XML within limits.
+//! Parses untrusted XML within limits.
 
 use roxmltree::{Document, Node, ParsingOptions};
 
-/// Reason why a request or an app's metadata is refused.
+/// Reason why a request or an app's metadata is rejected.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The parameter is no Base64, or cannot be inflated.
+    /// The parameter is not Base64, or cannot be inflated.
     #[error("it is not Base64-encoded XML (plain or deflated)")]
     Encoding,
     /// The XML exceeds a limit, which has this number and unit.

@@ -1,4 +1,4 @@
-//! Compares a request with the registration of its app: it is met, or refused with the cause.
+//! Checks whether a request can be satisfied, given the registration of its app.
 
 use crate::{AuthnRequest, Comparison, NameFormat, Status, context};
 
@@ -10,18 +10,18 @@ const QUOTED_MAX: usize = 200;
 pub struct Registration<'a> {
     /// The app's entity id.
     pub entity_id: &'a str,
-    /// Addresses that accept responses, the default first.
+    /// ACS URLs, the default first.
     pub consumers: &'a [String],
-    /// Addresses by their indexes in the app's metadata.
+    /// ACS URLs by their indexes in the app's metadata.
     pub indexes: Vec<(&'a str, &'a str)>,
     /// Format of the `NameID` that it gets.
     pub format: NameFormat,
     /// Whether its subject is configured, which overrides a request for a transient `NameID`.
     pub has_subject: bool,
-    /// Whether a request is refused if it cannot be met. Otherwise the parts that cannot be met are
-    /// ignored.
+    /// Whether a request is rejected if it cannot be met. Otherwise the parts that cannot be met
+    /// are ignored.
     pub is_strict: bool,
-    /// The `RelayState` of a login that the app has not asked for; may be empty.
+    /// The `RelayState` of an IdP-initiated login; may be empty.
     pub relay_state: &'a str,
     /// The domain of its scoped attributes; may be empty.
     pub scope: &'a str,
@@ -78,7 +78,7 @@ impl Unmet {
 pub struct UnknownIndex(String);
 
 impl<'a> Registration<'a> {
-    /// The address for the response. The caller checks that it is registered.
+    /// The ACS URL for the response. The caller checks that it is registered.
     pub fn consumer(&self, request: &'a AuthnRequest) -> Result<&'a str, UnknownIndex> {
         let default = self.consumers.first().map_or("", String::as_str);
         if let Some(consumer) = request.consumer.as_deref() {
@@ -88,18 +88,18 @@ impl<'a> Registration<'a> {
             Some(index) if self.is_strict => index,
             _ => return Ok(default),
         };
-        let is_only = self.indexes.is_empty() && self.consumers.len() == 1;
+        let has_single_consumer = self.indexes.is_empty() && self.consumers.len() == 1;
         match self.indexes.iter().find(|(known, _)| known == index) {
-            Some((_, address)) => Ok(address),
-            None if is_only => Ok(default),
+            Some((_, url)) => Ok(url),
+            None if has_single_consumer => Ok(default),
             None => Err(UnknownIndex(quoted(index))),
         }
     }
 
     /// Finds the login that meets a request.
     ///
-    /// Anybody can change a request, so it never chooses another lasting name than the app's
-    /// subject.
+    /// Anybody can forge a request, so it cannot select a permanent `NameID` other than the app's
+    /// configured subject.
     pub fn meet(&self, request: &AuthnRequest) -> Result<Demands, Unmet> {
         let comparison = if self.is_strict {
             request.comparison
@@ -116,7 +116,7 @@ impl<'a> Registration<'a> {
         if contexts.is_empty() && !request.contexts.is_empty() {
             return Err(Unmet::Context(quoted(&request.contexts.join(", "))));
         }
-        // Some libraries send a word such as `Issuer`, which is no entity id.
+        // Some libraries send a word such as `Issuer`, which is not an entity id.
         if let Some(other) = &request.name_qualifier
             && other.contains(':')
             && other != self.entity_id
@@ -125,10 +125,10 @@ impl<'a> Registration<'a> {
         }
         let asked = request.name_format.as_deref().unwrap_or(self.format.uri());
         // Several libraries write the version 2.0 into the formats of SAML 1.1.
-        let is = |format: NameFormat| {
+        let is_requested = |format: NameFormat| {
             asked == format.uri() || asked == format.uri().replace("1.1", "2.0")
         };
-        if !is(self.format) && !is(NameFormat::Unspecified) && !is(NameFormat::Transient) {
+        if !is_requested(self.format) && !is_requested(NameFormat::Unspecified) && !is_requested(NameFormat::Transient) {
             return Err(Unmet::NameFormat {
                 asked: quoted(asked),
                 given: self.format,
@@ -136,7 +136,7 @@ impl<'a> Registration<'a> {
         }
         Ok(Demands {
             contexts,
-            is_transient: is(NameFormat::Transient) && !self.has_subject,
+            is_transient: is_requested(NameFormat::Transient) && !self.has_subject,
             subject: request.subject.clone(),
         })
     }

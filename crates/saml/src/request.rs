@@ -16,16 +16,16 @@ const ID_BYTES_MAX: usize = 1024;
 /// The browser carries the subject during the login.
 const SUBJECT_BYTES_MAX: usize = 1024;
 
-/// An `AuthnRequest`. Anybody can have written it.
+/// An `AuthnRequest`. It is unauthenticated, so anybody can forge it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AuthnRequest {
     /// Its id, which the response repeats.
     pub id: String,
     /// Entity id of the app.
     pub issuer: String,
-    /// Address for the response, if the request names one.
+    /// ACS URL for the response, if the request names one.
     pub consumer: Option<String>,
-    /// Index of that address in the app's metadata, if the request names one.
+    /// Index of the ACS URL in the app's metadata, if the request names one.
     pub consumer_index: Option<String>,
     /// Whether the user must log in again.
     pub forces_login: bool,
@@ -33,7 +33,7 @@ pub struct AuthnRequest {
     pub is_passive: bool,
     /// Authentication contexts, in the order of preference.
     pub contexts: Vec<String>,
-    /// The way in which the login must compare with the `contexts`.
+    /// How the login must compare with the `contexts`.
     pub comparison: Comparison,
     /// URI of the format that the `NameID` must have.
     pub name_format: Option<String>,

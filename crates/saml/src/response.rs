@@ -25,7 +25,7 @@ pub enum NameFormat {
     Persistent,
     /// An email address.
     Email,
-    /// A random name that holds for one login.
+    /// A random name that is valid for one login.
     Transient,
     /// Any other name.
     Unspecified,
@@ -54,7 +54,7 @@ pub struct Assertion<'a> {
     pub issuer: &'a str,
     /// Entity id of the app.
     pub audience: &'a str,
-    /// Address to which the browser posts the response.
+    /// ACS URL to which the browser posts the response.
     pub consumer: &'a str,
     /// Id of the app's request; `None` if there was none.
     pub request: Option<&'a str>,
@@ -68,7 +68,7 @@ pub struct Assertion<'a> {
     pub session: &'a str,
     /// Time at which the user has logged in.
     pub authenticated_at_ms: u64,
-    /// The present time.
+    /// The current time.
     pub issued_at_ms: u64,
     /// Time at which the app must end its own session.
     pub session_ends_ms: Option<u64>,
@@ -176,10 +176,9 @@ impl Assertion<'_> {
                 )
         });
         // The schema allows no empty statement.
-        statements.extend(
-            Some(saml("AttributeStatement").children(attributes))
-                .filter(|statement| !statement.children.is_empty()),
-        );
+        if !self.attributes.is_empty() {
+            statements.push(saml("AttributeStatement").children(attributes));
+        }
         statements
     }
 }
@@ -203,15 +202,15 @@ pub struct Refusal<'a> {
     pub id: &'a str,
     /// Entity id of the identity provider.
     pub issuer: &'a str,
-    /// Address to which the browser posts the response.
+    /// ACS URL to which the browser posts the response.
     pub consumer: &'a str,
     /// Id of the app's request.
     pub request: Option<&'a str>,
-    /// The cause, for programs.
+    /// The machine-readable cause.
     pub status: Status,
-    /// The cause, for people.
+    /// The human-readable cause.
     pub message: &'a str,
-    /// The present time, in ms since 1970.
+    /// The current time, in ms since 1970.
     pub issued_at_ms: u64,
 }
 

@@ -71,7 +71,7 @@ use crate::{
 /// Maximum size in bytes of a form that a browser sends to the web console. An account with the
 /// maximum number of SSH keys fits.
 const FORM_BYTES_MAX: usize = 64 * 1024;
-const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// URL path at which password managers look for the form that changes a password (W3C, "A
 /// Well-Known URL for Changing Passwords").
@@ -88,7 +88,7 @@ const HEADERS: [(&str, &str); 7] = [
     ("x-frame-options", "DENY"),
     ("x-content-type-options", "nosniff"),
     // With this policy, the `Referer` header has only the host, even in requests to this server,
-    // because the path of a page can contain a link for a new password.
+    // because the path of a page can contain a password reset link.
     ("referrer-policy", "strict-origin"),
     ("cross-origin-opener-policy", "same-origin"),
     ("cross-origin-resource-policy", "same-origin"),
@@ -122,8 +122,8 @@ impl From<Page> for Reply {
 }
 
 impl Reply {
-    /// A CSV file of which a spreadsheet runs no value as a formula. All records must have the same
-    /// length.
+    /// Creates a CSV file, escaped so that spreadsheets do not run values as formulas. All records
+    /// must have the same length.
     fn csv(name: &'static str, records: impl IntoIterator<Item = Vec<String>>) -> Self {
         const MEMORY: &str = "a vector accepts records of equal length";
         // Without a byte order mark, Excel does not read the file as UTF-8.
@@ -224,10 +224,10 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
         method: metrics::MethodLabel::named(name),
         parent: traces::parent(request.headers()),
         remote: remote.as_ref(),
-        deadline: ANSWERED_WITHIN,
+        deadline: REQUEST_TIMEOUT,
     };
     let language = web.language(request.headers());
-    let unanswered = |why| match why {
+    let error_response = |why| match why {
         EnvelopeError::Refused => {
             let text = language.text("problem-too-many-requests");
             plain(StatusCode::TOO_MANY_REQUESTS, text)
@@ -247,7 +247,7 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
     let prefix = ProxyPathPrefix::from_headers(request.headers());
     let answer = async { with_prefix(prefix, respond(&web, request).await) };
     let code = |response: &Response| code(response.status());
-    let (mut response, permit) = envelope.run(answer, unanswered, code).await;
+    let (mut response, permit) = envelope.run(answer, error_response, code).await;
     for (name, value) in HEADERS {
         let headers = response.headers_mut();
         if !headers.contains_key(name) {
@@ -304,11 +304,11 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
         Err((status, text)) => return plain(status, text),
     };
     let query = FormValues::parse(parts.uri.query().unwrap_or_default().as_bytes());
-    let logs_in = route.is_some_and(|route| starts_session(web, route, &query, form.is_some()));
+    let is_login = route.is_some_and(|route| starts_session(web, route, &query, form.is_some()));
     let ui_locales = web.ui_locales(form.as_ref().unwrap_or(&query));
     let language = web.choose_language(&ui_locales, None, &parts.headers);
-    let answered = match authenticate(web, &parts).await {
-        Ok((_, Some(mut visit))) if !logs_in => {
+    let reply = match authenticate(web, &parts).await {
+        Ok((_, Some(mut visit))) if !is_login => {
             let account = Some(&visit.visitor.account);
             visit.language = web.choose_language(&ui_locales, account, &parts.headers);
             visit.query = query;
@@ -329,8 +329,8 @@ async fn respond(web: &Arc<Web>, request: Request) -> Response {
         }
         Err(error) => Err(error),
     };
-    let answered = answered.unwrap_or_else(|error| Reply::Page(problem::page_in(language, &error)));
-    anonymous_response(answered.with_branding(web), &parts.headers)
+    let reply = reply.unwrap_or_else(|error| Reply::Page(problem::page_in(language, &error)));
+    anonymous_response(reply.with_branding(web), &parts.headers)
 }
 
 /// Whether a request is part of a new login. It is then handled as unauthenticated, even if the
@@ -345,7 +345,7 @@ fn starts_session(web: &Web, route: Path, query: &FormValues, has_form: bool) ->
     routes::is_password_link(route)
 }
 
-/// Parses the form in a POST request to the web console. `None` for GET. Refuses forms that a page
+/// Parses the form in a POST request to the web console. `None` for GET. Rejects forms that a page
 /// of another web site sent.
 async fn form(
     web: &Web,
@@ -391,7 +391,7 @@ async fn authenticate(
     };
     let visitor = web.service.sessions().visitor(&caller, token).await?;
     let visit = visitor
-        .map(|(known, visitor)| Visit::new(web, known, visitor, text, &parts.headers, path, route));
+        .map(|(authenticated, visitor)| Visit::new(web, authenticated, visitor, text, &parts.headers, path, route));
     Ok((caller, visit))
 }
 
@@ -422,7 +422,7 @@ async fn respond_unauthenticated(
             let forms = LoginForms::of_parameters(web, language, query);
             Ok(Reply::LoginPage(forms.first_page("")))
         }
-        // The apps of a session that has timed out may still be open.
+        // Log out even if the session has timed out: the user may still be logged in to its apps.
         (Some(Path::ConsoleLogout), Some(_)) => {
             self_service::own::log_out(web, &caller, &parts.headers, false).await
         }
@@ -467,12 +467,12 @@ fn keep_tab(to: &mut String, tab: &str) {
 
 /// Converts the outcome of a visitor's request to the response.
 fn respond_to(visit: &Visit, outcome: Result<Reply, ServiceError>) -> Response {
-    let answered = match outcome {
+    let reply = match outcome {
         Err(error) if problem::is_session_ended(&error) => Reply::LoggedOut,
         Err(error) => Reply::Page(problem::page_in(visit.language, &error)),
         Ok(answer) => answer,
     };
-    response(answered, visit)
+    response(reply, visit)
 }
 
 /// Adds the error for visitors who open a page that only admins may use.

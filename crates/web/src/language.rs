@@ -39,8 +39,8 @@ impl Web {
         preferences.choose().unwrap_or(self.default_language)
     }
 
-    /// Like [`ui_locales`](Self::ui_locales), for an emailed password link, whose way back to the
-    /// app is in a cookie.
+    /// Like [`ui_locales`](Self::ui_locales), for an emailed password reset link, whose return path
+    /// is in a cookie.
     fn ui_locales_of_link(&self, headers: &HeaderMap) -> String {
         let back = session::return_path(headers).and_then(|path| path.split_once('?'));
         back.map_or_else(String::new, |(_, query)| {

@@ -31,8 +31,7 @@ use crate::{
     url::{CONSOLE, Url},
 };
 
-/// Query parameter and form field of a login that must be made anew, even in a browser that has a
-/// session.
+/// Query parameter and form field that forces re-authentication, even if the browser has a session.
 pub(crate) const AGAIN: &str = "again";
 /// Form field with which a user keeps the session when the browser is closed.
 const STAY: &str = "stay";
@@ -72,7 +71,7 @@ pub(crate) struct LoginForms<'a> {
 
 /// Result of a login form that a browser has sent.
 pub(crate) enum LoginFormOutcome {
-    /// The login goes on at this page: it has an error message, or asks for the second factor.
+    /// The login continues on this page, which shows an error or asks for the second factor.
     Page(Box<Page>),
     LoggedIn(NewBrowserSession),
 }
@@ -102,11 +101,12 @@ impl<'a> LoginForms<'a> {
         forms
     }
 
-    /// Makes this a login for which no earlier one counts.
+    /// Forces re-authentication: neither a session nor a remembered device counts.
     pub(crate) fn again(mut self) -> Self {
         self.hidden.push((AGAIN, String::new()));
         self.lead = self.language.text("login-again").to_owned();
-        (self.ignores_devices, self.is_fresh) = (true, true);
+        self.ignores_devices = true;
+        self.is_fresh = true;
         self
     }
 
@@ -159,7 +159,7 @@ impl<'a> LoginForms<'a> {
         page.section(PageSection::default().form(form))
     }
 
-    /// Creates what both pages have: the app, and the link for users who cannot log in.
+    /// Creates the parts that both login pages share: the app's icon and the help link.
     fn page(&self, title: &'static str) -> Page {
         let help = help::url(&self.next, self.is_fresh);
         Page {
@@ -320,7 +320,8 @@ impl<'a> LoginForms<'a> {
             .await
     }
 
-    /// Logs a newcomer in with the passkey that they have just made at a password link.
+    /// Logs a new user in with the passkey that they have just registered via a password reset
+    /// link.
     pub(crate) async fn with_first_passkey(
         &self,
         caller: &Caller,
@@ -365,8 +366,8 @@ impl<'a> LoginForms<'a> {
         self.after_first_step(caller, browser, outcome).await
     }
 
-    /// Completes a login whose password or provider was right, or returns the page for the second
-    /// factor.
+    /// Continues after the password or an identity provider has authenticated the user: completes
+    /// the login, or returns the page for the second factor.
     pub(crate) async fn after_first_step(
         &self,
         caller: &Caller,
@@ -417,9 +418,10 @@ impl<'a> LoginForms<'a> {
         Ok(self.logged_in(caller, browser, session?).await)
     }
 
-    /// Ends the browser's earlier session, unless the login has continued it. The browser forgets
-    /// that session, so a later logout could not end it, nor the access of apps in it. A failure
-    /// must not lose the new session, for which a recovery code may have been used up.
+    /// Revokes the browser's previous session, unless the login has continued it. Its cookie is
+    /// about to be replaced, so a later logout could not revoke that session or its app grants.
+    /// Errors are ignored so as not to lose the new session, which may have used up a recovery
+    /// code.
     async fn logged_in(
         &self,
         caller: &Caller,
@@ -440,14 +442,14 @@ impl<'a> LoginForms<'a> {
 /// not tell whether the account exists.
 pub(crate) fn with_error(page: Page, error: &SecondFactorError) -> Page {
     let language = page.language;
-    let refused = |id| (StatusCode::FORBIDDEN, language.text(id).to_owned());
+    let forbidden = |id| (StatusCode::FORBIDDEN, language.text(id).to_owned());
     let (status, text) = match error {
-        SecondFactorError::WrongCode => refused("login-wrong-code"),
-        SecondFactorError::SeedLost => refused("login-seed-lost"),
-        SecondFactorError::Expired => refused("login-page-expired"),
-        SecondFactorError::UnknownPasskey => refused("login-unknown-passkey"),
+        SecondFactorError::WrongCode => forbidden("login-wrong-code"),
+        SecondFactorError::SeedLost => forbidden("login-seed-lost"),
+        SecondFactorError::Expired => forbidden("login-page-expired"),
+        SecondFactorError::UnknownPasskey => forbidden("login-unknown-passkey"),
         SecondFactorError::Passkey(PasskeyError::UserNotVerified) => {
-            refused("login-unverified-passkey")
+            forbidden("login-unverified-passkey")
         }
         SecondFactorError::Passkey(_) | SecondFactorError::NotSetUp => (
             StatusCode::FORBIDDEN,
@@ -457,12 +459,12 @@ pub(crate) fn with_error(page: Page, error: &SecondFactorError) -> Page {
             StatusCode::SERVICE_UNAVAILABLE,
             problem::untranslated(language, error),
         ),
-        SecondFactorError::Failed(error) => (problem::status(error), failure(language, error)),
+        SecondFactorError::Failed(error) => (problem::status(error), error_text(language, error)),
     };
     page.error(status, text)
 }
 
-fn failure(language: Language, error: &ServiceError) -> String {
+fn error_text(language: Language, error: &ServiceError) -> String {
     if let ServiceError::Denied(AccessDenied::WrongPassword) = error {
         language.text("login-wrong-password").to_owned()
     } else if let ServiceError::TooManyFailures { wait } = error {

@@ -1,9 +1,9 @@
 //! Single sign-on: OpenID Connect, OAuth 2.0 and SAML endpoints, and the login page, on the client
 //! port of every server.
 //!
-//! `quorid_oidc` parses requests. The service decides who may open an app, and makes codes and
-//! tokens. A login in progress is stored nowhere: its request and its code are encrypted text that
-//! the browser carries, so any server can continue it.
+//! `quorid_oidc` parses requests. The service decides who has access to an app, and issues codes
+//! and tokens. A login in progress is stored nowhere: its request and its code are encrypted text
+//! that the browser carries, so any server can continue it.
 
 mod admission;
 mod apps;
@@ -56,14 +56,14 @@ use self::errors::for_app;
 use crate::{Web, html::forms::FormValues, url::CONSOLE};
 
 /// Time-out for a request to a single sign-on endpoint.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// Longest wait for the read barrier before the public keys are sent.
 const CATCH_UP_MAX: Duration = Duration::from_secs(1);
 /// Maximum size in bytes of a form from a browser or an app.
 const FORM_BYTES_MAX: usize = 64 * 1024;
 /// `Cache-Control` value for the discovery document and the public keys. Caching is safe because a
 /// new key is published two days before it signs tokens.
-const CACHED: &str = "public, max-age=3600";
+const CACHE_POLICY: &str = "public, max-age=3600";
 
 /// Endpoint of single sign-on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -75,7 +75,7 @@ enum SsoEndpoint {
     Resume,
     /// Form with which a user allows an app to read their data.
     Consent,
-    /// Takes an authorization request from the app itself.
+    /// Pushed authorization requests (RFC 9126).
     Push,
     Token,
     UserInfo,
@@ -97,20 +97,20 @@ enum SsoEndpoint {
     Icon,
     /// Style sheet with the colour of the organisation.
     Color,
-    /// Sends the browser to another provider.
+    /// Redirects the browser to an upstream identity provider.
     ProviderLogin,
-    /// The redirect URI to which a provider sends it back.
+    /// Redirect URI to which the identity provider returns the browser.
     ProviderCallback,
     SamlMetadata,
     SamlCertificate,
-    /// A login that an app begins by SAML.
+    /// SP-initiated SAML login.
     SamlLogin,
-    /// A login by SAML that the user begins.
+    /// IdP-initiated SAML login.
     SamlStart,
     SamlLogout,
-    /// The frame by which keycloak-js learns whether frames get cookies.
+    /// The iframe with which keycloak-js detects whether iframes get cookies.
     CookieCheck,
-    /// The frame by which keycloak-js watches the session.
+    /// The iframe with which keycloak-js monitors the session.
     SessionCheck,
     /// Keycloak's account page and profile API.
     KeycloakAccount,
@@ -190,7 +190,7 @@ impl SsoEndpoint {
 
     const fn freshness(self) -> Freshness {
         match self {
-            // These succeed if they find nothing to end.
+            // These report success even if they find nothing to revoke.
             Self::Revoke | Self::LogOut | Self::SamlLogout => Freshness::Settled,
             // These act on the absence of a session or a grant.
             Self::ProviderCallback | Self::DevicePage | Self::SessionCheck => Freshness::Committed,
@@ -222,7 +222,7 @@ impl SsoEndpoint {
 
     /// Whether scripts of web pages on other hosts may call the endpoint, as apps in the browser
     /// do. These endpoints use no cookies.
-    const fn is_for_scripts(self) -> bool {
+    const fn allows_cors(self) -> bool {
         match self {
             Self::Discovery
             | Self::Keys
@@ -273,18 +273,18 @@ pub(super) fn routes() -> Vec<(&'static str, String)> {
 }
 
 pub(super) fn has_route(path: &str) -> bool {
-    let steps: Vec<_> = path
+    let segments: Vec<_> = path
         .strip_prefix('/')
         .unwrap_or_default()
         .split('/')
         .collect();
-    ROUTES.find("GET", &steps) != Err(HttpRouteError::Path)
+    ROUTES.find("GET", &segments) != Err(HttpRouteError::Path)
 }
 
 /// Request to an endpoint of single sign-on.
 struct SsoHttpRequest {
     web: Arc<Web>,
-    /// The issuer at the arrival of the request, for its address and its appearance.
+    /// The issuer at the arrival of the request, used for its URL and its appearance.
     sso: Arc<Issuer>,
     /// The issuer and the client after the read barrier of this request.
     current: OnceLock<(CurrentIssuer, Caller)>,
@@ -303,7 +303,7 @@ impl SsoHttpRequest {
     }
 
     fn parameter(&self, name: &str) -> String {
-        let found = self.parameters().find(|(has, _)| has == name);
+        let found = self.parameters().find(|(key, _)| key == name);
         found
             .map(|(_, value)| value.into_owned())
             .unwrap_or_default()
@@ -337,7 +337,7 @@ impl SsoHttpRequest {
         self.service().sso().seal_authorization(&self.sso, pending)
     }
 
-    /// Passes the read barrier, once for the request.
+    /// Waits for the read barrier, at most once per request.
     async fn barrier(&self) -> Result<&(CurrentIssuer, Caller), ServiceError> {
         if let Some(current) = self.current.get() {
             return Ok(current);
@@ -346,7 +346,7 @@ impl SsoHttpRequest {
         Ok(self.current.get_or_init(|| current))
     }
 
-    /// Returns the issuer that signs and verifies, which is behind the read barrier.
+    /// Returns the issuer for signing and verifying, as of the read barrier.
     async fn keys(&self) -> Result<&CurrentIssuer, ServiceError> {
         Ok(&self.barrier().await?.0)
     }
@@ -354,15 +354,15 @@ impl SsoHttpRequest {
 
 /// Handles a request of single sign-on: applies the limits, and records metrics and a trace.
 async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
-    let steps: Vec<_> = request.uri().path().trim_matches('/').split('/').collect();
-    let realm = keycloak::realm(&steps)
+    let segments: Vec<_> = request.uri().path().trim_matches('/').split('/').collect();
+    let realm = keycloak::realm(&segments)
         .map(|realm| percent_decode_str(realm).decode_utf8_lossy().into_owned());
-    let steps = keycloak::resolve(&steps).unwrap_or(steps);
+    let segments = keycloak::resolve(&segments).unwrap_or(segments);
     let method = match *request.method() {
         Method::HEAD => Method::GET.as_str(),
         _ => request.method().as_str(),
     };
-    let endpoint = match ROUTES.find(method, &steps) {
+    let endpoint = match ROUTES.find(method, &segments) {
         Ok((endpoint, _)) => endpoint,
         Err(HttpRouteError::Method(allowed)) if request.method() == Method::OPTIONS => {
             let mut response = preflight(&allowed);
@@ -388,17 +388,17 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
         method: metrics::MethodLabel::named(endpoint.name()),
         parent: traces::parent(request.headers()),
         remote: remote.as_ref(),
-        deadline: ANSWERED_WITHIN,
+        deadline: REQUEST_TIMEOUT,
     };
-    let unanswered = |why| match why {
+    let error_response = |why| match why {
         EnvelopeError::Refused => {
             let text = "Too many requests from your IP address are still being processed.\n";
             (StatusCode::TOO_MANY_REQUESTS, text).into_response()
         }
         EnvelopeError::Overloaded(refusal) => {
-            let again = [(header::RETRY_AFTER, refusal.retry_after.as_secs())];
+            let retry_after = [(header::RETRY_AFTER, refusal.retry_after.as_secs())];
             let text = "This server is overloaded. Try again in a moment.\n";
-            (StatusCode::SERVICE_UNAVAILABLE, again, text).into_response()
+            (StatusCode::SERVICE_UNAVAILABLE, retry_after, text).into_response()
         }
         EnvelopeError::TimedOut => {
             (StatusCode::GATEWAY_TIMEOUT, "The request timed out.\n").into_response()
@@ -406,13 +406,13 @@ async fn answer(State(web): State<Arc<Web>>, request: Request) -> Response {
     };
     let answer = Box::pin(respond(&web, remote.as_ref(), (endpoint, realm), request));
     let code = |response: &Response| http_status::code(response.status());
-    let (mut response, permit) = envelope.run(answer, unanswered, code).await;
+    let (mut response, permit) = envelope.run(answer, error_response, code).await;
     let headers = response.headers_mut();
-    if endpoint.is_for_scripts() {
-        let anywhere = HeaderValue::from_static("*");
+    if endpoint.allows_cors() {
+        let any_origin = HeaderValue::from_static("*");
         headers
             .entry(header::ACCESS_CONTROL_ALLOW_ORIGIN)
-            .or_insert(anywhere);
+            .or_insert(any_origin);
         let exposed = HeaderValue::from_static("www-authenticate, retry-after");
         headers.insert(header::ACCESS_CONTROL_EXPOSE_HEADERS, exposed);
     }
@@ -461,8 +461,8 @@ async fn respond(
     let no_connection =
         || Fault::new("reading a request", "its connection details are missing").into();
     let caller = caller.unwrap_or_else(|| Err(no_connection()));
-    let known = caller.and_then(|caller| Ok((caller, web.service.sso().availability()?)));
-    let (caller, sso) = match known {
+    let availability = caller.and_then(|caller| Ok((caller, web.service.sso().availability()?)));
+    let (caller, sso) = match availability {
         Ok((caller, SsoAvailability::Ready(sso))) => (caller, sso),
         Ok((_, SsoAvailability::Off)) if endpoint == SsoEndpoint::LogIn && web.console => {
             return pages::redirect(CONSOLE);
@@ -474,8 +474,8 @@ async fn respond(
         }
         Ok((_, SsoAvailability::SecretMissing)) => {
             let text = "This server is still waiting for the single sign-on keys.\n";
-            let again = [(header::RETRY_AFTER, "1")];
-            return (StatusCode::SERVICE_UNAVAILABLE, again, text).into_response();
+            let retry_after = [(header::RETRY_AFTER, "1")];
+            return (StatusCode::SERVICE_UNAVAILABLE, retry_after, text).into_response();
         }
         Err(error) => return pages::failed(&error, web, web.language(&parts.headers)),
     };
@@ -575,8 +575,8 @@ async fn respond(
     }
 }
 
-/// Apps keep the keys for an hour, so a server that is behind catches up first. But they get them
-/// without a majority too.
+/// Returns the JWKS. Apps cache it for an hour, so a lagging server first tries to catch up.
+/// Without a quorum, it serves the keys that it has.
 async fn public_keys(request: &SsoHttpRequest) -> Response {
     let current = request
         .service()
@@ -600,13 +600,13 @@ async fn read(body: Body) -> Result<Vec<u8>, Response> {
 fn created(answer: Result<Json, GrantError>) -> Response {
     match answer {
         Ok(document) => document_response(StatusCode::CREATED, &document),
-        refused => for_app(refused),
+        error => for_app(error),
     }
 }
 
 fn cacheable_response(document: Json) -> Response {
     (
-        [(header::CACHE_CONTROL, CACHED)],
+        [(header::CACHE_CONTROL, CACHE_POLICY)],
         document_response(StatusCode::OK, &document),
     )
         .into_response()

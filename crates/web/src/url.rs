@@ -1,4 +1,4 @@
-//! The URL paths to which links, forms and redirects lead. A reverse proxy's prefix is no part of
+//! The URL paths to which links, forms and redirects lead. A reverse proxy's prefix is not part of
 //! them.
 
 use std::fmt::{self, Display};
@@ -64,7 +64,7 @@ urls! {
         /// Results of the search in the top bar.
         Search = "search",
         Roles = "roles",
-        /// The page *Login rules*.
+        /// The page *Authentication policies*.
         Requirements = "rules",
         Style = "style.css",
         Script = "script.js",
@@ -72,7 +72,7 @@ urls! {
         ConsoleLogout = "logout",
         /// The page *Can't log in?*, and its form for a reset email.
         Forgotten = "forgotten",
-        /// Form that a link for a new password opens.
+        /// Form that a password reset link opens.
         NewPassword = "new-password",
         Welcome = "welcome",
         OwnPassword = "password",
@@ -146,12 +146,12 @@ urls! {
         Cluster = "cluster",
         Elections = "elections",
         Invite = "invite",
-        /// Form that ends all sessions of an account.
         /// The deprovisioning status of an account, which may be deleted.
         Receipt(id: ObjectId) = "accounts/{id}/receipt",
+        /// Form that revokes all sessions of an account.
         SessionsOf(id: ObjectId) = "accounts/{id}/sessions",
         SetPassword(id: ObjectId) = "accounts/{id}/password",
-        /// Form that creates a link for a new password.
+        /// Form that creates a password reset link.
         PasswordLink(id: ObjectId) = "accounts/{id}/password-link",
         /// Form that invites an account by email, or cancels its invitation.
         Invitation(id: ObjectId) = "accounts/{id}/invitation",
@@ -191,7 +191,7 @@ urls! {
         DeleteGroup(id: ObjectId) = "groups/{id}/delete",
         /// An app also has the pages of its service account.
         App(id: ObjectId) = "apps/{id}",
-        /// Form for the groups that open an app.
+        /// Form for the groups that are assigned to an app.
         AppGroups(id: ObjectId) = "apps/{id}/groups",
         DeleteApp(id: ObjectId) = "apps/{id}/delete",
     }

@@ -14,11 +14,12 @@ pub struct ImportedPasskey<'a> {
     pub public_key: &'a [u8],
     /// The user handle that the authenticator has stored.
     pub user_handle: &'a [u8],
-    /// Ways in which a browser can reach the authenticator.
+    /// Transports over which a browser can reach the authenticator.
     pub transports: &'a [String],
     /// The last signature counter.
     pub sign_count: u32,
-    /// Whether it has replaced the password there. Otherwise it stays a second factor.
+    /// Whether the other server allowed login with this passkey alone. Otherwise it stays a second
+    /// factor.
     pub is_passwordless: bool,
 }
 

@@ -50,7 +50,7 @@ impl WebOrigin {
     }
 
     /// Returns true if the origin that a browser reports is this one. For `localhost` the port may
-    /// differ, because the servers of a cluster on one machine have different ports.
+    /// differ, because the servers of a cluster on one host have different ports.
     pub(super) fn accepts(&self, reported: &str) -> bool {
         if self.host == "localhost" {
             Self::parse(reported)

@@ -73,13 +73,13 @@ impl PasskeyPublicKey {
             let digits = number.iter().copied();
             digits.skip_while(|byte| *byte == 0).collect()
         };
-        let odd_with_bits = |number: &[u8]| {
+        let bit_length_if_odd = |number: &[u8]| {
             let bits = 8 * number.len() - number.first()?.leading_zeros() as usize;
             (number.last()? % 2 == 1).then_some(bits)
         };
         let (modulus, exponent) = (trim(modulus), trim(exponent));
-        let is_valid = (2048..=8192).contains(&odd_with_bits(&modulus)?)
-            && (2..=33).contains(&odd_with_bits(&exponent)?);
+        let is_valid = (2048..=8192).contains(&bit_length_if_odd(&modulus)?)
+            && (2..=33).contains(&bit_length_if_odd(&exponent)?);
         is_valid.then_some(Self::Rs256 { modulus, exponent })
     }
 

@@ -29,7 +29,7 @@ pub(super) struct StoredPasskey {
     /// Whether the passkey is only a second factor, and never replaces the password.
     pub(super) needs_password: bool,
     pub(super) id: Vec<u8>,
-    /// Ways in which a browser can reach the authenticator, such as `usb`.
+    /// Transports over which a browser can reach the authenticator, such as `usb`.
     pub(super) transports: Vec<String>,
     pub(super) public_key: PasskeyPublicKey,
 }

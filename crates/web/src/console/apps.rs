@@ -1,5 +1,5 @@
-//! Web console pages with which admins register apps, APIs and machines, and replace their client
-//! secrets.
+//! Web console pages with which admins register apps, APIs and M2M applications, and rotate their
+//! client secrets.
 //!
 //! Each of them is a service account. `objects` changes, disables and deletes it like any other
 //! account, and `tokens` creates its client secrets.
@@ -49,7 +49,7 @@ use crate::{
     url::Url,
 };
 
-/// Keywords of successes.
+/// Values of the query parameter `done`, which select a success message.
 pub(super) const GRANTED: &str = "granted";
 pub(super) const SECRET_REVOKED: &str = "secret-revoked";
 
@@ -58,11 +58,11 @@ pub(super) fn path(app: &ObjectId) -> Url<'static> {
     Url::App(*app)
 }
 
-/// Lists all apps, APIs and machines.
+/// Lists all apps, APIs and M2M applications.
 pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut page = Page::new("Applications");
-    let operates = visit.has(Role::Operator);
-    if operates && matches!(visit.service().sso().availability()?, SsoAvailability::Off) {
+    let is_admin = visit.has(Role::Operator);
+    if is_admin && matches!(visit.service().sso().availability()?, SsoAvailability::Off) {
         return Ok(Reply::Page(page.section(how_to_set_up())));
     }
     if visit.query.get("done") == "deleted" {
@@ -119,7 +119,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         "There are no applications yet. Add one from the catalog.",
         rows,
     );
-    if operates {
+    if is_admin {
         page = page.button("Add application", Url::NewApp);
     }
     Ok(Reply::Page(
@@ -151,7 +151,7 @@ fn how_to_set_up() -> PageSection {
         ))
 }
 
-/// Returns the first apps, APIs and machines, each with its service account.
+/// Returns the first apps, APIs and M2M applications, each with its service account.
 async fn clients(reading: &Reader) -> Result<Vec<(SsoAppListItem, DirectoryObject)>, ServiceError> {
     let mut clients = Vec::new();
     for listed in reading.clients(APPS_MAX).await? {
@@ -161,10 +161,10 @@ async fn clients(reading: &Reader) -> Result<Vec<(SsoAppListItem, DirectoryObjec
     Ok(clients)
 }
 
-fn find(reading: &Reader, named: &ObjectSelector) -> Result<DirectoryObject, ServiceError> {
-    let found = reading.find(named)?;
+fn find(reading: &Reader, selector: &ObjectSelector) -> Result<DirectoryObject, ServiceError> {
+    let found = reading.find(selector)?;
     let found = found.filter(|object| object.kind == ObjectKind::Service);
-    found.ok_or_else(|| subject::missing(reading, named))
+    found.ok_or_else(|| subject::missing(reading, selector))
 }
 
 fn called_apis(
@@ -211,14 +211,14 @@ async fn change_group(
 }
 
 /// Creates a client secret for an app, and shows it only this once, with the app's other settings.
-async fn with_secret(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+async fn with_secret(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
     // Read first: an error after the secret was created would lose it.
-    let app = find(&visit.reading().await?, named)?;
-    match tokens::create(visit, named, TokenPurpose::ClientSecret).await {
+    let app = find(&visit.reading().await?, selector)?;
+    match tokens::create(visit, selector, TokenPurpose::ClientSecret).await {
         Ok(created) => secret_page(visit, &app, &created.text).map(Reply::Page),
         Err(error) => {
             let (status, text) = error.shown();
-            let page = page(visit, named, None).await?;
+            let page = page(visit, selector, None).await?;
             Ok(Reply::Page(page.error(status, text)))
         }
     }
@@ -228,15 +228,15 @@ fn secret_page(visit: &Visit, app: &DirectoryObject, secret: &str) -> Result<Pag
     let mut page = Page::new(format!("Settings for {}", app.username()))
         .with_success("Copy the client secret now: it is shown only once, and no server stores it.")
         .link("I have copied it", path(&app.id));
-    let (settings, addresses) = settings(visit, app, Some(secret))?;
+    let (settings, endpoint_section) = settings(visit, app, Some(secret))?;
     page.sections = presets::settings(visit, app, Some(secret))?;
     page.sections.push(settings);
-    page.sections.extend(addresses);
+    page.sections.extend(endpoint_section);
     Ok(page)
 }
 
-/// Creates the page section with the settings that an admin copies into the program's
-/// configuration. An app has a second one, with each address.
+/// Creates the page section with the settings that an admin copies into the application's
+/// configuration. An app also gets a section with the endpoint URLs.
 fn settings(
     visit: &Visit,
     app: &DirectoryObject,
@@ -276,7 +276,7 @@ fn settings(
                 .setting("Grant type", "client_credentials"),
         };
     }
-    let addresses = kinds.contains(&Kind::App).then(|| {
+    let endpoint_section = kinds.contains(&Kind::App).then(|| {
         PageSection::new("Endpoints")
             .setting("Authorization", issuer.url(AUTHORIZE_PATH))
             .setting("Token", issuer.url(TOKEN_PATH))
@@ -284,17 +284,17 @@ fn settings(
             .setting("Public keys", issuer.url(JWKS_PATH))
             .setting("Logout", issuer.url(LOGOUT_PATH))
     });
-    Ok((section, addresses))
+    Ok((section, endpoint_section))
 }
 
-/// Creates the page of an app, an API or a machine.
+/// Creates the page of an app, an API or an M2M application.
 pub(super) async fn page(
     visit: &Visit,
-    named: &ObjectSelector,
-    given: Option<WebFormWithErrors<'_>>,
+    selector: &ObjectSelector,
+    submitted: Option<WebFormWithErrors<'_>>,
 ) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
-    let app = find(&reading, named)?;
+    let app = find(&reading, selector)?;
     let allowed = visit
         .service()
         .permissions()
@@ -341,10 +341,10 @@ pub(super) async fn page(
         assignments.push(apis(&reading, &app)?);
     } else {
         let picker = GroupPicker::read(visit, &reading).await?;
-        let (groups, opening) = access::groups(&reading, &app, &picker).await?;
+        let (groups, allow_all) = access::groups(&reading, &app, &picker).await?;
         let (scopes, roles) = grants::sections(visit, &reading, &app, &picker).await?;
         assignments.push(groups);
-        assignments.extend(scopes.into_iter().chain(roles).chain(opening));
+        assignments.extend(scopes.into_iter().chain(roles).chain(allow_all));
     }
     page.add_tab("access", "Access", assignments);
     let is_oauth = parsed.protocol == Protocol::Oauth;
@@ -352,7 +352,7 @@ pub(super) async fn page(
         page.add_tab(
             "credentials",
             "Credentials",
-            [secrets(visit, named, &app).await?],
+            [secrets(visit, selector, &app).await?],
         );
     }
     let level = reading.level()?;
@@ -362,13 +362,13 @@ pub(super) async fn page(
         "Claims",
         claims.chain(is_oauth.then(|| access::flows(&app, level))),
     );
-    let details = details::section(visit, &reading, &app, &allowed.attributes, given.as_ref())?;
+    let details = details::section(visit, &reading, &app, &allowed.attributes, submitted.as_ref())?;
     page.add_tab("options", "Options", [details]);
     page.tabs
         .push(PageLink::new("Provisioning", Url::Targets(app.id)));
     page.tabs
         .push(PageLink::new("Activity", Url::AccountHistory(app.id)));
-    let tab = if given.is_some() {
+    let tab = if submitted.is_some() {
         "options"
     } else {
         visit.tab()
@@ -377,7 +377,7 @@ pub(super) async fn page(
     Ok(page)
 }
 
-/// Creates the page section with the APIs that a machine calls.
+/// Creates the page section with the APIs that an M2M application calls.
 fn apis(reading: &Reader, machine: &DirectoryObject) -> Result<PageSection, ServiceError> {
     let rows = called_apis(reading, machine)?.into_iter().map(|api| {
         vec![
@@ -399,13 +399,13 @@ fn apis(reading: &Reader, machine: &DirectoryObject) -> Result<PageSection, Serv
 
 async fn secrets(
     visit: &Visit,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
     app: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
     let to = Url::Secrets(app.id).to_string();
     let lead = "To rotate a client secret without downtime, create a new one, configure the \
                 application with it, and then revoke the old one.";
-    let mut table = tokens::table(visit, named, TokenPurpose::ClientSecret, &to).await?;
+    let mut table = tokens::table(visit, selector, TokenPurpose::ClientSecret, &to).await?;
     if !is_app(app) || App::parse(app).has_key {
         table.empty = "No client secrets.";
     }
@@ -419,13 +419,13 @@ async fn secrets(
 /// Creates or revokes a client secret.
 pub(super) async fn change_secrets(
     visit: &Visit,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
     if tokens::revoke(visit).await? {
         Ok(Reply::To(
-            subject::path_here(visit, named).done(SECRET_REVOKED),
+            subject::path_here(visit, selector).done(SECRET_REVOKED),
         ))
     } else {
-        with_secret(visit, named).await
+        with_secret(visit, selector).await
     }
 }

@@ -24,16 +24,16 @@ use crate::{
 
 pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     let web = &visit.web;
-    let all = web.all_servers().await?;
+    let overview = web.all_servers().await?;
     let mut page = Page::new("Cluster").with_success(success_message(visit.query.get("done")));
     if visit.has(Role::Operator) {
         page = page.button("Invite a server", Url::Invite);
     } else {
         page = page.link("Elections", Url::Elections);
     }
-    page = page.section(servers(&all));
+    page = page.section(servers(&overview));
     if visit.has(Role::Operator) {
-        page = page.section(backups::section(visit, &all.site().places));
+        page = page.section(backups::section(visit, &overview.site().places));
     }
     let minutes = web.metrics.last_hour(web.service.revision());
     let lead = format!(
@@ -46,10 +46,10 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
         ..PageSection::new("The last hour").lead(lead)
     };
     page = page.section(hour);
-    let own = all
+    let own = overview
         .members
         .iter()
-        .find(|member| member.member.id == all.cluster.this);
+        .find(|member| member.member.id == overview.cluster.this);
     if let Some(Ok(ServerStatusReport { status, .. })) = own.map(|member| &member.status_report) {
         let directory = PageSection::new("The directory")
             .fact("Objects", status.accounts + status.groups)
@@ -72,20 +72,20 @@ fn success_message(what: &str) -> &'static str {
 }
 
 /// Sentence that names the Raft leader, or says why there is none.
-fn leads(all: &ClusterStatusReport) -> String {
-    let term = all.cluster.term;
-    let silent = all
+fn leader_summary(overview: &ClusterStatusReport) -> String {
+    let term = overview.cluster.term;
+    let unreachable = overview
         .members
         .iter()
         .filter(|member| member.member.voter && member.status_report.is_err());
-    let voters = all
+    let voters = overview
         .members
         .iter()
         .filter(|member| member.member.voter)
         .count();
-    match all.cluster.leader_member() {
+    match overview.cluster.leader_member() {
         Some(leader) => format!("{} is the leader in term {term}.", leader.server.name),
-        None if 2 * silent.count() < voters => {
+        None if 2 * unreachable.count() < voters => {
             format!("There is no leader in term {term}: an election is in progress. Changes are on hold until it \
                 finishes.")
         }
@@ -98,19 +98,19 @@ fn leads(all: &ClusterStatusReport) -> String {
 }
 
 /// Says how many more servers may fail before the majority is lost.
-fn health(all: &ClusterStatusReport) -> String {
-    let voters = all.members.iter().filter(|member| member.member.voter);
+fn health(overview: &ClusterStatusReport) -> String {
+    let voters = overview.members.iter().filter(|member| member.member.voter);
     let running = voters
         .clone()
         .filter(|member| member.status_report.is_ok())
         .count();
     let majority = voters.count() / 2 + 1;
-    let all_respond = all
+    let all_respond = overview
         .members
         .iter()
         .all(|server| server.status_report.is_ok());
     let state = if all_respond { "Healthy" } else { "Degraded" };
-    if all.cluster.leader.is_none() || running < majority {
+    if overview.cluster.leader.is_none() || running < majority {
         return "Unavailable: changes are on hold until there is a leader".to_owned();
     }
     match running - majority {
@@ -122,24 +122,24 @@ fn health(all: &ClusterStatusReport) -> String {
 }
 
 /// Creates the dashboard's section, with the health of the cluster and the role of each server.
-pub(super) fn summary(all: &ClusterStatusReport) -> PageSection {
-    let mut section = servers(all).lead(differences(all).unwrap_or_default());
+pub(super) fn summary(overview: &ClusterStatusReport) -> PageSection {
+    let mut section = servers(overview).lead(warnings(overview).unwrap_or_default());
     for card in &mut section.cards {
         card.lines.clear();
     }
     section
 }
 
-fn servers(all: &ClusterStatusReport) -> PageSection {
-    let lead = [Some(leads(all)), differences(all)];
+fn servers(overview: &ClusterStatusReport) -> PageSection {
+    let lead = [Some(leader_summary(overview)), warnings(overview)];
     let lead: Vec<_> = lead.into_iter().flatten().collect();
     PageSection {
-        cards: all.members.iter().map(|server| card(all, server)).collect(),
-        ..PageSection::new(&health(all)).lead(lead.join(" "))
+        cards: overview.members.iter().map(|server| card(overview, server)).collect(),
+        ..PageSection::new(&health(overview)).lead(lead.join(" "))
     }
 }
 
-fn card(all: &ClusterStatusReport, server: &ClusterMemberStatusReport) -> Card {
+fn card(overview: &ClusterStatusReport, server: &ClusterMemberStatusReport) -> Card {
     let name = &server.member.server.name;
     let link = PageLink::new(name, Url::Server(name));
     let status = match &server.status_report {
@@ -153,26 +153,26 @@ fn card(all: &ClusterStatusReport, server: &ClusterMemberStatusReport) -> Card {
             };
         }
     };
-    let leads = all.cluster.leader == Some(server.member.id);
-    let tone = if leads { Tone::Good } else { Tone::Plain };
+    let is_leader = overview.cluster.leader == Some(server.member.id);
+    let tone = if is_leader { Tone::Good } else { Tone::Plain };
     let is_soon = status.certificate_expires_soon || status.public_certificate_expires_soon;
     let soon = if is_soon { " soon" } else { "" };
     let mut lines = vec![
-        match all.committed().saturating_sub(status.applied_index) {
+        match overview.committed().saturating_sub(status.applied_index) {
             0 => "In sync".to_owned(),
             behind => format!("Changes behind: {behind}"),
         },
         format!("Free disk space: {}", free_space_lines(status).join(", ")),
-        format!("Certificate expires{soon}: {}", day(first_end(status))),
+        format!("Certificate expires{soon}: {}", day(earliest_certificate_expiry(status))),
         format!("Version {}", status.version),
     ];
-    lines.extend((server.member.id == all.cluster.this).then(|| "Serves this page".to_owned()));
-    let badge = tone.badge(role(all, server, status));
+    lines.extend((server.member.id == overview.cluster.this).then(|| "Serves this page".to_owned()));
+    let badge = tone.badge(role(overview, server, status));
     Card { link, badge, lines }
 }
 
 fn role(
-    all: &ClusterStatusReport,
+    overview: &ClusterStatusReport,
     member: &ClusterMemberStatusReport,
     status: &ServerStatus,
 ) -> &'static str {
@@ -180,7 +180,7 @@ fn role(
         ServerRole::Leader if status.leader_id == 0 => "Leader without a majority",
         // A server that has lost its connection to the other servers may still consider itself the
         // Raft leader.
-        ServerRole::Leader if all.cluster.leader == Some(member.member.id) => "Leader",
+        ServerRole::Leader if overview.cluster.leader == Some(member.member.id) => "Leader",
         ServerRole::Leader => "Former leader (not yet aware)",
         ServerRole::Candidate => "Candidate",
         ServerRole::Learner => "Learner (non-voter)",
@@ -194,7 +194,7 @@ fn role(
     }
 }
 
-fn first_end(status: &ServerStatus) -> Time {
+fn earliest_certificate_expiry(status: &ServerStatus) -> Time {
     let own = status
         .certificate_expires_ms
         .min(status.authority_expires_ms);
@@ -224,37 +224,37 @@ pub(super) fn mebibytes(bytes: u64) -> String {
 
 /// Advice for admins about versions, feature levels, clocks, time-outs and disks of the servers.
 /// `None` if nothing needs attention.
-fn differences(all: &ClusterStatusReport) -> Option<String> {
-    let said = || {
-        all.members
+fn warnings(overview: &ClusterStatusReport) -> Option<String> {
+    let reports = || {
+        overview.members
             .iter()
             .filter_map(|member| Some((member, member.status_report.as_ref().ok()?)))
     };
-    let versions: BTreeSet<_> = said()
+    let versions: BTreeSet<_> = reports()
         .map(|(_, report)| report.status.version.as_str())
         .collect();
     let mut lines = Vec::new();
     if versions.len() > 1 {
         lines.push("The servers have different versions.".to_owned());
     }
-    let levels = said().map(|(_, report)| (report.status.level, report.status.supported_level));
+    let levels = reports().map(|(_, report)| (report.status.level, report.status.supported_level));
     let level = levels.clone().map(|(level, _)| level).max()?;
     let common = levels.map(|(_, supported)| supported).min()?;
-    if common > level && said().count() == all.members.len() {
+    if common > level && reports().count() == overview.members.len() {
         lines.push(format!(
             "All servers support feature level {common}, which follows after raise_level_after. To \
              raise it now, run: quorid cluster raise-level."
         ));
     }
-    for (member, said) in said() {
-        if said.status.clock_is_wrong {
+    for (member, report) in reports() {
+        if report.status.clock_is_wrong {
             let name = &member.member.server.name;
             lines.push(format!(
                 "The clock of {name} is wrong. Until it is corrected, {name} cannot become the leader."
             ));
         }
     }
-    let advising = said().map(|(_, report)| &report.status);
+    let advising = reports().map(|(_, report)| &report.status);
     let advising = advising.filter(|status| !status.advised_timing.is_empty());
     if let Some(status) = advising.max_by_key(|status| status.round_trip_ms) {
         lines.push(format!(
@@ -264,7 +264,7 @@ fn differences(all: &ClusterStatusReport) -> Option<String> {
             status.advised_timing,
         ));
     }
-    if said().any(|(_, report)| report.status.creates_refused) {
+    if reports().any(|(_, report)| report.status.creates_refused) {
         let line = "New users, groups and members are rejected until a majority of the servers has \
                     enough free disk space.";
         lines.push(line.to_owned());
@@ -274,14 +274,14 @@ fn differences(all: &ClusterStatusReport) -> Option<String> {
 
 /// Web console page with the status of one server.
 pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceError> {
-    let all = visit.web.all_servers().await?;
-    let Some(member) = all.named(name) else {
+    let overview = visit.web.all_servers().await?;
+    let Some(member) = overview.named(name) else {
         return Ok(Reply::Page(not_found_page(visit)));
     };
     let server = &member.member.server;
     let mut page = Page::new(name).link("All servers", Url::Cluster);
     if visit.has(Role::Operator) {
-        if member.member.voter && all.cluster.leader != Some(member.member.id) {
+        if member.member.voter && overview.cluster.leader != Some(member.member.id) {
             page = page.link("Make leader", Url::LeadServer(name));
         }
         let replace = Url::Invite.with_query(format!("replace={name}"));
@@ -292,18 +292,18 @@ pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
     let addresses = PageSection::new("Addresses")
         .fact("For clients", &server.client_address)
         .fact("For other servers", &server.peer_address);
-    let said = match &member.status_report {
-        Ok(said) => facts(&all, member, &said.status),
+    let status_section = match &member.status_report {
+        Ok(report) => facts(&overview, member, &report.status),
         Err(why) => PageSection::new("Not responding").lead(super::problem::sentence(why)),
     };
     Ok(Reply::Page(Page {
         is_live: true,
-        ..page.section(said).section(addresses)
+        ..page.section(status_section).section(addresses)
     }))
 }
 
 fn facts(
-    all: &ClusterStatusReport,
+    overview: &ClusterStatusReport,
     member: &ClusterMemberStatusReport,
     status: &ServerStatus,
 ) -> PageSection {
@@ -315,9 +315,9 @@ fn facts(
         hours => format!("{} days", hours / 24),
     };
     let ahead = status.clock_ahead_ms.unwrap_or(0);
-    let behind = all.committed().saturating_sub(status.applied_index);
+    let behind = overview.committed().saturating_sub(status.applied_index);
     let section = PageSection::new("Status")
-        .fact("Role", role(all, member, status))
+        .fact("Role", role(overview, member, status))
         .fact("Term", status.term)
         .fact("Revision", status.applied_index)
         .fact("Changes behind", behind)
@@ -347,21 +347,21 @@ fn facts(
 
 /// Web console page with the changes of the Raft leader that this server has observed.
 pub(super) fn elections(visit: &Visit) -> Reply {
-    let reigns = visit.web.metrics.reigns();
-    let before = reigns.iter().skip(1).map(Some).chain([None]);
-    let rows = reigns.iter().zip(before).map(|(reign, before)| {
-        let without = before.filter(|previous| previous.leader.is_none());
-        let mut what = vec![match &reign.leader {
+    let periods = visit.web.metrics.reigns();
+    let before = periods.iter().skip(1).map(Some).chain([None]);
+    let rows = periods.iter().zip(before).map(|(period, before)| {
+        let leaderless = before.filter(|previous| previous.leader.is_none());
+        let mut what = vec![match &period.leader {
             Some(leader) => format!("{leader} is the leader"),
             None => "no leader: changes on hold".to_owned(),
         }];
-        what.extend(without.map(|previous| {
-            let ms = reign.since.0.saturating_sub(previous.since.0);
+        what.extend(leaderless.map(|previous| {
+            let ms = period.since.0.saturating_sub(previous.since.0);
             format!("after {ms} ms without a leader")
         }));
         vec![
-            HtmlTableCell::text(to_the_millisecond(reign)),
-            HtmlTableCell::text(reign.term.to_string()),
+            HtmlTableCell::text(to_the_millisecond(period)),
+            HtmlTableCell::text(period.term.to_string()),
             HtmlTableCell::lines(what),
         ]
     });
@@ -377,8 +377,8 @@ pub(super) fn elections(visit: &Visit) -> Reply {
     })
 }
 
-fn to_the_millisecond(reign: &LeadershipPeriod) -> String {
-    reign
+fn to_the_millisecond(period: &LeadershipPeriod) -> String {
+    period
         .since
         .to_string()
         .replace('T', " ")

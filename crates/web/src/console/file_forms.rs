@@ -32,7 +32,7 @@ pub(super) struct FileForm {
     pub(super) bytes_max: usize,
     /// Message for a file that is larger.
     pub(super) too_large: &'static str,
-    /// Creates the form's page. For a visitor without the role, it has the refusal.
+    /// Creates the form's page. For a visitor without the role, it shows an error.
     pub(super) page: fn(&Visit) -> Result<Page, ServiceError>,
 }
 
@@ -44,18 +44,18 @@ pub(super) struct UploadedFile {
 
 /// Whether a request is a form with a file.
 pub(super) fn has_file(parts: &Parts) -> bool {
-    parts.method == Method::POST && boundary(kind(parts)).is_some()
+    parts.method == Method::POST && boundary(content_type(parts)).is_some()
 }
 
-fn kind(parts: &Parts) -> &str {
-    let kind = parts.headers.get(header::CONTENT_TYPE);
-    kind.and_then(|value| value.to_str().ok())
+fn content_type(parts: &Parts) -> &str {
+    let content_type = parts.headers.get(header::CONTENT_TYPE);
+    content_type.and_then(|value| value.to_str().ok())
         .unwrap_or_default()
 }
 
 impl FileForm {
     /// Authenticates the visitor and reads the form. The file is `None` if the visitor has chosen
-    /// none. The error is the response that refuses the form.
+    /// none. The error is the response that rejects the form.
     pub(super) async fn read(
         &self,
         web: &Arc<Web>,
@@ -86,7 +86,7 @@ impl FileForm {
         let Ok(body) = to_bytes(body, self.bytes_max + REST_BYTES_MAX).await else {
             return Err(self.refuse(&visit, StatusCode::PAYLOAD_TOO_LARGE, self.too_large));
         };
-        let fields = boundary(kind(head)).and_then(|boundary| parts(&body, boundary));
+        let fields = boundary(content_type(head)).and_then(|boundary| parts(&body, boundary));
         let mut file = None;
         for field in fields.into_iter().flatten() {
             match field.file {

@@ -25,20 +25,20 @@ use tokio::{
 use super::{Reply, navigation, plain, response, routes, visit::Visit};
 use crate::html::problem;
 
-const KIND: &str = "text/event-stream";
+const EVENT_STREAM: &str = "text/event-stream";
 /// Interval at which the server checks whether a live page has changed. A change of the Raft leader
 /// triggers this at once.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum duration of a stream with live updates of a web console page.
-const LASTS: Duration = Duration::from_secs(5 * 60);
+const STREAM_LIFETIME: Duration = Duration::from_secs(5 * 60);
 /// Interval of keep-alive comments in the stream of a live page, with which both sides detect a
 /// broken connection.
-const SILENCE: Duration = Duration::from_secs(15);
+const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(15);
 /// Maximum number of live pages that one account may have open in the web console.
-const OF_ONE: usize = 8;
+const PER_ACCOUNT_MAX: usize = 8;
 /// Maximum number of live pages that are open at this server, because the server computes each of
 /// them once a second.
-const OF_ALL: usize = 256;
+const TOTAL_MAX: usize = 256;
 
 /// Number of open live pages of the web console for each account.
 #[derive(Clone, Default)]
@@ -48,7 +48,7 @@ pub(crate) struct LivePages(Arc<Mutex<BTreeMap<ObjectId, usize>>>);
 /// dropped.
 struct OpenLivePageCountGuard {
     all: LivePages,
-    by: ObjectId,
+    account_id: ObjectId,
 }
 
 impl LivePages {
@@ -59,24 +59,24 @@ impl LivePages {
 
     /// Counts a live page that a browser opens. `None` if the account or the server has too many
     /// open live pages.
-    fn begin(&self, by: ObjectId) -> Option<OpenLivePageCountGuard> {
+    fn begin(&self, account_id: ObjectId) -> Option<OpenLivePageCountGuard> {
         let mut pages = self.0.lock();
-        let own = pages.get(&by).copied().unwrap_or_default();
-        if own >= OF_ONE || pages.values().sum::<usize>() >= OF_ALL {
+        let own = pages.get(&account_id).copied().unwrap_or_default();
+        if own >= PER_ACCOUNT_MAX || pages.values().sum::<usize>() >= TOTAL_MAX {
             return None;
         }
-        pages.insert(by, own + 1);
+        pages.insert(account_id, own + 1);
         let all = self.clone();
-        Some(OpenLivePageCountGuard { all, by })
+        Some(OpenLivePageCountGuard { all, account_id })
     }
 }
 
 impl Drop for OpenLivePageCountGuard {
     fn drop(&mut self) {
         let mut pages = self.all.0.lock();
-        match pages.get_mut(&self.by) {
+        match pages.get_mut(&self.account_id) {
             Some(own) if *own > 1 => *own -= 1,
-            _ => drop(pages.remove(&self.by)),
+            _ => drop(pages.remove(&self.account_id)),
         }
     }
 }
@@ -94,13 +94,13 @@ struct LivePageEventStream {
     /// Revision of the directory at which the page was computed last. `None` if the page depends on
     /// more than that.
     revision: Option<Revision>,
-    _counted: OpenLivePageCountGuard,
+    _guard: OpenLivePageCountGuard,
 }
 
 /// Whether the browser requests the server-sent events of a live page.
 pub(super) fn is_asked(parts: &Parts) -> bool {
     let accepts = parts.headers.get(header::ACCEPT);
-    parts.method == Method::GET && accepts.is_some_and(|value| value.as_bytes() == KIND.as_bytes())
+    parts.method == Method::GET && accepts.is_some_and(|value| value.as_bytes() == EVENT_STREAM.as_bytes())
 }
 
 /// Responds with the event stream of a live page. For other pages, the response is the page itself.
@@ -118,7 +118,7 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
     let Some(remote) = parts.extensions.get::<Remote>() else {
         return response(Reply::Page(page), &visit);
     };
-    let Some(followed) = visit.web.live_pages.begin(visit.visitor.account.id) else {
+    let Some(guard) = visit.web.live_pages.begin(visit.visitor.account.id) else {
         let text = "Too many pages with live updates are open. Close some tabs, or reload this \
             page to see changes.";
         return plain(StatusCode::TOO_MANY_REQUESTS, text);
@@ -130,11 +130,11 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
         phase: visit.web.phase.clone(),
         visit,
         headers: parts.headers,
-        until: now + LASTS,
+        until: now + STREAM_LIFETIME,
         sent: String::new(),
         sent_at: now,
         revision: None,
-        _counted: followed,
+        _guard: guard,
     };
     let events = stream::unfold(Box::new(follower), async |mut follower| {
         let event = follower.next().await?;
@@ -143,7 +143,7 @@ pub(super) async fn follow(mut visit: Visit, parts: Parts) -> Response {
     let body = remote.answer_in_parts(events);
     // `X-Accel-Buffering: no` stops nginx from holding back events until its buffer is full.
     let unbuffered = (header::HeaderName::from_static("x-accel-buffering"), "no");
-    ([(header::CONTENT_TYPE, KIND), unbuffered], body).into_response()
+    ([(header::CONTENT_TYPE, EVENT_STREAM), unbuffered], body).into_response()
 }
 
 impl LivePageEventStream {
@@ -154,11 +154,11 @@ impl LivePageEventStream {
             if !self.sent.is_empty() {
                 tokio::select! {
                     _ = self.cluster.changed() => {}
-                    () = sleep(LOOK) => {}
+                    () = sleep(POLL_INTERVAL) => {}
                     () = ShutdownPhase::Closing.reached(&mut self.phase) => return None,
                 }
             }
-            if Instant::now() >= self.until || !self.is_let_in() {
+            if Instant::now() >= self.until || !self.refresh_session() {
                 return None;
             }
             if self.revision != Some(self.visit.service().revision()) {
@@ -170,7 +170,7 @@ impl LivePageEventStream {
                     return Some(event);
                 }
             }
-            if self.sent_at.elapsed() >= SILENCE {
+            if self.sent_at.elapsed() >= KEEP_ALIVE_INTERVAL {
                 self.sent_at = Instant::now();
                 return Some(":\n\n".to_owned());
             }
@@ -193,7 +193,7 @@ impl LivePageEventStream {
 
     /// Whether the session is still valid. Also updates the visitor's roles. The check uses the
     /// state of this server, so that live pages work without a Raft leader.
-    fn is_let_in(&mut self) -> bool {
+    fn refresh_session(&mut self) -> bool {
         let Some(LoginCredentials::Token { token, .. }) = self.visit.caller.login() else {
             return false;
         };
@@ -238,10 +238,10 @@ mod tests {
     fn live_pages_are_limited_for_each_account() {
         let followers = LivePages::default();
         let [ana, ben] = [1, 2].map(|byte| ObjectId::from_bytes([byte; 16]));
-        let all = |by| -> Vec<_> { (0..OF_ALL).map_while(|_| followers.begin(by)).collect() };
+        let all = |account_id| -> Vec<_> { (0..TOTAL_MAX).map_while(|_| followers.begin(account_id)).collect() };
         let mut pages = all(ana);
-        assert_eq!(pages.len(), OF_ONE);
-        assert_eq!(all(ben).len(), OF_ONE);
+        assert_eq!(pages.len(), PER_ACCOUNT_MAX);
+        assert_eq!(all(ben).len(), PER_ACCOUNT_MAX);
         pages.pop();
         assert_eq!(all(ana).len(), 1, "one has ended");
         drop(pages);

@@ -102,8 +102,8 @@ fn area(
     icon: Icon,
     pages: &[(&'static str, Url<'static>, bool)],
 ) -> Option<Area> {
-    let open = pages.iter().filter(|(.., is_open)| *is_open);
-    let pages: Vec<_> = open.map(|(name, url, _)| (*name, *url)).collect();
+    let allowed = pages.iter().filter(|(.., is_allowed)| *is_allowed);
+    let pages: Vec<_> = allowed.map(|(name, url, _)| (*name, *url)).collect();
     let name = visit.language.text(name);
     (!pages.is_empty()).then_some(Area { name, icon, pages })
 }
@@ -126,57 +126,58 @@ fn own_areas(visit: &Visit) -> Vec<Area> {
     areas.into_iter().flatten().collect()
 }
 
-/// The tabs of pages that are only in English are in English too.
+/// The areas besides the visitor's own. Tab labels are not translated if their pages are English
+/// only.
 fn shared_areas(visit: &Visit) -> Vec<Area> {
-    let helps = visit.has(Role::HelpDesk);
-    let audits = visit.has(Role::Auditor);
-    let manages = visit.has(Role::UserManager);
-    let operates = visit.has(Role::Operator);
+    let is_help_desk = visit.has(Role::HelpDesk);
+    let is_auditor = visit.has(Role::Auditor);
+    let is_user_manager = visit.has(Role::UserManager);
+    let is_admin = visit.has(Role::Operator);
     let delegation = visit.service().delegation();
-    let has_requests = manages
+    let has_requests = is_user_manager
         || delegation
             .has_delegated_groups(&visit.visitor.account.id)
             .unwrap_or(false);
     let text = |id| visit.language.text(id);
     let users = [
         (text("frame-all-users"), Url::Accounts, true),
-        (text("desk-invitations"), Url::Invitations, helps),
+        (text("desk-invitations"), Url::Invitations, is_help_desk),
         (
             text("frame-service-accounts"),
             Url::ServiceAccounts,
-            helps || audits,
+            is_help_desk || is_auditor,
         ),
-        (text("frame-inactive"), Url::Inactive, manages),
-        (text("frame-offboarding"), Url::Offboardings, manages),
-        (text("frame-deleted"), Url::Deleted, audits),
+        (text("frame-inactive"), Url::Inactive, is_user_manager),
+        (text("frame-offboarding"), Url::Offboardings, is_user_manager),
+        (text("frame-deleted"), Url::Deleted, is_auditor),
     ];
     let apps = [
-        ("All applications", Url::AllApps, audits),
-        ("Provisioning", Url::Deliveries, operates),
+        ("All applications", Url::AllApps, is_auditor),
+        ("Provisioning", Url::Deliveries, is_admin),
     ];
     let logs = [
-        ("Logins", Url::Logins, audits),
-        ("Activity", Url::Changes, audits),
+        ("Logins", Url::Logins, is_auditor),
+        ("Activity", Url::Changes, is_auditor),
     ];
     let cluster = [
-        ("Servers", Url::Cluster, operates),
-        ("Elections", Url::Elections, operates),
+        ("Servers", Url::Cluster, is_admin),
+        ("Elections", Url::Elections, is_admin),
     ];
     let settings = [
-        ("Appearance", Url::Appearance, operates),
-        ("Email", Url::Email, operates),
-        ("Authentication policies", Url::Requirements, operates),
-        ("Roles", Url::Roles, operates),
-        ("Identity providers", Url::Providers, operates),
-        ("Sources", Url::Sources, operates),
-        ("Backups", Url::Backups, operates),
+        ("Appearance", Url::Appearance, is_admin),
+        ("Email", Url::Email, is_admin),
+        ("Authentication policies", Url::Requirements, is_admin),
+        ("Roles", Url::Roles, is_admin),
+        ("Identity providers", Url::Providers, is_admin),
+        ("Sources", Url::Sources, is_admin),
+        ("Backups", Url::Backups, is_admin),
     ];
     let areas = [
         area(
             visit,
             "frame-dashboard",
             Icon::Gauge,
-            &[("", Url::Console, helps)],
+            &[("", Url::Console, is_help_desk)],
         ),
         area(visit, "frame-users", Icon::List, &users),
         area(
@@ -196,7 +197,7 @@ fn shared_areas(visit: &Visit) -> Vec<Area> {
             visit,
             "frame-reports",
             Icon::Key,
-            &[("", Url::Report, audits)],
+            &[("", Url::Report, is_auditor)],
         ),
         area(visit, "frame-logs", Icon::Clock, &logs),
         area(visit, "frame-cluster", Icon::Servers, &cluster),
@@ -223,7 +224,7 @@ pub(super) fn home(visit: &Visit) -> Home {
     }
 }
 
-/// Returns the path of the page in the navigation that the visitor's page is, or is below.
+/// Returns the path of the navigation page that is the current page or its ancestor.
 fn parent(visit: &Visit) -> String {
     let (first, rest) = visit.path.split_once('/').unwrap_or((&visit.path, ""));
     let url = match first {

@@ -35,7 +35,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
             .button("New user", Url::NewAccount)
             .link("Import a file", Url::Import);
     }
-    // These wait for servers that do not answer.
+    // Run these concurrently, because each may wait for an unresponsive server.
     let (logins, servers, attention) = tokio::join!(
         logins(visit),
         visit.web.all_servers(),

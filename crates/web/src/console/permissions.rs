@@ -1,4 +1,4 @@
-//! The page *Roles*: what each role allows, and the groups that give it.
+//! The page *Roles*: what each role allows, and the groups that grant it.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -49,7 +49,7 @@ fn description(role: Role) -> &'static str {
     }
 }
 
-/// Returns the groups that give one of these roles.
+/// Returns the groups that grant one of these roles.
 pub(super) async fn groups(
     reading: &Reader,
     roles: &[Role],
@@ -91,7 +91,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     if visit.query.get("done") == "saved" {
         page = page.with_success("Saved.");
     }
-    let needed = only_admin_group(visit, &reading).await?;
+    let protected_group = only_admin_group(visit, &reading).await?;
     for role in Role::ALL.into_iter().rev() {
         let groups = groups(&reading, &[role]).await?;
         let rows = groups.iter().take(GROUPS_MAX).map(|group| {
@@ -102,7 +102,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
             vec![
                 HtmlTableCell::link(group.name(), path(group.kind, group.id).into()),
                 HtmlTableCell::button(
-                    (role != Role::Operator || needed != Some(group.id)).then_some(remove),
+                    (role != Role::Operator || protected_group != Some(group.id)).then_some(remove),
                 ),
             ]
         });
@@ -141,7 +141,7 @@ fn form(visit: &Visit) -> PageForm {
 
 /// Gives a role to a group and shows the group's members, or takes a role away.
 pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
-    let refuse = async |why: String| {
+    let reject = async |why: String| {
         Ok(Reply::Page(
             page(visit)
                 .await?
@@ -149,7 +149,7 @@ pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
         ))
     };
     let Some(role) = Role::parse(visit.form.get("role")) else {
-        return refuse("Choose a role.".to_owned()).await;
+        return reject("Choose a role.".to_owned()).await;
     };
     let edit = |action| AttributeEdit {
         attribute: ROLE,
@@ -160,7 +160,7 @@ pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
         if role == Role::Operator
             && only_admin_group(visit, &visit.reading().await?).await? == Some(id)
         {
-            return refuse("Nothing was changed: you would no longer be an admin.".to_owned())
+            return reject("Nothing was changed: you would no longer be an admin.".to_owned())
                 .await;
         }
         let edits = vec![edit(EditAction::Remove(vec![value(role)]))];
@@ -175,7 +175,7 @@ pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
     }
     let name = match GroupName::parse(visit.form.get("group").trim()) {
         Ok(name) => name,
-        Err(why) => return refuse(problem::sentence(&why.to_string())).await,
+        Err(why) => return reject(problem::sentence(&why.to_string())).await,
     };
     let mut edits = vec![edit(EditAction::Add(vec![value(role)]))];
     let found = find_group(&visit.reading().await?, name.as_str())?;

@@ -1,5 +1,5 @@
-//! The pages *Providers*, on which admins add, change and remove them, and the links on the page of
-//! an account.
+//! The pages *Identity providers*, on which admins add, change and remove providers, and the linked
+//! accounts on a user's page.
 
 mod form;
 
@@ -45,14 +45,14 @@ pub(super) fn or_refusal(answer: Result<Reply, Error>) -> Result<Reply, ServiceE
     match answer {
         Ok(reply) => Ok(reply),
         Err(Error::Service(error)) => Err(error),
-        Err(error) => Ok(refuse(
+        Err(error) => Ok(error_reply(
             Page::new("Identity providers").link("Back", Url::Providers),
             &error,
         )),
     }
 }
 
-fn refuse(page: Page, error: &Error) -> Reply {
+fn error_reply(page: Page, error: &Error) -> Reply {
     Reply::Page(if let Error::Service(error) = error {
         page.error(problem::status(error), problem::text(error))
     } else {
@@ -173,7 +173,7 @@ pub(super) async fn new(visit: &Visit) -> Result<Reply, Error> {
     }
     Ok(save(visit, draft)
         .await
-        .unwrap_or_else(|error| refuse(page, &error)))
+        .unwrap_or_else(|error| error_reply(page, &error)))
 }
 
 async fn save(visit: &Visit, draft: Draft) -> Result<Reply, Error> {
@@ -207,7 +207,7 @@ pub(super) async fn one(visit: &Visit, name: &str) -> Result<Reply, Error> {
         &status,
         draft.form(visit, action == Ok(Action::Save)),
     );
-    let done = match action {
+    let result = match action {
         Ok(Action::Save) => save(visit, draft).await,
         Ok(Action::Test) => service
             .providers()
@@ -232,7 +232,7 @@ pub(super) async fn one(visit: &Visit, name: &str) -> Result<Reply, Error> {
         }
         Err(_) => return Ok(Reply::Page(page)),
     };
-    Ok(done.unwrap_or_else(|error| refuse(page, &error)))
+    Ok(result.unwrap_or_else(|error| error_reply(page, &error)))
 }
 
 fn page(visit: &Visit, status: &Status, form: PageForm) -> Page {
@@ -283,11 +283,11 @@ pub(super) async fn links_section(
     visit: &Visit,
     subject: &Subject,
 ) -> Result<Option<PageSection>, ServiceError> {
-    let named = ObjectSelector::AccountId(subject.object.id);
+    let selector = ObjectSelector::AccountId(subject.object.id);
     let links = visit
         .service()
         .providers()
-        .links(&visit.caller, &named, ReadConsistency::Stale)
+        .links(&visit.caller, &selector, ReadConsistency::Stale)
         .await?
         .value;
     let rows = links.iter().map(|link| {
@@ -332,15 +332,15 @@ pub(super) async fn links_section(
 }
 
 /// Removes a link of another user.
-pub(super) async fn unlink(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
-    let account = Subject::read(visit, named).await?.object;
+pub(super) async fn unlink(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
+    let account = Subject::read(visit, selector).await?.object;
     let Ok(provider) = visit.form.get("provider").parse() else {
         return Ok(Reply::Page(not_found_page(visit)));
     };
     visit
         .service()
         .providers()
-        .unlink(&visit.caller, named, provider)
+        .unlink(&visit.caller, selector, provider)
         .await?;
     Ok(Reply::To(format!(
         "{}?done=saved",

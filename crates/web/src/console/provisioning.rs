@@ -1,4 +1,4 @@
-//! The pages *Deliveries*, on which admins add targets, watch them and change them.
+//! The pages *Provisioning*, on which admins add, monitor and change SCIM targets and webhooks.
 
 pub(super) mod actions;
 pub(super) mod offboardings;
@@ -262,7 +262,8 @@ pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, Servi
 }
 
 fn with_target(page: Page, visit: &Visit, status: &Status) -> Page {
-    let (app, protocol, progress) = (status.id.app, status.id.protocol, &status.progress);
+    let (app, protocol) = (status.id.app, status.id.protocol);
+    let progress = &status.progress;
     let mut section = PageSection::new(label(protocol))
         .lead(problem::sentence(&status.explanation()))
         .state("Status", badge(status))
@@ -325,7 +326,7 @@ fn with_target(page: Page, visit: &Visit, status: &Status) -> Page {
     page.section(PageSection::new("Failed objects").table(table))
 }
 
-/// Creates a row for each action that fits the target's state.
+/// Creates a row for each action that applies in the target's state.
 fn action_table(status: &Status) -> HtmlTable {
     let (app, protocol) = (status.id.app, status.id.protocol);
     let (deactivations, creations) = (status.progress.held, status.progress.held_creations);
@@ -336,10 +337,8 @@ fn action_table(status: &Status) -> HtmlTable {
             "Creates {creations} and deactivates {deactivations} users in the app. The dry run lists them."
         ),
     };
-    let (is_paused, is_scim) = (
-        matches!(status.state, State::Paused(_)),
-        protocol == Protocol::Scim,
-    );
+    let is_paused = matches!(status.state, State::Paused(_));
+    let is_scim = protocol == Protocol::Scim;
     let button = |name, action: Action| {
         HtmlTableCell::button(Some(
             ButtonForm::new(Url::Targets(app), name)

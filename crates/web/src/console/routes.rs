@@ -43,31 +43,33 @@ use crate::{
 pub(super) struct Route {
     pub(super) path: Path,
     visitors: Visitors,
-    answer: fn(Asked<'_>) -> BoxFuture<'_, Result<Reply, ServiceError>>,
+    answer: fn(RouteRequest<'_>) -> BoxFuture<'_, Result<Reply, ServiceError>>,
 }
 
 /// The visitors who get to a route. The service then decides what each of them may see and change.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Visitors {
-    /// Also those who must first add a second factor.
+    /// Includes users who must first set up MFA.
     All,
+    /// Every logged-in user, except those who must first set up MFA.
     Admitted,
-    /// Also user managers and admins.
+    /// Auditors, user managers and admins.
     Auditors,
     Admins,
 }
 
-struct Asked<'a> {
+struct RouteRequest<'a> {
     visit: &'a Visit,
     headers: &'a HeaderMap,
-    /// The step of the path in place of `{name}`.
+    /// The path segment that matches `{name}`.
     name: &'a str,
-    /// The object in place of `{id}`, or else the visitor's account.
+    /// The id that matches `{id}`, or else the visitor's account id.
     id: ObjectId,
     named: &'a ObjectSelector,
 }
 
-/// Declares `ROUTES`. Its first line names the fields of [`Asked`], which each answer may use.
+/// Declares `ROUTES`. Its first line names the fields of [`RouteRequest`], which each handler may
+/// use.
 macro_rules! routes {
     (
         $asked:pat =>
@@ -87,9 +89,9 @@ macro_rules! routes {
     };
 }
 
-// A path with a fixed step stands before one that has `{id}` there.
+// Order matters: a path with a literal segment must precede one with `{id}` in that position.
 routes! {
-    Asked { visit, headers, name, id, named } =>
+    RouteRequest { visit, headers, name, id, named } =>
 
     // `respond` answers these before it asks for a session.
     Style for Admitted { GET: not_found_page(visit) }
@@ -243,11 +245,11 @@ async fn home(visit: &Visit) -> Result<Reply, ServiceError> {
 /// the path contains.
 pub(super) fn find(is_form: bool, path: &str) -> Option<(Route, &str)> {
     let method = if is_form { "POST" } else { "GET" };
-    let steps: Vec<_> = path.split('/').collect();
-    ROUTES.find(method, &steps).ok()
+    let segments: Vec<_> = path.split('/').collect();
+    ROUTES.find(method, &segments).ok()
 }
 
-/// Whether a path is that of a link for a new password.
+/// Whether a path is that of a password reset link.
 pub(super) fn is_password_link(path: Path) -> bool {
     matches!(
         path,
@@ -286,7 +288,7 @@ pub(super) async fn answer(visit: &Visit, headers: &HeaderMap) -> Result<Reply, 
     } else {
         ObjectSelector::AccountId(id)
     };
-    (route.answer)(Asked {
+    (route.answer)(RouteRequest {
         visit,
         headers,
         name,

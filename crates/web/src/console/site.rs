@@ -23,8 +23,8 @@ use crate::{
 /// Form field of a secret, which no page shows.
 pub(super) const SECRET: &str = "secret";
 
-/// Refuses the form while there is no single sign-on, whose cluster secret would encrypt its
-/// secret.
+/// Returns a page that asks to set up single sign-on first, if it is off. Secrets in these settings
+/// are encrypted with its cluster secret.
 pub(super) fn without_sso(visit: &Visit, title: &str) -> Option<Page> {
     let lead = "These settings require single sign-on, which is not set up yet.";
     visit.web.issuer().is_none().then(|| {
@@ -43,7 +43,8 @@ pub(super) fn secret_field(label: &str, is_stored: bool) -> HtmlFormField {
     }
 }
 
-/// Adds the field for a number that is 0 by default. An invalid one is stored in `error`.
+/// Adds the field for a number that is 0 by default. For invalid input, a message is stored in
+/// `error`.
 pub(super) fn number(
     bound: &mut BoundFields<'_>,
     (name, label): (&str, &str),
@@ -63,7 +64,8 @@ pub(super) fn number(
     }
 }
 
-/// Saves a confirmed form. The inner error has the status and the text of a refusal.
+/// Saves a confirmed form. The inner error has the status and the text with which the form is
+/// rejected.
 pub(super) async fn save(
     visit: &Visit,
     request: &ChangeSiteRequest,

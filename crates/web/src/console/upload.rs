@@ -39,21 +39,21 @@ pub(super) fn parts<'b>(body: &'b [u8], boundary: &str) -> Option<Vec<MultipartF
     let mut parts = Vec::new();
     while !rest.starts_with(b"--") {
         rest = rest.strip_prefix(b"\r\n")?;
-        let near = &rest[..rest.len().min(HEADERS_BYTES_MAX)];
-        let end = find(near, b"\r\n\r\n")?;
+        let header_window = &rest[..rest.len().min(HEADERS_BYTES_MAX)];
+        let end = find(header_window, b"\r\n\r\n")?;
         let headers = String::from_utf8_lossy(&rest[..end]);
         let content = &rest[end + 4..];
         let length = find(content, delimiter.as_bytes())?;
         let mut headers = headers.lines();
-        let said = headers.find_map(|line| {
+        let disposition = headers.find_map(|line| {
             let (name, value) = line.split_once(':')?;
             name.trim()
                 .eq_ignore_ascii_case("content-disposition")
                 .then(|| value.to_owned())
         })?;
         parts.push(MultipartField {
-            name: parameter(&said, "name")?,
-            file: parameter(&said, "filename"),
+            name: parameter(&disposition, "name")?,
+            file: parameter(&disposition, "filename"),
             content: &content[..length],
         });
         rest = &content[length + delimiter.len()..];
@@ -63,15 +63,15 @@ pub(super) fn parts<'b>(body: &'b [u8], boundary: &str) -> Option<Vec<MultipartF
 
 /// Returns a quoted parameter of a header in a multipart form. Browsers write a quotation mark in
 /// the parameter as `%22`.
-fn parameter(said: &str, name: &str) -> Option<String> {
-    let (_, rest) = said.split_once(&format!("; {name}=\""))?;
+fn parameter(disposition: &str, name: &str) -> Option<String> {
+    let (_, rest) = disposition.split_once(&format!("; {name}=\""))?;
     let (value, _) = rest.split_once('"')?;
     Some(value.replace("%22", "\""))
 }
 
-fn find(text: &[u8], wanted: &[u8]) -> Option<usize> {
-    text.windows(wanted.len())
-        .position(|window| window == wanted)
+fn find(text: &[u8], needle: &[u8]) -> Option<usize> {
+    text.windows(needle.len())
+        .position(|window| window == needle)
 }
 
 /// Fuzz target for HTML forms with a file.
@@ -118,13 +118,13 @@ mod tests {
         let form = b"----x\r\nContent-Disposition: form-data; name=\"seal\"\r\n\r\n1\r\n----x\r\ncontent-disposition: \
                      form-data; name=\"file\"; filename=\"a%22.csv\"\r\nContent-Type: text/csv\r\n\r\na\r\n--x\r\n\xff\r\n\r\n----x--\r\n";
         let parts = parts(form, boundary).expect("whole");
-        let said: Vec<_> = parts
+        let actual: Vec<_> = parts
             .iter()
             .map(|part| (part.name.as_str(), part.file.as_deref(), part.content))
             .collect();
         let file: &[u8] = b"a\r\n--x\r\n\xff\r\n";
         assert_eq!(
-            said,
+            actual,
             [("seal", None, &b"1"[..]), ("file", Some("a\".csv"), file)]
         );
     }

@@ -46,7 +46,7 @@ pub(super) struct Visit {
     pub(super) zone: VisitorTimeZone,
     /// Language of the pages that are translated.
     pub(super) language: Language,
-    /// Proof that the browser has used a password link; empty if it has none.
+    /// Proof that the browser has used a password reset link; empty if it has none.
     pub(super) receipt: String,
     pub(super) prefix: Option<ProxyPathPrefix>,
     /// CSRF token, which is derived from the session and part of every form. Pages of other web
@@ -66,10 +66,10 @@ impl Visit {
         path: &str,
         route: Option<(Path, &str)>,
     ) -> Self {
-        let of_browser = cookies::get(headers, ZONE_COOKIE);
+        let browser_zone = cookies::get(headers, ZONE_COOKIE);
         Self {
             zone: VisitorTimeZone::first_of(
-                [visitor.account.text(ZONE)].into_iter().chain(of_browser),
+                [visitor.account.text(ZONE)].into_iter().chain(browser_zone),
             ),
             language: web.language_of(&visitor.account, headers),
             web: Arc::clone(web),
@@ -117,7 +117,7 @@ impl Visit {
         &self.web.service
     }
 
-    /// Returns the target for plans, with the permissions of `caller`.
+    /// Returns an API client for executing plans, with the permissions of `caller`.
     pub(super) fn client(&self, caller: Caller) -> Client {
         (self.web.local_client)(caller)
     }
@@ -137,7 +137,7 @@ impl Visit {
         self.visitor.roles.iter().any(|own| own.includes(role))
     }
 
-    /// Whether the visitor works with the console, and not only with the own account and apps.
+    /// Whether the visitor has a role for the admin pages, beyond their own account and apps.
     pub(super) fn is_staff(&self) -> bool {
         self.has(Role::HelpDesk) || self.has(Role::Auditor)
     }

@@ -16,7 +16,7 @@ const DAYS: usize = 7;
 #[derive(Debug)]
 pub(crate) struct BarChart {
     pub(crate) name: &'static str,
-    /// The chart in words, which screen readers can read too.
+    /// Text summary of the chart, also for screen readers.
     pub(crate) said: String,
     /// SVG path data of the bars.
     pub(crate) bars: String,
@@ -32,20 +32,20 @@ impl BarChart {
     /// Draws a bar chart with one value for each minute. The last value is that of the current
     /// minute.
     fn new(name: &'static str, unit: &str, values: &[f64]) -> Self {
-        let most = values.iter().copied().fold(0.0, f64::max);
+        let max = values.iter().copied().fold(0.0, f64::max);
         let now = values.last().copied().unwrap_or(0.0);
-        let ago = values
+        let minutes_ago = values
             .iter()
             .rev()
-            .position(|value| *value >= most)
+            .position(|value| *value >= max)
             .unwrap_or(0);
-        let when = match ago {
-            _ if most <= 0.0 => "; none in the last hour".to_owned(),
+        let when = match minutes_ago {
+            _ if max <= 0.0 => "; none in the last hour".to_owned(),
             0 => ", the maximum in the last hour".to_owned(),
-            1 => format!("; maximum {}, a minute ago", rounded(most)),
-            ago => format!("; maximum {}, {ago} minutes ago", rounded(most)),
+            1 => format!("; maximum {}, a minute ago", rounded(max)),
+            minutes_ago => format!("; maximum {}, {minutes_ago} minutes ago", rounded(max)),
         };
-        let top = top_of_scale(most);
+        let top = top_of_scale(max);
         Self {
             name,
             said: format!("{} {unit}{when}", rounded(now)),
@@ -57,28 +57,28 @@ impl BarChart {
     }
 }
 
-/// The lowest round number that is at least `most`. Half of it is round too.
-fn top_of_scale(most: f64) -> f64 {
-    let power = 10_f64.powf(most.max(1.0).log10().floor());
+/// The lowest round number that is at least `max`. Half of it is round too.
+fn top_of_scale(max: f64) -> f64 {
+    let power = 10_f64.powf(max.max(1.0).log10().floor());
     let mut tops = [2.0, 4.0, 6.0, 8.0].into_iter().map(|step| step * power);
-    tops.find(|top| *top >= most).unwrap_or(10.0 * power)
+    tops.find(|top| *top >= max).unwrap_or(10.0 * power)
 }
 
 fn scale(top: f64) -> [String; 3] {
     [top, top / 2.0, 0.0].map(rounded)
 }
 
-/// Draws the last values of a chart that has room for `places` bars.
-fn bars(values: &[f64], places: usize, top: f64) -> String {
+/// Draws the last values of a chart that has room for `slots` bars.
+fn bars(values: &[f64], slots: usize, top: f64) -> String {
     let mut bars = String::new();
-    let whole = (MINUTES + 1) * STEP;
-    let margin = whole / places / 5;
-    for (place, value) in (places.saturating_sub(values.len())..).zip(values) {
+    let total_width = (MINUTES + 1) * STEP;
+    let margin = total_width / slots / 5;
+    for (slot, value) in (slots.saturating_sub(values.len())..).zip(values) {
         if *value > 0.0 {
             // In the chart, every value above zero gets a visible bar.
             let height = (HEIGHT * value / top).max(0.5);
-            let left = place * whole / places + margin;
-            let width = whole / places - 2 * margin;
+            let left = slot * total_width / slots + margin;
+            let width = total_width / slots - 2 * margin;
             let drawn = write!(bars, "M{left} {HEIGHT}v-{height:.1}h{width}V{HEIGHT}z");
             drawn.expect("writing to memory");
         }

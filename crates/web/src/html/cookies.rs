@@ -5,8 +5,8 @@ use http::{HeaderMap, HeaderValue, header};
 
 /// Returns the names and values of a request's cookies.
 ///
-/// Other programs on the host or its parent domain set cookies with any bytes. So each cookie is
-/// decoded alone, and one that is not UTF-8 hides no other. Only ASCII white space is trimmed:
+/// Other applications on the host or its parent domain set cookies with any bytes. So each cookie
+/// is decoded alone, and one that is not UTF-8 hides no other. Only ASCII white space is trimmed:
 /// browsers do not protect a name that has another kind of space before `__Host-`.
 pub(crate) fn all(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
     let lines = headers.get_all(header::COOKIE).iter();
@@ -17,7 +17,7 @@ pub(crate) fn all(headers: &HeaderMap) -> impl Iterator<Item = (&str, &str)> {
 
 /// Returns the value of the first cookie with this name.
 pub(crate) fn get<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
-    all(headers).find_map(|(has, value)| (has == name).then_some(value))
+    all(headers).find_map(|(key, value)| (key == name).then_some(value))
 }
 
 /// Returns the `Set-Cookie` value of a cookie that lasts until the browser is closed.

@@ -33,13 +33,13 @@ impl FormValues {
     }
 
     pub(crate) fn find(&self, name: &str) -> Option<&str> {
-        let found = self.0.iter().find(|(has, _)| has == name);
+        let found = self.0.iter().find(|(key, _)| key == name);
         found.map(|(_, value)| value.as_str())
     }
 
     /// All values of a form field that may occur several times.
     pub(crate) fn all<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a str> {
-        let found = self.0.iter().filter(move |(has, _)| has == name);
+        let found = self.0.iter().filter(move |(key, _)| key == name);
         found.map(|(_, value)| value.as_str())
     }
 
@@ -68,19 +68,19 @@ pub(crate) fn is_same_origin(headers: &HeaderMap, uri: &Uri) -> bool {
     if let Some(site) = headers.get("sec-fetch-site") {
         return site == "same-origin";
     }
-    let Some(from) = headers.get(header::ORIGIN).or(headers.get(header::REFERER)) else {
+    let Some(source) = headers.get(header::ORIGIN).or(headers.get(header::REFERER)) else {
         return true;
     };
     let host = headers
         .get(header::HOST)
         .and_then(|value| value.to_str().ok());
     let host = host.or(uri.authority().map(|authority| authority.as_str()));
-    let from = from
+    let source = source
         .to_str()
         .ok()
         .and_then(|origin| origin.strip_prefix("https://"));
-    let from = from.and_then(|origin| origin.split('/').next());
-    from.is_some() && from == host
+    let source = source.and_then(|origin| origin.split('/').next());
+    source.is_some() && source == host
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
 //! Content of web console pages, which one template converts to HTML. So all pages have labels,
-//! work by keyboard and fit a telephone. Values from the directory are escaped.
+//! work by keyboard and fit a phone screen. Values from the directory are escaped.
 
 mod access_map;
 mod binding;
@@ -92,7 +92,7 @@ pub(crate) struct PageSection {
     /// Key of the tab that the section belongs to.
     pub(crate) tab: Option<&'static str>,
     pub(crate) title: Option<String>,
-    /// `Some` if a click on the title shows and hides the rest: whether it is shown at first.
+    /// `Some` if the section is collapsible. The value says whether it starts expanded.
     pub(crate) is_unfolded: Option<bool>,
     pub(crate) lead: Option<String>,
     /// Short texts that the page section shows as a list.
@@ -150,8 +150,8 @@ pub(crate) struct LabeledWebPageValue {
     pub(crate) tone: Option<Tone>,
 }
 
-/// Link to an app, as a tile with its icon, that of a known program of its name, or the first
-/// letter of its name.
+/// Link to an app, as a tile with its icon, that of a catalog application with its name, or the
+/// first letter of its name.
 #[derive(Debug, Default)]
 pub(crate) struct AppLinkTile {
     pub(crate) name: String,

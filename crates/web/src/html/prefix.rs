@@ -13,7 +13,7 @@ const BYTES_MAX: usize = 128;
 pub(crate) struct ProxyPathPrefix(String);
 
 impl ProxyPathPrefix {
-    /// Reads the prefix of a request. `None` if it has none, or one that is no plain path.
+    /// Reads the prefix of a request. `None` if it has none, or one that is not a plain path.
     pub(crate) fn from_headers(headers: &HeaderMap) -> Option<Self> {
         let path = headers
             .get("x-forwarded-prefix")?
@@ -47,9 +47,9 @@ impl ProxyPathPrefix {
 /// Whether a text is a path such as `/id` or `/tools/id`, which needs no escaping and cannot name
 /// another host.
 pub fn is_plain_path(path: &str) -> bool {
-    let is_plain = |step: &str| {
-        let mut bytes = step.bytes();
-        !step.is_empty()
+    let is_plain = |segment: &str| {
+        let mut bytes = segment.bytes();
+        !segment.is_empty()
             && bytes.all(|byte| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte))
     };
     path.len() <= BYTES_MAX

@@ -184,11 +184,11 @@ pub(crate) fn text(error: &ServiceError) -> String {
 pub(crate) fn of_plan(error: &quorid_plans::Error) -> Result<(StatusCode, String), ServiceError> {
     let status = match &error.kind {
         ErrorKind::Request(request) => match &**request {
-            quorid_api::Error::Rejected(rejected) => refusal_status(rejected)?,
-            unanswered @ (quorid_api::Error::Unavailable(_)
+            quorid_api::Error::Rejected(rejected) => api_error_status(rejected)?,
+            connection_error @ (quorid_api::Error::Unavailable(_)
             | quorid_api::Error::Tls(_)
             | quorid_api::Error::InvalidServer(_)) => {
-                let what = sentence(&unanswered.problem());
+                let what = sentence(&connection_error.problem());
                 let text =
                     format!("{what} Try again in a moment. Changes that were saved are not lost.");
                 return Ok((StatusCode::SERVICE_UNAVAILABLE, text));
@@ -211,7 +211,7 @@ pub(crate) fn of_plan(error: &quorid_plans::Error) -> Result<(StatusCode, String
     clippy::wildcard_enum_match_arm,
     reason = "the other codes mean a fault"
 )]
-fn refusal_status(rejected: &Rejected) -> Result<StatusCode, AccessDenied> {
+fn api_error_status(rejected: &Rejected) -> Result<StatusCode, AccessDenied> {
     if [Reason::LoginNeeded, Reason::WrongToken].contains(&rejected.reason) {
         return Err(AccessDenied::WrongToken);
     }

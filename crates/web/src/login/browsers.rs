@@ -10,11 +10,11 @@ pub(crate) fn name(headers: &HeaderMap) -> TokenLabel {
     let agent = agent
         .and_then(|agent| agent.to_str().ok())
         .unwrap_or_default();
-    let first = |names: &[(&str, &'static str)], other| {
-        let found = names.iter().find(|(sign, _)| agent.contains(sign));
-        found.map_or(other, |(_, name)| *name)
+    let first_match = |names: &[(&str, &'static str)], fallback| {
+        let found = names.iter().find(|(marker, _)| agent.contains(marker));
+        found.map_or(fallback, |(_, name)| *name)
     };
-    let program = first(
+    let browser = first_match(
         &[
             ("Firefox/", "Firefox"),
             ("Edg/", "Edge"),
@@ -23,7 +23,7 @@ pub(crate) fn name(headers: &HeaderMap) -> TokenLabel {
         ],
         "a browser",
     );
-    let system = first(
+    let system = first_match(
         &[
             ("Android", "Android"),
             ("iPhone", "an iPhone"),
@@ -34,7 +34,7 @@ pub(crate) fn name(headers: &HeaderMap) -> TokenLabel {
         ],
         "an unknown system",
     );
-    TokenLabel::parse(&format!("{program} on {system}")).unwrap_or_default()
+    TokenLabel::parse(&format!("{browser} on {system}")).unwrap_or_default()
 }
 
 /// Translates a result of [`name`].

@@ -1,4 +1,4 @@
-//! Leads a user whose login lacks a second factor to the pages that add or confirm one.
+//! Guides a user who needs MFA to the pages that add or confirm an MFA method.
 
 use quorid_directory::has_second_factor;
 use quorid_languages::Language;

@@ -19,7 +19,7 @@ pub(crate) fn url(next: &str, again: bool) -> String {
 
 pub(crate) fn page(web: &Web, language: Language, parameters: &FormValues) -> Page {
     let next = safe_next_path(parameters.get("next"));
-    // An app's request or a device's code leads to its own login page.
+    // App and device logins return to their own login page.
     let back = if !next.starts_with(CONSOLE) {
         next.to_owned()
     } else if web.console {

@@ -1,5 +1,5 @@
-//! The parts that all pages with providers share: their buttons, the cookies of attempts, and the
-//! page for a failure.
+//! Code shared by all pages with identity providers: login buttons, the cookies of login attempts,
+//! and the error page.
 
 use http::{HeaderMap, StatusCode};
 use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
@@ -22,18 +22,18 @@ use crate::{
     url::Url,
 };
 
-/// Beginning of the name of an attempt's cookie. The `state` follows, so that each tab has its own.
+/// Name prefix of a login attempt's cookie. The `state` follows, so that each tab has its own.
 const COOKIE: &str = "__Host-quorid-provider-";
 /// Number of earlier attempts that a browser keeps beside a new one. Proxies limit the size of the
 /// header `Cookie`.
 const EARLIER_MAX: usize = 1;
-/// Beginning of the names of the cookies that carry a long URL path in parts. Only the latest
-/// attempt has them.
+/// Name prefix of the cookies that carry a long URL path in parts. Only the latest attempt has
+/// them.
 const NEXT_COOKIE: &str = "__Host-quorid-next-";
 /// Bytes in each of these cookies. Browsers keep 4,096 with the name.
 const PART_BYTES: usize = 3_900;
-/// Number of these cookies. They hold the longest `state`. With more, a link could make the header
-/// too large for a proxy.
+/// Maximum number of these cookies, enough for the longest `state`. With more, a link could make
+/// the `Cookie` header too large for a proxy.
 const PARTS_MAX: usize = 4;
 /// The characters of a URL path that would end a cookie.
 const SEPARATORS: &AsciiSet = &CONTROLS.add(b';').add(b',').add(b'"').add(b'%');
@@ -100,8 +100,7 @@ pub(crate) async fn depart(
     Ok((departure.url, cookies))
 }
 
-/// The values of `Set-Cookie` that store a new attempt, and delete those for which there is no
-/// room.
+/// Returns the `Set-Cookie` values that store a new attempt and delete surplus older ones.
 pub(crate) fn set_cookies(
     departure: &Departure,
     headers: &HeaderMap,
@@ -123,12 +122,12 @@ pub(crate) fn set_cookies(
         .map(|(number, part)| (format!("{NEXT_COOKIE}{number}"), part))
         .collect();
     // Browsers send older cookies first.
-    let earlier: Vec<_> = names_with(COOKIE, headers).collect();
+    let earlier: Vec<_> = cookie_names_with_prefix(COOKIE, headers).collect();
     let kept = if new.is_empty() { EARLIER_MAX } else { 0 };
-    let mut surplus: Vec<_> = earlier.into_iter().rev().skip(kept).collect();
+    let mut to_delete: Vec<_> = earlier.into_iter().rev().skip(kept).collect();
     if !new.is_empty() {
-        surplus.extend(
-            names_with(NEXT_COOKIE, headers).filter(|old| new.iter().all(|(name, _)| name != old)),
+        to_delete.extend(
+            cookie_names_with_prefix(NEXT_COOKIE, headers).filter(|old| new.iter().all(|(name, _)| name != old)),
         );
     }
     new.push((
@@ -138,14 +137,14 @@ pub(crate) fn set_cookies(
     let new = new
         .iter()
         .map(|(name, value)| cookies::set_for(name, value, Attempt::LIFETIME_MS));
-    Ok(surplus
+    Ok(to_delete
         .into_iter()
         .map(cookies::delete)
         .chain(new)
         .collect())
 }
 
-fn names_with<'a>(prefix: &'a str, headers: &'a HeaderMap) -> impl Iterator<Item = &'a str> {
+fn cookie_names_with_prefix<'a>(prefix: &'a str, headers: &'a HeaderMap) -> impl Iterator<Item = &'a str> {
     cookies::all(headers)
         .map(|(name, _)| name)
         .filter(move |name| name.starts_with(prefix))
@@ -172,20 +171,20 @@ pub(crate) fn attempt(
         .attempt(keys, sealed, long_next.clone(), state)?;
     let mut deletions: Vec<String> = Vec::new();
     if attempt.next == long_next {
-        deletions.extend(names_with(NEXT_COOKIE, headers).map(cookies::delete));
+        deletions.extend(cookie_names_with_prefix(NEXT_COOKIE, headers).map(cookies::delete));
     }
     deletions.push(cookies::delete(name.as_str()));
     Some((attempt, deletions))
 }
 
-/// Whether a failure concerns the user's account at the provider, so that another one may get in.
+/// Whether a failure concerns the user's account at the provider, so that logging in with another
+/// account may succeed.
 pub(crate) fn concerns_account(error: &Error) -> bool {
     [StatusCode::FORBIDDEN, StatusCode::CONFLICT].contains(&status(error))
         && !matches!(error, Error::SecondFactor(_) | Error::Service(_))
 }
 
-/// Tells admins of a failure: in the metrics, in the audit log, and in the server's log if they
-/// must act.
+/// Reports a failure in the metrics, in the audit log, and in the server's log if they must act.
 pub(crate) fn report(web: &Web, caller: &Caller, provider: &str, error: &Error) {
     let is_fault =
         status(error) == StatusCode::FAILED_DEPENDENCY || status(error).is_server_error();
@@ -210,7 +209,7 @@ pub(crate) fn failure(language: Language, error: &Error, back: &str) -> Page {
     let id = match error {
         Error::SecondFactor(error) => return with_error(page, error),
         Error::Service(error) => {
-            return page.error(problem::status(error), super::failure(language, error));
+            return page.error(problem::status(error), super::error_text(language, error));
         }
         Error::Unknown | Error::Refused(Refusal::ProviderOff) => "providers-off",
         Error::Unreachable(_) => "providers-unreachable",
@@ -234,7 +233,8 @@ pub(crate) fn failure(language: Language, error: &Error, back: &str) -> Page {
     page.error(status(error), language.text(id)).section(cause)
 }
 
-/// A provider's failure is no 502: a balancer would count that against this server.
+/// A provider's failure is not reported as 502, which a load balancer would count against this
+/// server.
 fn status(error: &Error) -> StatusCode {
     match error {
         Error::Unknown => StatusCode::NOT_FOUND,

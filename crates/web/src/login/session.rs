@@ -1,4 +1,4 @@
-//! Cookies of a browser's login: its session, remembered devices, and those of a password link.
+//! Cookies of a browser's login: its session, remembered devices, and password reset links.
 
 use http::HeaderMap;
 use quorid_directory::{AccountToken, PresentedToken};
@@ -9,19 +9,19 @@ use crate::html::cookies;
 /// Name of the web console's session cookie. Browsers accept the prefix `__Host-` only from the
 /// same host, and send the cookie only over TLS.
 const COOKIE: &str = "__Host-quorid";
-/// Beginning of the name of a remembered device's cookie. The id of the account follows, because
-/// several users may use one browser.
+/// Name prefix of a remembered device's cookie. The id of the account follows, because several
+/// users may use one browser.
 const DEVICE_COOKIE: &str = "__Host-quorid-device-";
-/// Name of the cookie that proves that this browser has used a password link.
+/// Name of the cookie that proves that this browser has used a password reset link.
 const RECEIPT_COOKIE: &str = "__Host-quorid-receipt";
 /// Name of the cookie with the URL path at which the browser continues after an emailed password
-/// link.
+/// reset link.
 const RETURN_COOKIE: &str = "__Host-quorid-return";
 /// Name of the cookie with the remaining steps of a SAML logout. A `RelayState` has room for only
 /// 80 bytes.
 const LOGOUT_COOKIE: &str = "__Host-quorid-logout";
 const LOGOUT_COOKIE_MS: u64 = 5 * 60 * 1_000;
-/// Lifetime of an emailed password link and of a receipt, in ms.
+/// Lifetime of an emailed password reset link and of a receipt, in ms.
 const LINK_COOKIE_MS: u64 = 60 * 60 * 1_000;
 /// Longest URL path in a cookie. nginx takes 4 KiB for all headers of a response.
 const RETURN_BYTES_MAX: usize = 3_000;
@@ -32,7 +32,8 @@ pub(crate) fn token(headers: &HeaderMap) -> Option<(PresentedToken, &str)> {
     Some((PresentedToken::parse(text)?, text))
 }
 
-/// Finds the session that a logout in this browser ends, also if it has timed out.
+/// Finds the stored session that the browser's cookie refers to, even if it has timed out. Used for
+/// logout.
 pub(crate) fn stored(
     service: &DirectoryService,
     headers: &HeaderMap,
@@ -42,7 +43,7 @@ pub(crate) fn stored(
     })
 }
 
-/// Returns the encrypted steps of the SAML logout that the browser is taking.
+/// Returns the encrypted state of the browser's SAML logout in progress.
 pub(crate) fn logout(headers: &HeaderMap) -> Option<&str> {
     cookies::get(headers, LOGOUT_COOKIE)
 }

@@ -1,4 +1,4 @@
-//! Tells a user who is logged in why they may not open an app or its API.
+//! Tells a logged-in user why they have no access to an app or its API.
 
 use http::StatusCode;
 use quorid_directory::access::Refusal;
@@ -17,7 +17,7 @@ pub(super) fn error(refusal: LoginRefusal) -> OauthError {
     OauthError::new(OauthErrorCode::AccessDenied, text)
 }
 
-/// Writes the refusal to the audit log, and returns the page for the user.
+/// Writes the denial to the audit log, and returns the page for the user.
 pub(super) fn report(
     refusal: LoginRefusal,
     request: &SsoHttpRequest,
@@ -25,7 +25,7 @@ pub(super) fn report(
     user: &SessionUser,
 ) -> Page {
     let (name, account) = (&app.registration.name, &user.account);
-    let (id, denied) = match refusal {
+    let (message_id, target) = match refusal {
         LoginRefusal::Api(why) => (
             "refusal-api",
             format!("the API that {name} asks for: {why}"),
@@ -40,7 +40,7 @@ pub(super) fn report(
         ),
         LoginRefusal::App(_) => ("refusal-app", name.clone()),
     };
-    let reason = format!("{} has no access to {denied}", account.username());
+    let reason = format!("{} has no access to {target}", account.username());
     request.service().audit().client_refused(
         &request.caller,
         "issue_token",
@@ -63,7 +63,7 @@ pub(super) fn report(
         ("app", name),
         ("reason", &why),
     ];
-    let text = language.format(id, &values);
+    let text = language.format(message_id, &values);
     let page = Page::translated(language, "refusal-title").error(StatusCode::FORBIDDEN, text);
     if request.web.console
         && matches!(refusal, LoginRefusal::App(Refusal::NotInGroup))

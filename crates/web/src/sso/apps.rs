@@ -1,5 +1,5 @@
-//! Endpoints that apps, APIs and machines call: tokens, data of the user, introspection, revocation
-//! and registration.
+//! Endpoints for apps, APIs and M2M applications: token, userinfo, introspection, revocation and
+//! registration.
 
 use http::HeaderValue;
 use quorid_oidc::{
@@ -17,19 +17,19 @@ use super::{SsoHttpRequest, errors};
 pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, GrantError> {
     let parsed = OauthTokenRequest::parse(request.authorization(), request.parameters());
     let (grant, client_id) = match &parsed {
-        Ok(asked) => (asked.grant.name(), asked.client.client_id.clone()),
+        Ok(params) => (params.grant.name(), params.client.client_id.clone()),
         Err(_) => ("unknown", String::new()),
     };
     let answer = async {
-        let asked = parsed?;
+        let params = parsed?;
         let sso = request.service().sso();
         let planted = sso.planted_issuer();
         let keys = match &planted {
-            Some(keys) if asked.client.secret.is_some() => keys,
+            Some(keys) if params.client.secret.is_some() => keys,
             Some(_) | None => request.keys().await?,
         };
-        let client = authenticate_with_proof(request, keys, &asked.client, TOKEN_PATH).await?;
-        let tokens = sso.issue_tokens(&request.caller, keys, &client, asked.grant, &asked.api);
+        let client = authenticate_with_proof(request, keys, &params.client, TOKEN_PATH).await?;
+        let tokens = sso.issue_tokens(&request.caller, keys, &client, params.grant, &params.api);
         Ok(tokens.await?.to_json())
     };
     let answer = answer.await;
@@ -51,7 +51,8 @@ pub(super) async fn token(request: &SsoHttpRequest) -> Result<Json, GrantError> 
     answer.inspect_err(audit)
 }
 
-/// Writes a refusal to the audit log. A device that waits is not refused.
+/// Writes a denied request to the audit log. Server failures and the polls of a device are not
+/// denials.
 pub(super) fn audit(
     request: &SsoHttpRequest,
     action: &'static str,
@@ -93,7 +94,8 @@ pub(super) async fn authenticate(
         .inspect_err(|error| log_wrong_secret(request, error))
 }
 
-/// Like [`authenticate`], with the key that the request to this endpoint proves.
+/// Like [`authenticate`], but also verifies the request's DPoP proof for `path` and records its
+/// key.
 pub(super) async fn authenticate_with_proof(
     request: &SsoHttpRequest,
     keys: &CurrentIssuer,
@@ -105,17 +107,17 @@ pub(super) async fn authenticate_with_proof(
         path,
         access_token: None,
     };
-    // A refused proof must not use up an assertion.
+    // Verify the proof first, so that an invalid one does not use up the client assertion.
     let proof_key = request
         .service()
         .sso()
-        .verify_proof(keys, &proofs(request), target)?;
+        .verify_proof(keys, &dpop_proofs(request), target)?;
     let mut client = authenticate(request, keys, client).await?;
     client.proof_key = proof_key;
     Ok(client)
 }
 
-fn proofs(request: &SsoHttpRequest) -> Vec<&[u8]> {
+fn dpop_proofs(request: &SsoHttpRequest) -> Vec<&[u8]> {
     request
         .headers
         .get_all("dpop")
@@ -126,18 +128,18 @@ fn proofs(request: &SsoHttpRequest) -> Vec<&[u8]> {
 
 /// Endpoint for pushed authorization requests (RFC 9126).
 pub(super) async fn push(request: &SsoHttpRequest) -> Result<Json, GrantError> {
-    let asked = PushedSubmission::parse(request.authorization(), request.parameters());
-    let asked = asked.map_err(|error| malformed(request, "issue_token", error))?;
+    let params = PushedSubmission::parse(request.authorization(), request.parameters());
+    let params = params.map_err(|error| malformed(request, "issue_token", error))?;
     let pushed = async {
         let keys = request.keys().await?;
-        let client = authenticate_with_proof(request, keys, &asked.client, PUSH_PATH).await?;
+        let client = authenticate_with_proof(request, keys, &params.client, PUSH_PATH).await?;
         request
             .service()
             .sso()
-            .push_request(keys, &client, &asked.request)
+            .push_request(keys, &client, &params.request)
     };
     let pushed = pushed.await;
-    pushed.inspect_err(|error| audit(request, "issue_token", &asked.client.client_id, error))
+    pushed.inspect_err(|error| audit(request, "issue_token", &params.client.client_id, error))
 }
 
 fn log_wrong_secret(request: &SsoHttpRequest, error: &GrantError) {
@@ -164,9 +166,9 @@ pub(super) async fn user_info(request: &SsoHttpRequest) -> Result<Json, GrantErr
         &[]
     };
     let form = form_urlencoded::parse(body);
-    let bound = dpop_token(request.authorization());
-    let is_dpop = bound.is_some();
-    let token = bound.map_or_else(|| bearer_token(request.authorization(), form), Ok)?;
+    let dpop_bound_token = dpop_token(request.authorization());
+    let is_dpop = dpop_bound_token.is_some();
+    let token = dpop_bound_token.map_or_else(|| bearer_token(request.authorization(), form), Ok)?;
     let sso = request.service().sso();
     let keys = keys_for_check(request).await?;
     let verified = sso.verify_access_token(&keys, token.expose());
@@ -177,7 +179,7 @@ pub(super) async fn user_info(request: &SsoHttpRequest) -> Result<Json, GrantErr
             path: USERINFO_PATH,
             access_token: Some(token.expose()),
         };
-        let headers = proofs(request);
+        let headers = dpop_proofs(request);
         sso.check_holder(&keys, &verified, is_dpop.then_some((&headers, target)))?;
         sso.user_info(&verified).await.map(Json::Object)
     };
@@ -206,15 +208,15 @@ async fn keys_for_check(request: &SsoHttpRequest) -> Result<CurrentIssuer, Servi
 /// is still valid.
 pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, GrantError> {
     const ACTION: &str = "introspect_token";
-    let asked = TokenSubmission::parse(request.authorization(), request.parameters());
-    let asked = asked.map_err(|error| malformed(request, ACTION, error))?;
-    let (service, client_id) = (request.service(), &asked.client.client_id);
+    let params = TokenSubmission::parse(request.authorization(), request.parameters());
+    let params = params.map_err(|error| malformed(request, ACTION, error))?;
+    let (service, client_id) = (request.service(), &params.client.client_id);
     let keys = &keys_for_check(request).await?;
-    let client = authenticate(request, keys, &asked.client).await;
+    let client = authenticate(request, keys, &params.client).await;
     let client = client.inspect_err(|error| audit(request, ACTION, client_id, error))?;
     let answer = service
         .sso()
-        .introspect(keys, &client, asked.token.expose())
+        .introspect(keys, &client, params.token.expose())
         .await?;
     Ok(answer.unwrap_or_else(|why| {
         service.audit().client_refused(
@@ -227,29 +229,29 @@ pub(super) async fn introspect(request: &SsoHttpRequest) -> Result<Json, GrantEr
     }))
 }
 
-/// Revocation endpoint: ends the OAuth grant to which a token belongs. Revoking an unknown token
+/// Revocation endpoint: revokes the OAuth grant to which a token belongs. Revoking an unknown token
 /// also succeeds (RFC 7009).
 pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, GrantError> {
-    let asked = TokenSubmission::parse(request.authorization(), request.parameters());
-    let asked = asked.map_err(|error| malformed(request, "revoke_tokens", error))?;
+    let params = TokenSubmission::parse(request.authorization(), request.parameters());
+    let params = params.map_err(|error| malformed(request, "revoke_tokens", error))?;
     let revoked = async {
         let keys = request.keys().await?;
-        let client = authenticate(request, keys, &asked.client).await?;
+        let client = authenticate(request, keys, &params.client).await?;
         let sso = request.service().sso();
-        sso.revoke(&request.caller, keys, &client.app, asked.token.expose())
+        sso.revoke(&request.caller, keys, &client.app, params.token.expose())
             .await
     };
     let revoked = revoked.await;
-    revoked.inspect_err(|error| audit(request, "revoke_tokens", &asked.client.client_id, error))?;
+    revoked.inspect_err(|error| audit(request, "revoke_tokens", &params.client.client_id, error))?;
     request.service().await_settled().await;
     Ok(Json::Null)
 }
 
 /// Registration endpoint (RFC 7591): returns the client id of an app that an admin has prepared.
 pub(super) async fn register(request: &SsoHttpRequest) -> Result<Json, GrantError> {
-    let asked = RegistrationRequest::parse(&request.parameters);
-    let asked = asked.map_err(|error| malformed(request, "register_client", error))?;
+    let params = RegistrationRequest::parse(&request.parameters);
+    let params = params.map_err(|error| malformed(request, "register_client", error))?;
     request.barrier().await?;
-    let registered = request.service().sso().register(&request.caller, &asked);
+    let registered = request.service().sso().register(&request.caller, &params);
     registered.inspect_err(|error| audit(request, "register_client", "", error))
 }

@@ -33,7 +33,7 @@ use crate::{
 pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let parsed = match OauthAuthorizationRequest::parse(request.parameters()) {
         Ok(parsed) => parsed,
-        Err(fault) => return Ok(refused(request, &fault)),
+        Err(cause) => return Ok(error_reply(request, &cause)),
     };
     // The read barrier makes an app visible that was just registered at another server.
     request.barrier().await?;
@@ -43,7 +43,7 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         if let Some(page) = record_first_redirect_uri(request, &client_id, &sent).await? {
             return Ok(page);
         }
-        return Ok(refused(
+        return Ok(error_reply(
             request,
             &NonRedirectableError::UnknownClient { client_id },
         ));
@@ -51,10 +51,10 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
     if let Some(uri) = parsed.pushed_uri() {
         return Box::pin(begin_pushed(request, &app, uri)).await;
     }
-    let mut valid = match parsed.check(&app.registration) {
-        Ok(valid) => valid,
-        Err(OauthAuthorizationError::Page(fault)) => {
-            return refused_with_advice(request, &app, &fault).await;
+    let mut validated = match parsed.check(&app.registration) {
+        Ok(validated) => validated,
+        Err(OauthAuthorizationError::Page(cause)) => {
+            return refused_with_advice(request, &app, &cause).await;
         }
         Err(OauthAuthorizationError::Redirect { target, error }) => {
             return Ok(BrowserReply::response(
@@ -65,15 +65,15 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
     match request
         .service()
         .sso()
-        .accept_direct_request(&app, &parsed, &mut valid)
+        .accept_direct_request(&app, &parsed, &mut validated)
     {
-        Ok(()) => accept(request, valid, &app).await,
-        Err(error) => reject(request, &valid, error),
+        Ok(()) => accept(request, validated, &app).await,
+        Err(error) => reject(request, &validated, error),
     }
 }
 
-/// Lists the redirect URI of a migrated client that has none yet. Returns the page that refuses it,
-/// if it is listed.
+/// Records the redirect URI that a migrated client without one has sent. Returns an error page if
+/// the URI was recorded.
 pub(super) async fn record_first_redirect_uri(
     request: &SsoHttpRequest,
     client_id: &str,
@@ -86,18 +86,18 @@ pub(super) async fn record_first_redirect_uri(
     {
         return Ok(None);
     }
-    let fault = NonRedirectableError::UnregisteredRedirectUri {
+    let cause = NonRedirectableError::UnregisteredRedirectUri {
         sent: sent.to_owned(),
         closest: None,
     };
     let language = request.language(None);
     let advice = PageSection::default().lead(language.text("refusal-invalid-address-advice"));
     Ok(Some(BrowserReply::Page(
-        refusal(language, &fault).section(advice),
+        refusal(language, &cause).section(advice),
     )))
 }
 
-/// Handles a request that refers to one which its app has pushed.
+/// Handles a request that refers to a pushed authorization request (RFC 9126).
 async fn begin_pushed(
     request: &SsoHttpRequest,
     app: &SsoApp,
@@ -107,17 +107,17 @@ async fn begin_pushed(
     let pushed = sso.open_pushed_request(request.keys().await?, app, uri);
     let Some(pushed) = pushed.filter(|pushed| pushed.request.is_allowed_by(&app.registration))
     else {
-        let fault = NonRedirectableError::UnknownRequestUri;
+        let cause = NonRedirectableError::UnknownRequestUri;
         request.service().audit().client_refused(
             &request.caller,
             "issue_token",
             &app.registration.client_id,
-            &fault,
+            &cause,
         );
-        return Ok(refused(request, &fault));
+        return Ok(error_reply(request, &cause));
     };
     match sso.use_pushed_request(&request.caller, app, &pushed).await {
-        // The user may reload the next page, so that must have another address.
+        // The `request_uri` is now used up, so continue at a URL that the user can reload.
         Ok(()) => {
             let pending = PendingAuthorization {
                 request: pushed.request,
@@ -137,27 +137,27 @@ async fn begin_pushed(
 /// Sends the app the error for a request that matches its registration.
 fn reject(
     request: &SsoHttpRequest,
-    asked: &AuthorizationRequest,
+    authorization: &AuthorizationRequest,
     error: GrantError,
 ) -> Result<BrowserReply, ServiceError> {
     if let GrantError::Failed(error) = error {
         return Err(error);
     }
-    apps::audit(request, "issue_token", &asked.client_id, &error);
+    apps::audit(request, "issue_token", &authorization.client_id, &error);
     let error = oauth_error(&error).expect("only a failure has no error of OAuth");
     Ok(BrowserReply::response(
-        asked.target.failure(&request.sso.issuer, &error),
+        authorization.target.failure(&request.sso.issuer, &error),
     ))
 }
 
 /// Begins the login for a request that matches its app.
 pub(super) async fn accept(
     request: &SsoHttpRequest,
-    valid: AuthorizationRequest,
+    validated: AuthorizationRequest,
     app: &SsoApp,
 ) -> Result<BrowserReply, ServiceError> {
     let pending = PendingAuthorization {
-        request: valid,
+        request: validated,
         received_at_ms: request.now_ms(),
     };
     if request.is_post {
@@ -173,8 +173,8 @@ pub(super) async fn accept(
 pub(super) async fn resume(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     request.barrier().await?;
     match pending(request)? {
-        // The app would refuse the answer to a request that it has forgotten. Its start page makes
-        // a new one.
+        // The app has probably forgotten a stale request and would reject the response. Its start
+        // page begins a new login.
         Ok((pending, app)) if pending.is_stale(request.now_ms()) && !app.address.is_empty() => {
             Ok(BrowserReply::To(app.address))
         }
@@ -183,7 +183,7 @@ pub(super) async fn resume(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     }
 }
 
-/// Handles the form with which a user allows an app to read their data, or refuses it.
+/// Handles the consent form, with which a user allows or denies an app access to their data.
 pub(super) async fn consent(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     request.barrier().await?;
     let (pending, app) = match pending(request)? {
@@ -279,12 +279,12 @@ pub(super) async fn accepted_visitor(
     pending: &PendingAuthorization,
     app: &SsoApp,
 ) -> Result<Result<LoggedInBrowserUser, BrowserReply>, ServiceError> {
-    let fails = |text| failure(request, pending, OauthErrorCode::LoginRequired, text);
-    let accepts = |visitor: &LoggedInBrowserUser| {
+    let login_required = |text| failure(request, pending, OauthErrorCode::LoginRequired, text);
+    let is_recent_enough = |visitor: &LoggedInBrowserUser| {
         pending.accepts_login(visitor.logged_in_ms(), request.now_ms())
     };
-    let visitor = login::visitor(request).await?.filter(accepts);
-    // The login page must then ask the provider for a fresh login.
+    let visitor = login::visitor(request).await?.filter(is_recent_enough);
+    // After a silent login, the login page must ask the provider to re-authenticate the user.
     let was_silent = visitor
         .as_ref()
         .is_some_and(|visitor| visitor.user.login.is_silent());
@@ -296,14 +296,14 @@ pub(super) async fn accepted_visitor(
     let visitor = if is_stale { None } else { visitor };
     let is_silent = pending.request.prompt.contains(&OidcPromptParameter::None);
     Ok(match visitor {
-        Some(visitor) if is_expected(request.keys().await?, pending, app, &visitor) => {
+        Some(visitor) if is_expected_user(request.keys().await?, pending, app, &visitor) => {
             match unmet {
                 None => Ok(visitor),
-                Some(_) if is_silent => Err(fails("The user must set up MFA.")),
-                Some((_, demanding)) => Err(second_factor_needed(
+                Some(_) if is_silent => Err(login_required("The user must set up MFA.")),
+                Some((_, required_by)) => Err(second_factor_needed(
                     request,
                     pending,
-                    (app, &demanding),
+                    (app, &required_by),
                     &visitor,
                 )?),
             }
@@ -311,19 +311,19 @@ pub(super) async fn accepted_visitor(
         // The user has just logged in with another account than the app expects, so showing the
         // login page again would not help.
         Some(visitor) if visitor.logged_in_ms() >= pending.received_at_ms => {
-            Err(fails(if pending.request.saml.is_some() {
+            Err(login_required(if pending.request.saml.is_some() {
                 "The user who logged in does not match the user in the app's request."
             } else {
                 "The user who logged in does not match the id_token_hint."
             }))
         }
-        Some(_) | None if is_silent => Err(fails("The user must log in.")),
+        Some(_) | None if is_silent => Err(login_required("The user must log in.")),
         Some(_) | None => Err(BrowserReply::To(login::path(request, pending, was_silent))),
     })
 }
 
 /// Returns a requirement that the user's login does not meet: of the app, of the user, of this
-/// request, or of one of its APIs. The second value is the app or the API at which it holds.
+/// request, or of one of its APIs. The second value is the app or API to which it applies.
 fn unmet_requirement(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
@@ -331,7 +331,7 @@ fn unmet_requirement(
     visitor: &LoggedInBrowserUser,
 ) -> Result<Option<(LoginRequirement, SsoApp)>, ServiceError> {
     let (service, user) = (request.service(), &visitor.user);
-    // A user who may not open the app is told so, instead of being asked for more.
+    // Do not ask a user without access for a stronger login. They are denied later.
     let Ok(apis) = service
         .sso()
         .admit_request(app, &pending.request, &user.account)?
@@ -345,11 +345,11 @@ fn unmet_requirement(
         pending.request.wants_second_factor() && !app.needs_passkey(&pending.request);
     // An API decides for its own tokens whether a factor counts.
     let apis = apis.into_iter().map(|admitted| admitted.api);
-    for receiver in [app.clone()].into_iter().chain(apis) {
-        let lacks_factor = needs_any_factor && !satisfies_mfa(request, &receiver, visitor)?;
-        let unmet = service.factors().unmet_login_requirement(&receiver, user)?;
-        if let Some(unmet) = unmet.or(lacks_factor.then_some(LoginRequirement::SecondFactor)) {
-            return Ok(Some((unmet, receiver)));
+    for app_or_api in [app.clone()].into_iter().chain(apis) {
+        let needs_factor = needs_any_factor && !satisfies_mfa(request, &app_or_api, visitor)?;
+        let unmet = service.factors().unmet_login_requirement(&app_or_api, user)?;
+        if let Some(unmet) = unmet.or(needs_factor.then_some(LoginRequirement::SecondFactor)) {
+            return Ok(Some((unmet, app_or_api)));
         }
     }
     Ok(None)
@@ -419,12 +419,12 @@ fn may_enroll(
     service.factors().is_receipt_of(receipt, &account.id)
 }
 
-/// Leads to the enrolment if a new factor is required, or would count at this app. Otherwise tells
-/// the user how to get one that counts.
+/// Redirects to MFA enrollment if a new factor is required or would count for this app. Otherwise
+/// tells the user how to get a confirmed one.
 fn second_factor_needed(
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
-    (app, demanding): (&SsoApp, &SsoApp),
+    (app, required_by): (&SsoApp, &SsoApp),
     visitor: &LoggedInBrowserUser,
 ) -> Result<BrowserReply, ServiceError> {
     let (service, account) = (request.service(), &visitor.user.account);
@@ -434,7 +434,7 @@ fn second_factor_needed(
     service
         .logins()
         .app_visited(&request.caller, account.id, app, failure);
-    if may_enroll(request, demanding, visitor)? || !request.web.console {
+    if may_enroll(request, required_by, visitor)? || !request.web.console {
         return Ok(login::add_second_factor(request, language, &next));
     }
     let text = language.format(
@@ -453,13 +453,13 @@ fn second_factor_needed(
         OauthErrorCode::UnmetAuthenticationRequirements,
         "The user has no confirmed MFA method.",
     );
-    Ok(with_exits(page, request, pending, app, &error))
+    Ok(with_exit_links(page, request, pending, app, &error))
 }
 
 /// Whether the logged-in user is the one in the app's `id_token_hint` or `Subject`. A hint that
 /// cannot be verified, for example after a key rotation, is ignored unless the request has
 /// `prompt=none`.
-fn is_expected(
+fn is_expected_user(
     keys: &CurrentIssuer,
     pending: &PendingAuthorization,
     app: &SsoApp,
@@ -472,7 +472,8 @@ fn is_expected(
         .as_ref()
         .and_then(|login| login.subject.as_ref())
     {
-        // Some apps name a user by the address, whichever `NameID` they get.
+        // Some apps identify the user by email address, regardless of the `NameID` that they
+        // receive.
         let own = app.subject(account);
         return account
             .texts(MAIL)
@@ -496,16 +497,16 @@ async fn proceed(
     app: &SsoApp,
 ) -> Result<BrowserReply, ServiceError> {
     let service = request.service();
-    let asked = &pending.request;
-    let is_silent = asked.prompt.contains(&OidcPromptParameter::None);
-    let fails = |code, text| failure(request, pending, code, text);
+    let authorization = &pending.request;
+    let is_silent = authorization.prompt.contains(&OidcPromptParameter::None);
+    let fail = |code, text| failure(request, pending, code, text);
     let visitor = match accepted_visitor(request, pending, app).await? {
         Ok(visitor) => visitor,
         Err(page) => return Ok(page),
     };
     let apis = match service
         .sso()
-        .admit_request(app, asked, &visitor.user.account)?
+        .admit_request(app, authorization, &visitor.user.account)?
     {
         Ok(apis) => apis,
         Err(refusal) => {
@@ -514,19 +515,19 @@ async fn proceed(
             return Ok(if is_silent {
                 report(request, pending, &error)
             } else {
-                with_exits(page, request, pending, app, &error)
+                with_exit_links(page, request, pending, app, &error)
             });
         }
     };
     let user_id = &visitor.user.account.id;
-    let always_asks = asked.prompt.contains(&OidcPromptParameter::Consent) || app.is_agent;
+    let always_asks = authorization.prompt.contains(&OidcPromptParameter::Consent) || app.is_agent;
     let sso = service.sso();
     let must_ask = always_asks
         || (app.registration.asks_consent
-            && !sso.has_consented(app, user_id, asked.scopes, &apis).await?);
+            && !sso.has_consented(app, user_id, authorization.scopes, &apis).await?);
     if must_ask {
         return Ok(if is_silent {
-            fails(
+            fail(
                 OauthErrorCode::ConsentRequired,
                 "The user must allow access.",
             )
@@ -559,16 +560,16 @@ async fn grant(
         .service()
         .logins()
         .app_visited(&request.caller, user_id, app, None);
-    let asked = &pending.request;
+    let authorization = &pending.request;
     let code = sso.issue_code(
         request.keys().await?,
-        asked,
+        authorization,
         user,
         level.unwrap_or_default(),
         apis,
     );
     Ok(BrowserReply::response(
-        asked.target.success(&request.sso.issuer, &code),
+        authorization.target.success(&request.sso.issuer, &code),
     ))
 }
 
@@ -578,18 +579,18 @@ fn unmet_level(
     pending: &PendingAuthorization,
     app: &SsoApp,
 ) -> BrowserReply {
-    let asked = &pending.request;
-    if asked.saml.is_some() {
+    let authorization = &pending.request;
+    if authorization.saml.is_some() {
         return saml::unmet(
             request,
             app,
-            asked,
-            &Unmet::Context(asked.levels.join(", ")),
+            authorization,
+            &Unmet::Context(authorization.levels.join(", ")),
         );
     }
     let text = "The login meets none of the requested authentication levels.";
     let audit = request.service().audit();
-    audit.client_refused(&request.caller, "issue_token", &asked.client_id, &text);
+    audit.client_refused(&request.caller, "issue_token", &authorization.client_id, &text);
     failure(
         request,
         pending,
@@ -598,9 +599,9 @@ fn unmet_level(
     )
 }
 
-/// Adds the links that leave a refusal: to a login with another account, and back to the app with
+/// Adds two links to an error page: log in with another account, and return to the app with
 /// `error`.
-fn with_exits(
+fn with_exit_links(
     page: Page,
     request: &SsoHttpRequest,
     pending: &PendingAuthorization,
@@ -621,35 +622,35 @@ fn with_exits(
 }
 
 /// Error page for an authorization request whose redirect URI cannot be trusted.
-fn refused(request: &SsoHttpRequest, fault: &NonRedirectableError) -> BrowserReply {
+fn error_reply(request: &SsoHttpRequest, cause: &NonRedirectableError) -> BrowserReply {
     let language = request.language(None);
     let advice = language.text("refusal-invalid-request-advice");
     let mut section = PageSection::default().lead(advice);
-    if matches!(fault, NonRedirectableError::UnknownClient { client_id } if client_id.starts_with("https://"))
+    if matches!(cause, NonRedirectableError::UnknownClient { client_id } if client_id.starts_with("https://"))
     {
         section = section.setting(
             "An admin can register this client with",
             "quorid app create NAME --document URL --calls API --group GROUP",
         );
     }
-    BrowserReply::Page(refusal(language, fault).section(section))
+    BrowserReply::Page(refusal(language, cause).section(section))
 }
 
-fn refusal(language: Language, fault: &NonRedirectableError) -> Page {
+fn refusal(language: Language, cause: &NonRedirectableError) -> Page {
     Page::translated(language, "refusal-invalid-request").error(
         StatusCode::BAD_REQUEST,
-        problem::sentence(&fault.to_string()),
+        problem::sentence(&cause.to_string()),
     )
 }
 
-/// Error page for a refused authorization request. If the visitor is an admin, the page also
-/// says how to fix the app's registration, most often a slightly different redirect URI.
+/// Error page for a rejected authorization request. If the visitor is an admin, the page also says
+/// how to fix the app's registration, most often a slightly different redirect URI.
 pub(super) async fn refused_with_advice(
     request: &SsoHttpRequest,
     app: &SsoApp,
-    fault: &NonRedirectableError,
+    cause: &NonRedirectableError,
 ) -> Result<BrowserReply, ServiceError> {
-    if let NonRedirectableError::UnregisteredRedirectUri { sent, .. } = fault {
+    if let NonRedirectableError::UnregisteredRedirectUri { sent, .. } = cause {
         let client_id = app.saml_entity().unwrap_or(&app.registration.client_id);
         let sso = request.service().sso();
         sso.list_address(&request.caller, client_id, AddressKind::Login, sent)
@@ -662,7 +663,7 @@ pub(super) async fn refused_with_advice(
     } else {
         request.language(visitor.as_ref().map(|visitor| &visitor.user.account))
     };
-    let mut page = refusal(language, fault);
+    let mut page = refusal(language, cause);
     if is_admin {
         let client_id = &app.login_name;
         let mut section = PageSection::new("For admins");
@@ -670,15 +671,15 @@ pub(super) async fn refused_with_advice(
         for uri in &app.registration.redirect_uris {
             section = section.fact("Registered", uri);
         }
-        if let NonRedirectableError::UnregisteredRedirectUri { sent, .. } = fault {
+        if let NonRedirectableError::UnregisteredRedirectUri { sent, .. } = cause {
             section = section.fact("Sent", sent);
-            if let Some(difference) = fault.difference() {
+            if let Some(difference) = cause.difference() {
                 section = section.fact("Difference", difference);
             }
             let command = format!("quorid modify {client_id} --add redirect_uri={sent}");
             section = section.setting("To allow it", command);
             if let Some(visitor) = visitor
-                && is_own_host(app, sent)
+                && is_registered_host(app, sent)
             {
                 section = section.form(
                     PageForm::new(Url::RedirectUris(app.id), "Allow this URL")
@@ -698,15 +699,15 @@ pub(super) async fn refused_with_advice(
 /// Whether a URL has the same host as one of the app's registered redirect URIs. Only such a URL
 /// can be registered by one click, so that an attacker's link cannot trick an admin into sending
 /// logins to another host.
-fn is_own_host(app: &SsoApp, address: &str) -> bool {
-    let sent = host(address);
+fn is_registered_host(app: &SsoApp, url: &str) -> bool {
+    let sent = host(url);
     let mut registered = app.registration.redirect_uris.iter();
     !sent.is_empty() && registered.any(|uri| host(uri).eq_ignore_ascii_case(sent))
 }
 
-/// Host of a web address, without its port. Empty if the address has none.
-pub(super) fn host(address: &str) -> &str {
-    let (_, rest) = address.split_once("://").unwrap_or_default();
+/// Host of a URL, without the port. Empty if the URL has no host or contains user info.
+pub(super) fn host(url: &str) -> &str {
+    let (_, rest) = url.split_once("://").unwrap_or_default();
     let authority = rest.split(['/', '?', '#', '\\']).next().unwrap_or_default();
     match authority.rsplit_once(':') {
         _ if authority.contains('@') => "",

@@ -57,17 +57,17 @@ pub(super) fn page(
     BrowserReply::Page(page)
 }
 
-/// Describes who receives the code. Any program can use the client id of an agent, so only this
-/// identifies it.
+/// Describes where the code is sent. Any application can use an agent's client id, so only the
+/// redirect URI identifies it.
 fn destination(language: Language, redirect_uri: &str) -> String {
-    let program = |address: &str| language.format("consent-local-program", &[("address", address)]);
+    let local_app = |address: &str| language.format("consent-local-program", &[("address", address)]);
     let (scheme, _) = redirect_uri.split_once(':').unwrap_or_default();
     let is_web = ["http", "https"]
         .iter()
         .any(|known| known.eq_ignore_ascii_case(scheme));
     match host(redirect_uri) {
-        _ if !is_web => program(&format!("{scheme}:")),
-        host @ ("localhost" | "127.0.0.1" | "[::1]") => program(host),
+        _ if !is_web => local_app(&format!("{scheme}:")),
+        host @ ("localhost" | "127.0.0.1" | "[::1]") => local_app(host),
         host => host.to_owned(),
     }
 }

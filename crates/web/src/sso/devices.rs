@@ -24,24 +24,24 @@ use crate::{
 /// Device authorization endpoint (RFC 8628): returns the user code that a device displays, and the
 /// device code with which it polls for tokens.
 pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, GrantError> {
-    let asked = DeviceAuthorizationRequest::parse(request.authorization(), request.parameters());
-    let asked = asked.map_err(|error| apps::malformed(request, "begin_device_login", error))?;
-    let begun = async {
+    let params = DeviceAuthorizationRequest::parse(request.authorization(), request.parameters());
+    let params = params.map_err(|error| apps::malformed(request, "begin_device_login", error))?;
+    let codes = async {
         let keys = request.keys().await?;
-        let client = apps::authenticate(request, keys, &asked.client).await?;
+        let client = apps::authenticate(request, keys, &params.client).await?;
         let sso = request.service().sso();
-        sso.begin_device_login(&request.caller, keys, &client.app, &asked.api)
+        sso.begin_device_login(&request.caller, keys, &client.app, &params.api)
             .await
     };
     let audit = |error: &_| {
         apps::audit(
             request,
             "begin_device_login",
-            &asked.client.client_id,
+            &params.client.client_id,
             error,
         )
     };
-    let (user_code, device_code) = begun.await.inspect_err(audit)?;
+    let (user_code, device_code) = codes.await.inspect_err(audit)?;
     Ok(device_authorization_response(
         &request.sso.issuer,
         &device_code,
@@ -51,22 +51,22 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<Json, GrantError> 
     ))
 }
 
-/// Page on which a user enters the code of a device, and allows or refuses its login.
+/// Page on which a user enters the code of a device, and approves or denies its login.
 pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
-    let typed = request.parameter("user_code");
-    let code: String = form_urlencoded::byte_serialize(typed.as_bytes()).collect();
-    let here = Url::Device.with_query(format!("user_code={code}"));
+    let entered_code = request.parameter("user_code");
+    let code: String = form_urlencoded::byte_serialize(entered_code.as_bytes()).collect();
+    let page_url = Url::Device.with_query(format!("user_code={code}"));
     let Some(visitor) = login::visitor(request).await? else {
-        return Ok(BrowserReply::To(login::path_for_device(&here, false)));
+        return Ok(BrowserReply::To(login::path_for_device(&page_url, false)));
     };
     let language = visitor.language(request);
-    if typed.is_empty() {
-        return Ok(BrowserReply::Page(question(language, "")));
+    if entered_code.is_empty() {
+        return Ok(BrowserReply::Page(code_entry_page(language, "")));
     }
-    let Ok(code) = DeviceLoginUserCode::parse(&typed) else {
+    let Ok(code) = DeviceLoginUserCode::parse(&entered_code) else {
         let text = language.text("device-malformed-code");
         return Ok(BrowserReply::Page(
-            question(language, &typed).error(StatusCode::UNPROCESSABLE_ENTITY, text),
+            code_entry_page(language, &entered_code).error(StatusCode::UNPROCESSABLE_ENTITY, text),
         ));
     };
     let service = request.service();
@@ -78,7 +78,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     else {
         let text = language.text("device-unknown-code");
         return Ok(BrowserReply::Page(
-            question(language, &typed).error(StatusCode::NOT_FOUND, text),
+            code_entry_page(language, &entered_code).error(StatusCode::NOT_FOUND, text),
         ));
     };
     let api = match service.sso().admit(
@@ -108,10 +108,10 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     }
     match unmet {
         Some(LoginRequirement::FreshLogin) => {
-            return Ok(BrowserReply::To(login::path_for_device(&here, true)));
+            return Ok(BrowserReply::To(login::path_for_device(&page_url, true)));
         }
         Some(LoginRequirement::SecondFactor) => {
-            return Ok(login::add_second_factor(request, language, &here));
+            return Ok(login::add_second_factor(request, language, &page_url));
         }
         None => {}
     }
@@ -178,9 +178,9 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     Ok(BrowserReply::Page(page))
 }
 
-fn question(language: Language, typed: &str) -> Page {
+fn code_entry_page(language: Language, entered_code: &str) -> Page {
     let form = PageForm::new(Url::Device, language.text("login-continue")).field(
-        HtmlFormField::new("user_code", language.text("login-code"), typed)
+        HtmlFormField::new("user_code", language.text("login-code"), entered_code)
             .required()
             .with_autocomplete("off"),
     );

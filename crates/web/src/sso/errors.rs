@@ -11,10 +11,10 @@ use tracing::debug;
 use super::document_response;
 use crate::html::problem;
 
-/// Converts a refusal to the error that the client gets. `Err` means that the server could not
-/// execute the request.
+/// Converts a grant error to the OAuth error that the client gets. `Err` means that the server
+/// could not execute the request.
 pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceError> {
-    let own_text = problem::plain_sentence(&error.to_string());
+    let message = problem::plain_sentence(&error.to_string());
     let (code, text) = match error {
         GrantError::Failed(error) => return Err(error),
         GrantError::Protocol(error) => return Ok(error.clone()),
@@ -22,9 +22,9 @@ pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceErro
             OauthErrorCode::InvalidClient,
             "The client_id or the client_secret is wrong, or the app was disabled.",
         ),
-        GrantError::ReplayedAssertion => (OauthErrorCode::InvalidClient, &*own_text),
+        GrantError::ReplayedAssertion => (OauthErrorCode::InvalidClient, &*message),
         GrantError::Flow(_) | GrantError::Api(Refusal::Flow(_)) => {
-            (OauthErrorCode::UnauthorizedClient, &*own_text)
+            (OauthErrorCode::UnauthorizedClient, &*message)
         }
         GrantError::UnknownTarget(_)
         | GrantError::NoTarget
@@ -40,21 +40,21 @@ pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceErro
             | Refusal::NoSubject
             | Refusal::UnconfirmedName
             | Refusal::SecondFactor,
-        ) => (OauthErrorCode::InvalidTarget, &*own_text),
+        ) => (OauthErrorCode::InvalidTarget, &*message),
         GrantError::UnknownScope(_)
         | GrantError::NoScopeOf(_)
         | GrantError::NoKnownScope
         | GrantError::Widened
-        | GrantError::Api(Refusal::NoScope) => (OauthErrorCode::InvalidScope, &*own_text),
-        GrantError::SubjectToken(_) => (OauthErrorCode::InvalidRequest, &*own_text),
-        GrantError::NotRevocable => (OauthErrorCode::UnsupportedTokenType, &*own_text),
-        GrantError::NoProof => (OauthErrorCode::InvalidDpopProof, &*own_text),
-        GrantError::UsedRequest => (OauthErrorCode::InvalidRequestUri, &*own_text),
+        | GrantError::Api(Refusal::NoScope) => (OauthErrorCode::InvalidScope, &*message),
+        GrantError::SubjectToken(_) => (OauthErrorCode::InvalidRequest, &*message),
+        GrantError::NotRevocable => (OauthErrorCode::UnsupportedTokenType, &*message),
+        GrantError::NoProof => (OauthErrorCode::InvalidDpopProof, &*message),
+        GrantError::UsedRequest => (OauthErrorCode::InvalidRequestUri, &*message),
         GrantError::OtherClient | GrantError::OtherKey => {
-            (OauthErrorCode::InvalidGrant, &*own_text)
+            (OauthErrorCode::InvalidGrant, &*message)
         }
-        GrantError::NoOpenid => (OauthErrorCode::InsufficientScope, &*own_text),
-        GrantError::AccessEnded => (OauthErrorCode::InvalidToken, &*own_text),
+        GrantError::NoOpenid => (OauthErrorCode::InsufficientScope, &*message),
+        GrantError::AccessEnded => (OauthErrorCode::InvalidToken, &*message),
         GrantError::DamagedCode => (OauthErrorCode::InvalidGrant, "The code is not valid."),
         GrantError::Code(_) => (
             OauthErrorCode::InvalidGrant,

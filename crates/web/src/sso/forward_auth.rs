@@ -2,9 +2,9 @@
 //! before each request whether the browser may pass, and gives the application the name, email
 //! address and groups of the user.
 //!
-//! Traefik and Caddy pass a redirect on to the browser. nginx cannot, so it gets the same address
-//! with status 401. The browser logs in like at any other app, and returns to a path of the
-//! application that the proxy sends here too.
+//! Traefik and Caddy pass a redirect on to the browser. nginx cannot, so it gets the same URL with
+//! status 401. The browser logs in like at any other app, and returns to a path of the application
+//! that the proxy sends here too.
 
 mod target;
 
@@ -20,7 +20,7 @@ use self::target::Target;
 use super::{SsoHttpRequest, errors::oauth_error};
 use crate::html::{cookies, problem};
 
-/// Cookie that browsers may still hold for a stored grant. New grants get an [`app_cookie`].
+/// Legacy cookie name, still accepted for existing grants. New grants get an [`app_cookie`].
 const HOST_COOKIE: &str = "__Host-quorid-app";
 /// Cookie with a random secret of the browser, to which its logins are bound.
 const LOGIN_COOKIE: &str = "__Host-quorid-login";
@@ -55,14 +55,14 @@ async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
     target.restore_host(&request.sso.issuer.url("/"), redirect_uris);
     let Some(callback) = target.callback(redirect_uris) else {
         let (name, callback) = (&app.login_name, target.root_callback());
-        return Ok(refused(&format!(
+        return Ok(forbidden(&format!(
             "Register this host first: quorid modify {name} --add redirect_uri={callback}"
         )));
     };
     if target.is_callback() {
         return Box::pin(finish(request, keys, &app, callback, &target)).await;
     }
-    let Some(active) = logged_in(request, keys, &app).await? else {
+    let Some(active) = find_active_grant(request, keys, &app).await? else {
         return Ok(begin(request, keys, &app, callback, &target));
     };
     service.sso().record_grant_use(&request.caller, &active);
@@ -70,7 +70,7 @@ async fn decide(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
 }
 
 /// Finds the app's active grant that a cookie of the browser refers to.
-async fn logged_in(
+async fn find_active_grant(
     request: &SsoHttpRequest,
     keys: &CurrentIssuer,
     app: &SsoApp,
@@ -136,24 +136,24 @@ fn begin(
     callback: &str,
     target: &Target,
 ) -> Response {
-    // Lines for nginx without this parameter turn every 401 into a redirect, so they always need an
-    // address.
-    let passes_refusals = target.passes_redirects || request.parameter("scripts") == "401";
-    if passes_refusals && !is_navigation(&request.headers) {
+    // An nginx configuration without `scripts=401` turns every 401 into a redirect, so it always
+    // needs a `Location`.
+    let forwards_401 = target.passes_redirects || request.parameter("scripts") == "401";
+    if forwards_401 && !is_navigation(&request.headers) {
         return (StatusCode::UNAUTHORIZED, "Log in first.\n").into_response();
     }
-    // A new secret would end the logins of other tabs.
-    let browser = browser_secret(&request.headers).map_or_else(
+    // Reuse the secret: a new one would break the logins in progress in other tabs.
+    let secret = browser_secret(&request.headers).map_or_else(
         || HEXLOWER.encode(&request.service().random_bytes::<SECRET_BYTES>()),
         str::to_owned,
     );
     let forward_auth = request.service().sso().forward_auth(keys);
     // Without a state, the login ends at the app's start page.
     let state = forward_auth
-        .seal_state(target.url(), &browser)
+        .seal_state(target.url(), &secret)
         .unwrap_or_default();
     let mut query = form_urlencoded::Serializer::new(String::new());
-    if let Some(verifier) = forward_auth.verifier(app, &browser, &state) {
+    if let Some(verifier) = forward_auth.verifier(app, &secret, &state) {
         let challenge = String::from(PkceCodeChallenge::new(verifier.expose()));
         query
             .append_pair("code_challenge", &challenge)
@@ -164,7 +164,7 @@ fn begin(
         .append_pair("response_type", "code")
         .append_pair("scope", "openid profile email groups")
         .append_pair("redirect_uri", callback)
-        .append_pair("nonce", &forward_auth.nonce(&browser, &state))
+        .append_pair("nonce", &forward_auth.nonce(&secret, &state))
         .append_pair("state", &state)
         .finish();
     let location = format!("{}?{query}", request.sso.issuer.url(AUTHORIZE_PATH));
@@ -175,7 +175,7 @@ fn begin(
     };
     let headers = [
         (header::LOCATION, location),
-        (header::SET_COOKIE, cookies::set(LOGIN_COOKIE, &browser)),
+        (header::SET_COOKIE, cookies::set(LOGIN_COOKIE, &secret)),
     ];
     (status, headers).into_response()
 }
@@ -205,10 +205,10 @@ async fn finish(
 ) -> Result<Response, ServiceError> {
     let language = request.language(None);
     if !target.parameter("error").is_empty() {
-        return Ok(refused(language.text("refusal-by-proxy")));
+        return Ok(forbidden(language.text("refusal-by-proxy")));
     }
-    let Some(browser) = browser_secret(&request.headers) else {
-        return Ok(refused(language.text("refusal-other-browser")));
+    let Some(secret) = browser_secret(&request.headers) else {
+        return Ok(forbidden(language.text("refusal-other-browser")));
     };
     let sso = request.service().sso();
     let forward_auth = sso.forward_auth(keys);
@@ -216,36 +216,36 @@ async fn finish(
     let address = forward_auth
         .open_state(&state)
         .unwrap_or_else(|| target::home(callback));
-    let onward = (
+    let redirect = (
         StatusCode::FOUND,
         [(header::LOCATION, address.into_bytes())],
     );
-    let expected = Some(forward_auth.nonce(browser, &state));
+    let expected_nonce = Some(forward_auth.nonce(secret, &state));
     let code = sso.verify_code(
         keys,
         app,
         &target.parameter("code"),
         Some(callback),
-        forward_auth.verifier(app, browser, &state).as_ref(),
+        forward_auth.verifier(app, secret, &state).as_ref(),
     );
-    let Some(code) = code.ok().filter(|code| code.nonce == expected) else {
-        // The page begins a new login. Tabs that open at the same moment get here, since each is
-        // given another secret.
-        return Ok(onward.into_response());
+    let Some(code) = code.ok().filter(|code| code.nonce == expected_nonce) else {
+        // The redirect starts a new login. This happens when several tabs open at once, because
+        // each gets a different secret.
+        return Ok(redirect.into_response());
     };
     // Another tab was faster, or the user went back. Redeeming a code again would revoke its grant.
-    if logged_in(request, keys, app)
+    if find_active_grant(request, keys, app)
         .await?
         .is_some_and(|active| active.grant.session.to_string() == code.session_id)
     {
-        return Ok(onward.into_response());
+        return Ok(redirect.into_response());
     }
     let redeemed = sso.redeem_code(&request.caller, keys, app, &code);
     let sealed = match redeemed.await {
         Ok(redeemed) => forward_auth.seal_grant(&redeemed),
         Err(GrantError::Failed(error)) => return Err(error),
         Err(error) => {
-            return Ok(refused(
+            return Ok(forbidden(
                 oauth_error(&error)
                     .as_ref()
                     .map_or("", OauthError::description),
@@ -253,14 +253,14 @@ async fn finish(
         }
     };
     let cookie = cookies::set(&app_cookie(app), &sealed);
-    Ok(([(header::SET_COOKIE, cookie)], onward).into_response())
+    Ok(([(header::SET_COOKIE, cookie)], redirect).into_response())
 }
 
 fn browser_secret(headers: &HeaderMap) -> Option<&str> {
     cookies::get(headers, LOGIN_COOKIE).filter(|value| value.len() == 2 * SECRET_BYTES)
 }
 
-fn refused(text: &str) -> Response {
+fn forbidden(text: &str) -> Response {
     (StatusCode::FORBIDDEN, format!("{text}\n")).into_response()
 }
 

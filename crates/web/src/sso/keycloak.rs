@@ -45,17 +45,17 @@ addEventListener("message", async ({ source, origin, data }) => {
 });"#;
 
 /// The realm in a path, if it is one of Keycloak's.
-pub(super) fn realm<'a>(steps: &[&'a str]) -> Option<&'a str> {
-    match steps {
+pub(super) fn realm<'a>(segments: &[&'a str]) -> Option<&'a str> {
+    match segments {
         ["realms", realm, ..] => Some(realm),
         _ => None,
     }
 }
 
-/// The steps of the endpoint for which a path is an alias.
-pub(super) fn resolve(steps: &[&str]) -> Option<Vec<&'static str>> {
-    realm(steps)?;
-    let rest = steps.get(2..)?;
+/// Resolves a Keycloak alias to the path segments of the endpoint here.
+pub(super) fn resolve(segments: &[&str]) -> Option<Vec<&'static str>> {
+    realm(segments)?;
+    let rest = segments.get(2..)?;
     let is_alias = |(alias, _): &&(&str, &str)| alias.split('/').eq(rest.iter().copied());
     Some(ALIASES.iter().find(is_alias)?.1.split('/').collect())
 }
@@ -86,7 +86,7 @@ pub(super) async fn session_check(request: &SsoHttpRequest) -> Result<Response, 
         return Ok("error".into_response());
     }
     request.barrier().await?;
-    // An open tab must not keep the session from its idle timeout.
+    // Do not record this as use of the session, or an open tab would prevent the idle timeout.
     let sessions = request.service().sessions();
     let user =
         session::token(&request.headers).map(|(cookie, _)| sessions.visitor_by_own_state(&cookie));
@@ -151,39 +151,39 @@ async fn log_out_by_refresh_token(request: &SsoHttpRequest) -> Result<(), GrantE
             (name, value)
         }
     });
-    let asked = TokenSubmission::parse(request.authorization(), form)
+    let params = TokenSubmission::parse(request.authorization(), form)
         .map_err(|error| apps::malformed(request, ACTION, error))?;
-    let ended = async {
+    let result = async {
         let keys = request.keys().await?;
-        let client = apps::authenticate(request, keys, &asked.client).await?;
+        let client = apps::authenticate(request, keys, &params.client).await?;
         let sso = request.service().sso();
-        sso.log_out_by_refresh_token(&request.caller, keys, &client.app, asked.token.expose())
+        sso.log_out_by_refresh_token(&request.caller, keys, &client.app, params.token.expose())
             .await
     };
-    let ended = ended.await;
-    ended.inspect_err(|error| apps::audit(request, ACTION, &asked.client.client_id, error))
+    let result = result.await;
+    result.inspect_err(|error| apps::audit(request, ACTION, &params.client.client_id, error))
 }
 
-/// Lets a script read the answer to a request with credentials, if it runs at an origin of the
-/// request's client. A browser does not accept `*` for such a request.
+/// Adds the CORS headers for a request with credentials, if its origin is registered for the
+/// client. Browsers do not accept `*` for such a request.
 pub(super) fn with_credentials(mut response: Response, request: &SsoHttpRequest) -> Response {
     let Some(origin) = request.headers.get(header::ORIGIN) else {
         return response;
     };
     let app = request.service().sso().app(&request.parameter("client_id"));
-    let is_own = |app: SsoApp| {
+    let is_allowed_origin = |app: SsoApp| {
         origin
             .to_str()
             .is_ok_and(|origin| app.has_web_origin(origin))
     };
-    if app.ok().flatten().is_some_and(is_own) {
+    if app.ok().flatten().is_some_and(is_allowed_origin) {
         allow_origin(response.headers_mut(), origin);
     }
     response
 }
 
-/// Lets a request with credentials follow its preflight, which names no client. The origin is
-/// checked with the request itself.
+/// Allows any web origin in a preflight, which does not identify the client. The origin is checked
+/// on the actual request.
 pub(super) fn allow_preflight(response: &mut Response, headers: &HeaderMap) {
     let is_web = |origin: &&HeaderValue| origin.to_str().ok().and_then(origin_of).is_some();
     if let Some(origin) = headers.get(header::ORIGIN).filter(is_web) {

@@ -89,7 +89,8 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     // A page that is reloaded, or reached by Back, may belong to a browser that has logged in
     // meanwhile.
     let may_skip = !request.is_post && parameters.find(AGAIN).is_none();
-    // The login of a device, or one that has been at a provider, has its way on in `next`.
+    // A device login, or a login via an identity provider, carries the URL to continue at in
+    // `next`.
     let next = request.parameter("next");
     if next.starts_with(DEVICE_PAGE_PATH) || next.starts_with(&Url::Resume.to_string()) {
         let forms = LoginForms {
@@ -123,7 +124,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     }
     let mut hidden = vec![("request", request.parameter("request"))];
     hidden.extend(parameters.find(AGAIN).map(|_| (AGAIN, String::new())));
-    let asked = &pending.request;
+    let authorization = &pending.request;
     let forms = LoginForms {
         web: &request.web,
         language,
@@ -136,13 +137,13 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
             request.web.app_icon(&app.id),
         )),
         ignores_devices: app.needs_fresh_login
-            || asked.wants_fresh_second_factor()
-            || app.needs_passkey(asked),
+            || authorization.wants_fresh_second_factor()
+            || app.needs_passkey(authorization),
         is_fresh: app.needs_fresh_login
-            || asked.wants_recent_login()
+            || authorization.wants_recent_login()
             || parameters.find(AGAIN).is_some(),
     };
-    let hint = asked.login_hint.as_deref().unwrap_or_default();
+    let hint = authorization.login_hint.as_deref().unwrap_or_default();
     Ok(page_or_login(request, forms, &parameters, hint).await)
 }
 

@@ -15,38 +15,38 @@ use crate::{
     url::Url,
 };
 
-/// Logout endpoint: ends the browser's session, and the one that the request's ID token names. A
-/// user who is logged in by another session than that must confirm, because any web site can link
-/// to this endpoint.
+/// Logout endpoint: ends the browser's session, and the one that the request's ID token names. If
+/// the browser's session is not the one in the ID token, the user must confirm, because any web
+/// site can link to this endpoint.
 pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
-    let refused = |text: &str| {
+    let bad_request = |text: &str| {
         let page = Page::translated(request.language(None), "refusal-invalid-request");
         BrowserReply::Page(page.error(http::StatusCode::BAD_REQUEST, text))
     };
-    let asked = match OidcLogoutRequest::parse(request.parameters()) {
-        Ok(asked) => asked,
-        Err(error) => return Ok(refused(error.description())),
+    let params = match OidcLogoutRequest::parse(request.parameters()) {
+        Ok(params) => params,
+        Err(error) => return Ok(bad_request(error.description())),
     };
-    let hint = match &asked.id_token_hint {
+    let hint = match &params.id_token_hint {
         Some(text) => request.keys().await?.verify_id_token_hint(text),
         None => None,
     };
-    let of_hint = hint.as_ref().map(|hint| hint.client_id.as_str());
-    let named = asked.client_id.as_deref();
-    if of_hint.is_some() && named.is_some() && of_hint != named {
+    let hint_client_id = hint.as_ref().map(|hint| hint.client_id.as_str());
+    let sent_client_id = params.client_id.as_deref();
+    if hint_client_id.is_some() && sent_client_id.is_some() && hint_client_id != sent_client_id {
         let text =
             "The id_token_hint was issued to a different app than the one specified in client_id.";
-        return Ok(refused(text));
+        return Ok(bad_request(text));
     }
-    let client_id = of_hint.or(named);
+    let client_id = hint_client_id.or(sent_client_id);
     let app = match client_id {
         Some(client_id) => request.service().sso().app(client_id)?,
         None => None,
     };
-    let next = if asked.id_token_hint.is_some() && hint.is_none() {
+    let next = if params.id_token_hint.is_some() && hint.is_none() {
         Err(Refusal::InvalidHint)
     } else {
-        return_address(&asked, app.as_ref())
+        return_address(&params, app.as_ref())
     };
     let client_id = client_id.unwrap_or_default().to_owned();
     if let Err(Refusal::Unregistered { address, .. }) = &next {
@@ -71,9 +71,9 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     }
     // The ID tokens of an app that was disabled or deleted prove nothing.
     let hint = if app.is_some() { hint } else { None };
-    let hinted: Option<TokenId> = hint.and_then(|hint| hint.session_id?.parse().ok());
+    let hinted_session_id: Option<TokenId> = hint.and_then(|hint| hint.session_id?.parse().ok());
     let cookie = session::token(&request.headers);
-    if cookie.is_none() && hinted.is_none() {
+    if cookie.is_none() && hinted_session_id.is_none() {
         let page = Page::translated(request.language(None), "logout-no-session");
         audit();
         return Ok(logged_out_response(page, next, app.as_ref()));
@@ -85,10 +85,10 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let language = request.language(user.as_ref().map(|user| &user.account));
     let mut logout = SamlLogout::default();
     logout.next = next.as_ref().ok().cloned().flatten();
-    let own = session::stored(service, &request.headers)?;
-    if let Some(((_, text), session)) = cookie.zip(own.as_ref()) {
+    let browser_session = session::stored(service, &request.headers)?;
+    if let Some(((_, text), session)) = cookie.zip(browser_session.as_ref()) {
         let form_token = forms::form_token(text);
-        if hinted != Some(session.id) && !login::has_sent_form(request, &form_token) {
+        if hinted_session_id != Some(session.id) && !login::has_sent_form(request, &form_token) {
             let lead = match (&app, &user) {
                 (Some(app), _) => {
                     language.format("logout-by-app", &[("app", &app.registration.name)])
@@ -100,18 +100,18 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
             };
             return Ok(BrowserReply::Page(question(
                 request,
-                (Url::Logout, &KEPT),
+                (Url::Logout, &FORWARDED_PARAMETERS),
                 language,
                 lead,
                 form_token,
             )));
         }
     }
-    let named = hinted.map(|id| service.sessions().stored_session(&id));
-    let named = named.transpose()?.flatten();
+    let hinted_session = hinted_session_id.map(|id| service.sessions().stored_session(&id));
+    let hinted_session = hinted_session.transpose()?.flatten();
     service
         .sso()
-        .log_out(caller, own.as_ref(), named.as_slice(), &mut logout)
+        .log_out(caller, browser_session.as_ref(), hinted_session.as_slice(), &mut logout)
         .await?;
     audit();
     if logout.has_apps() {
@@ -148,14 +148,14 @@ impl Refusal<'_> {
 
 /// The URL to which the browser returns after the logout; `None` if the request names none.
 fn return_address<'a>(
-    asked: &'a OidcLogoutRequest,
+    params: &'a OidcLogoutRequest,
     app: Option<&'a SsoApp>,
 ) -> Result<Option<String>, Refusal<'a>> {
-    let Some(address) = asked.post_logout_redirect_uri.as_deref() else {
+    let Some(address) = params.post_logout_redirect_uri.as_deref() else {
         return Ok(None);
     };
     let registration = &app.ok_or(Refusal::UnknownApp { address })?.registration;
-    let location = asked.location(registration).ok_or(Refusal::Unregistered {
+    let location = params.location(registration).ok_or(Refusal::Unregistered {
         address,
         app: &registration.name,
     })?;
@@ -163,7 +163,7 @@ fn return_address<'a>(
 }
 
 /// The parameters that the confirmation passes on.
-const KEPT: [&str; 5] = [
+const FORWARDED_PARAMETERS: [&str; 5] = [
     "id_token_hint",
     "client_id",
     "post_logout_redirect_uri",

@@ -1,4 +1,4 @@
-//! Answers to browsers: pages, redirects and cookies.
+//! Responses to browsers: pages, redirects and cookies.
 
 use std::sync::Arc;
 
@@ -86,12 +86,12 @@ impl BrowserReply {
 
     pub(super) fn into_response(self, request: &SsoHttpRequest) -> Response {
         let web = &request.web;
-        let moving = |address| moving(request.language(None), address);
+        let moving = |url| moving(request.language(None), url);
         match self {
-            Self::Page(page) => shown(page, web, OWN_FORMS),
-            Self::PageWithAppForm(page) => shown(page, web, ""),
-            Self::To(address) => redirect(&address),
-            Self::Next(address) => shown(moving(address), web, OWN_FORMS),
+            Self::Page(page) => render(page, web, OWN_FORMS),
+            Self::PageWithAppForm(page) => render(page, web, ""),
+            Self::To(url) => redirect(&url),
+            Self::Next(url) => render(moving(url), web, OWN_FORMS),
             Self::AppForm { action, fields } => {
                 let language = request.language(None);
                 let form = PageForm {
@@ -102,14 +102,14 @@ impl BrowserReply {
                 let section = PageSection::default().form(form);
                 // Browsers apply `form-action` also to the redirects with which the app answers,
                 // and these may lead anywhere.
-                shown(
+                render(
                     Page::translated(language, "login-moment").section(section),
                     web,
                     "",
                 )
             }
             Self::LoggedIn { session, next } => {
-                let response = shown(moving(next), web, OWN_FORMS);
+                let response = render(moving(next), web, OWN_FORMS);
                 cookies::with_cookies(response, session::login_cookies(&session))
             }
             Self::WithCookies(inner, values) => {
@@ -117,14 +117,14 @@ impl BrowserReply {
             }
             Self::LoggedOut { next, page } => {
                 let page = next.map_or(page, moving);
-                cookies::with_cookies(shown(page, web, OWN_FORMS), [session::no_cookie()])
+                cookies::with_cookies(render(page, web, OWN_FORMS), [session::no_cookie()])
             }
         }
     }
 }
 
 /// Converts a page to a response. `form_policy` is [`OWN_FORMS`] or empty.
-fn shown(page: Page, web: &Web, form_policy: &str) -> Response {
+fn render(page: Page, web: &Web, form_policy: &str) -> Response {
     let page = page.with_branding(web);
     let html = match page.html(None, None) {
         Ok(html) => html,
@@ -132,8 +132,8 @@ fn shown(page: Page, web: &Web, form_policy: &str) -> Response {
             return (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response();
         }
     };
-    let kind = [(header::CONTENT_TYPE, "text/html; charset=utf-8")];
-    let mut response = (page.status, kind, html).into_response();
+    let content_type = [(header::CONTENT_TYPE, "text/html; charset=utf-8")];
+    let mut response = (page.status, content_type, html).into_response();
     // Login pages have no `cross-origin-opener-policy` header, because some apps open the login in
     // a pop-up window and wait for its result.
     let policy = format!(
@@ -159,8 +159,8 @@ fn shown(page: Page, web: &Web, form_policy: &str) -> Response {
 }
 
 /// Creates a redirect with status 303, which browsers follow by GET.
-pub(super) fn redirect(address: &str) -> Response {
-    let Ok(location) = HeaderValue::from_bytes(address.as_bytes()) else {
+pub(super) fn redirect(url: &str) -> Response {
+    let Ok(location) = HeaderValue::from_bytes(url.as_bytes()) else {
         return StatusCode::BAD_REQUEST.into_response();
     };
     (StatusCode::SEE_OTHER, [(header::LOCATION, location)]).into_response()
@@ -170,13 +170,13 @@ pub(super) fn redirect(address: &str) -> Response {
 pub(super) fn failed(error: &ServiceError, web: &Arc<Web>, language: Language) -> Response {
     let page = Page::translated(language, "problem-title-login")
         .error(problem::status(error), problem::text_in(language, error));
-    shown(page, web, OWN_FORMS)
+    render(page, web, OWN_FORMS)
 }
 
 /// Returns the HTTP response with a logo or an icon. Its content type follows from the file's first
 /// bytes.
 pub(super) fn image(file: &[u8]) -> Response {
-    let kind = match file {
+    let content_type = match file {
         [] => return StatusCode::NOT_FOUND.into_response(),
         [0x89, b'P', b'N', b'G', ..] => "image/png",
         [0xff, 0xd8, ..] => "image/jpeg",
@@ -184,7 +184,7 @@ pub(super) fn image(file: &[u8]) -> Response {
         _ => "image/svg+xml",
     };
     let headers = [
-        (header::CONTENT_TYPE, kind),
+        (header::CONTENT_TYPE, content_type),
         (header::CACHE_CONTROL, "public, max-age=300"),
         // An SVG file can contain scripts. They must not run if somebody opens the file itself.
         (
@@ -200,8 +200,8 @@ pub(super) fn image(file: &[u8]) -> Response {
 pub(super) fn color(color: &str) -> Response {
     let style = RgbColor::parse(color).map_or_else(String::new, |accent| {
         let on_accent = accent.text_color();
-        let on_light = accent.readable_on(LIGHT_GROUND, RgbColor::BLACK);
-        let on_dark = accent.readable_on(DARK_GROUND, RgbColor::WHITE);
+        let on_light = accent.readable_on(LIGHT_BACKGROUND, RgbColor::BLACK);
+        let on_dark = accent.readable_on(DARK_BACKGROUND, RgbColor::WHITE);
         format!(
             ":root {{ --accent: {accent}; --on-accent: {on_accent}; --link: {on_light}; }}\n\
              @media (prefers-color-scheme: dark) {{ :root {{ --link: {on_dark}; }} }}\n"
@@ -215,9 +215,9 @@ pub(super) fn color(color: &str) -> Response {
 }
 
 /// Darkest background behind links in the light theme, as in `html/style.css`.
-const LIGHT_GROUND: RgbColor = RgbColor([0xe9, 0xf3, 0xff]);
+const LIGHT_BACKGROUND: RgbColor = RgbColor([0xe9, 0xf3, 0xff]);
 /// Lightest background behind links in the dark theme.
-const DARK_GROUND: RgbColor = RgbColor([0x1b, 0x2c, 0x42]);
+const DARK_BACKGROUND: RgbColor = RgbColor([0x1b, 0x2c, 0x42]);
 
 #[cfg(test)]
 mod tests {
@@ -231,8 +231,8 @@ mod tests {
             let color = RgbColor::parse(text).expect("a colour");
             assert_eq!(color.to_string(), text);
             for (ground, with) in [
-                (LIGHT_GROUND, RgbColor::BLACK),
-                (DARK_GROUND, RgbColor::WHITE),
+                (LIGHT_BACKGROUND, RgbColor::BLACK),
+                (DARK_BACKGROUND, RgbColor::WHITE),
             ] {
                 let link = color.readable_on(ground, with);
                 assert!(
@@ -242,7 +242,7 @@ mod tests {
             }
         }
         let kept = RgbColor([0x1f, 0x5f, 0xa8]);
-        assert_eq!(kept.readable_on(LIGHT_GROUND, RgbColor::BLACK), kept);
+        assert_eq!(kept.readable_on(LIGHT_BACKGROUND, RgbColor::BLACK), kept);
         for wrong in ["", "red", "#12345", "#12345g", "#+12345", "#ffffff; }"] {
             assert_eq!(RgbColor::parse(wrong), None, "{wrong}");
         }

@@ -1,4 +1,4 @@
-//! The endpoints of a login by another provider: the way there, and the redirect URI.
+//! Endpoints for login via an upstream identity provider: the redirect to it, and the callback.
 
 use http::StatusCode;
 use quorid_languages::Language;
@@ -17,7 +17,7 @@ use crate::{
     url::{CONSOLE, Url},
 };
 
-/// The provider's name, which ends the path.
+/// The provider's name, which is the last path segment.
 fn name(request: &SsoHttpRequest) -> &str {
     request.uri.path().rsplit('/').next().unwrap_or_default()
 }
@@ -51,7 +51,7 @@ pub(super) async fn callback(request: &SsoHttpRequest) -> Result<BrowserReply, S
         return Ok(BrowserReply::To(as_query(request)));
     }
     let web = &*request.web;
-    let Some((attempt, no_cookies)) = providers::attempt(
+    let Some((attempt, cookie_deletions)) = providers::attempt(
         web,
         request.keys().await?,
         &request.headers,
@@ -64,7 +64,7 @@ pub(super) async fn callback(request: &SsoHttpRequest) -> Result<BrowserReply, S
     parameters.put("next", &attempt.next);
     let language = web.choose_language(&web.ui_locales(&parameters), None, &request.headers);
     let error = match finish(request, language, &attempt).await {
-        Ok(reply) => return Ok(reply.after_cookies(no_cookies)),
+        Ok(reply) => return Ok(reply.after_cookies(cookie_deletions)),
         Err(error) => error,
     };
     providers::report(web, &request.caller, name(request), &error);
@@ -75,14 +75,16 @@ pub(super) async fn callback(request: &SsoHttpRequest) -> Result<BrowserReply, S
             .with_query(format!("{query}&{}=", providers::OTHER_ACCOUNT));
         page = page.link(language.text("login-other-account"), other);
     }
-    // While there is no leader, the attempt stays, so that reloading the page completes it.
+    // While there is no leader, keep the attempt's cookies, so that reloading the page completes
+    // the login.
     if page.status == StatusCode::SERVICE_UNAVAILABLE {
         return Ok(BrowserReply::Page(page));
     }
-    Ok(BrowserReply::Page(page).with_cookies(no_cookies))
+    Ok(BrowserReply::Page(page).with_cookies(cookie_deletions))
 }
 
-/// The address of the same callback by GET. Browsers send no cookie with a form from another site.
+/// Returns the GET URL for a callback that was posted. Browsers send no cookies with a cross-site
+/// POST.
 fn as_query(request: &SsoHttpRequest) -> String {
     const KNOWN: [&str; 5] = ["code", "state", "iss", "error", "error_description"];
     let fields = request
@@ -125,14 +127,14 @@ async fn finish(
             match forms.after_first_step(caller, &browser, outcome).await? {
                 LoginFormOutcome::Page(page) => BrowserReply::Page(*page),
                 LoginFormOutcome::LoggedIn(new) => {
-                    // The way back from a password link is used up.
-                    let used = session::return_path(&request.headers)
+                    // Delete the return path that was stored for a password reset link.
+                    let cookie_deletion = session::return_path(&request.headers)
                         .map(|_| session::return_cookie(None));
                     BrowserReply::LoggedIn {
                         session: new,
                         next: forms.next,
                     }
-                    .with_cookies(used)
+                    .with_cookies(cookie_deletion)
                 }
             }
         }

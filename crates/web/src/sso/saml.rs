@@ -1,8 +1,8 @@
-//! The endpoints of the SAML identity provider. A login begins and ends here, and takes the steps
-//! of `authorize` between.
+//! The endpoints of the SAML identity provider. A login begins and ends here, and runs through
+//! `authorize` in between.
 //!
-//! A refusal is a page for the user. If it is the request that cannot be met, the app gets an
-//! unsigned response too.
+//! Errors are shown to the user. If the app's request cannot be satisfied, the app also gets an
+//! unsigned error response.
 
 use std::fmt::Display;
 
@@ -24,10 +24,10 @@ use crate::html::{
 };
 
 /// Maximum number of characters of an unknown entity id that a page repeats.
-const SHOWN_MAX: usize = 200;
+const ENTITY_ID_CHARS_MAX: usize = 200;
 
-/// The metadata, with all certificates or with the one that `key` names. For an `app`, it has its
-/// settings, and its certificate before the newer ones.
+/// Returns the metadata, with all certificates or the one that the parameter `key` names. With the
+/// parameter `app`, it reflects that app's settings and omits certificates older than the app's.
 pub(super) async fn metadata(request: &SsoHttpRequest) -> Result<Response, ServiceError> {
     let name = request.parameter("app");
     let mut app = find_app(request, &name)?;
@@ -42,12 +42,12 @@ pub(super) async fn metadata(request: &SsoHttpRequest) -> Result<Response, Servi
     }
     let settings = app.as_ref().map(SsoApp::saml);
     let mut certificates = certificates(request);
-    let own = settings.as_ref().and_then(|app| {
+    let app_key_index = settings.as_ref().and_then(|app| {
         certificates
             .iter()
             .position(|certificate| certificate.id() == app.key)
     });
-    certificates.drain(..own.unwrap_or(0));
+    certificates.drain(..app_key_index.unwrap_or(0));
     let xml = if certificates.is_empty() {
         None
     } else {
@@ -89,8 +89,8 @@ fn document(kind: &'static str, text: Option<String>) -> Response {
 
 /// Handles an app's `AuthnRequest`.
 pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
-    let asked = match AuthnRequest::decode(&request.parameter("SAMLRequest")) {
-        Ok(asked) => asked,
+    let authn_request = match AuthnRequest::decode(&request.parameter("SAMLRequest")) {
+        Ok(authn_request) => authn_request,
         Err(why) => {
             return Ok(refused(
                 request,
@@ -99,21 +99,21 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         }
     };
     request.barrier().await?;
-    let Some(app) = request.service().sso().saml_app(&asked.issuer)? else {
-        let sent = asked.consumer.as_deref().unwrap_or_default();
+    let Some(app) = request.service().sso().saml_app(&authn_request.issuer)? else {
+        let sent = authn_request.consumer.as_deref().unwrap_or_default();
         if let Some(page) =
-            authorize::record_first_redirect_uri(request, &asked.issuer, sent).await?
+            authorize::record_first_redirect_uri(request, &authn_request.issuer, sent).await?
         {
             return Ok(page);
         }
-        let entity: String = asked.issuer.chars().take(SHOWN_MAX).collect();
+        let entity: String = authn_request.issuer.chars().take(ENTITY_ID_CHARS_MAX).collect();
         let why = format!(
             "no enabled app has the entity ID `{entity}`; an admin can add one with `quorid app create NAME --metadata \
              FILE --group GROUP`"
         );
         return Ok(refused(request, &why));
     };
-    let consumer = match app.saml().consumer(&asked) {
+    let consumer = match app.saml().consumer(&authn_request) {
         Ok(consumer) => consumer.to_owned(),
         Err(why) => {
             let name = &app.login_name;
@@ -138,14 +138,15 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         let why = format!("the RelayState is longer than {STATE_BYTES_MAX} bytes");
         return Ok(refused(request, &why));
     }
-    log_in(request, &app, &asked, consumer, relay_state).await
+    log_in(request, &app, &authn_request, consumer, relay_state).await
 }
 
-/// Begins a login that the app has not asked for, as from the page *Apps*.
+/// Begins an IdP-initiated login, as from the page *Apps*.
 pub(super) async fn start(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     request.barrier().await?;
     match find_app(request, &request.parameter("app"))? {
-        // A state from the link could be written by anybody, and many apps redirect to it.
+        // Use the configured `RelayState`, never one from the link: anybody could forge it, and
+        // many apps redirect to it.
         Some(app) => {
             let settings = app.saml();
             let consumer = settings.consumers.first().cloned().unwrap_or_default();
@@ -185,33 +186,33 @@ pub(super) fn find_app(
 async fn log_in(
     request: &SsoHttpRequest,
     app: &SsoApp,
-    asked: &AuthnRequest,
+    authn_request: &AuthnRequest,
     consumer: String,
     relay_state: String,
 ) -> Result<BrowserReply, ServiceError> {
-    let met = app.saml().meet(asked);
-    let demands = met.clone().unwrap_or_default();
+    let negotiated = app.saml().meet(authn_request);
+    let demands = negotiated.clone().unwrap_or_default();
     let saml = SamlLogin {
-        request_id: non_empty(asked.id.clone()),
+        request_id: non_empty(authn_request.id.clone()),
         contexts: demands.contexts.clone(),
         is_transient: demands.is_transient,
         subject: demands.subject,
     };
-    let mut valid =
+    let mut authorization =
         AuthorizationRequest::of_saml(app.id.to_string(), consumer, non_empty(relay_state), saml);
-    valid
+    authorization
         .prompt
-        .extend(asked.forces_login.then_some(OidcPromptParameter::Login));
-    valid
+        .extend(authn_request.forces_login.then_some(OidcPromptParameter::Login));
+    authorization
         .prompt
-        .extend(asked.is_passive.then_some(OidcPromptParameter::None));
-    if let Err(why) = met {
-        return Ok(unmet(request, app, &valid, &why));
+        .extend(authn_request.is_passive.then_some(OidcPromptParameter::None));
+    if let Err(why) = negotiated {
+        return Ok(unmet(request, app, &authorization, &why));
     }
-    valid.acr_values = demands.contexts;
-    app.apply_levels(&mut valid)
+    authorization.acr_values = demands.contexts;
+    app.apply_levels(&mut authorization)
         .expect("only an essential request fails");
-    authorize::accept(request, valid, app).await
+    authorize::accept(request, authorization, app).await
 }
 
 /// Returns the page that posts the response to the app.
@@ -222,13 +223,13 @@ pub(super) async fn respond(
     user: &SessionUser,
     level: Option<&str>,
 ) -> Result<BrowserReply, ServiceError> {
-    let (sso, asked) = (request.service().sso(), &pending.request);
+    let (sso, authorization) = (request.service().sso(), &pending.request);
     let xml = match sso
         .issue_assertion(
             &request.caller,
             request.keys().await?,
             app,
-            (asked, saml),
+            (authorization, saml),
             user,
             level,
         )
@@ -238,30 +239,30 @@ pub(super) async fn respond(
         Err(SamlError::Grant(GrantError::Failed(error))) => return Err(error),
         Err(SamlError::Grant(error)) => {
             apps::audit(request, "issue_token", &app.login_name, &error);
-            return Ok(denied(request, asked, &error.to_string()));
+            return Ok(denied(request, authorization, &error.to_string()));
         }
         Err(error @ (SamlError::NoKey | SamlError::Value(_))) => {
-            return Ok(denied(request, asked, &error.to_string()));
+            return Ok(denied(request, authorization, &error.to_string()));
         }
     };
     request
         .service()
         .logins()
         .app_visited(&request.caller, user.account.id, app, None);
-    Ok(post(asked, &xml))
+    Ok(post(authorization, &xml))
 }
 
-fn post(asked: &AuthorizationRequest, xml: &str) -> BrowserReply {
+fn post(authorization: &AuthorizationRequest, xml: &str) -> BrowserReply {
     BrowserReply::AppForm {
-        action: asked.target.redirect_uri.clone(),
-        fields: fields(asked, xml),
+        action: authorization.target.redirect_uri.clone(),
+        fields: fields(authorization, xml),
     }
 }
 
-fn fields(asked: &AuthorizationRequest, xml: &str) -> Vec<(&'static str, String)> {
+fn fields(authorization: &AuthorizationRequest, xml: &str) -> Vec<(&'static str, String)> {
     let mut fields = vec![("SAMLResponse", BASE64_STANDARD.encode(xml))];
     fields.extend(
-        asked
+        authorization
             .target
             .state
             .clone()
@@ -270,27 +271,27 @@ fn fields(asked: &AuthorizationRequest, xml: &str) -> Vec<(&'static str, String)
     fields
 }
 
-fn is_passive(asked: &AuthorizationRequest) -> bool {
-    asked.prompt.contains(&OidcPromptParameter::None)
+fn is_passive(authorization: &AuthorizationRequest) -> bool {
+    authorization.prompt.contains(&OidcPromptParameter::None)
 }
 
-/// The answer to a valid request that logs nobody in. If it was passive, the user returns to the
-/// app as a visitor.
+/// Responds to a valid request that does not log the user in. After a passive request, the user
+/// returns to the app unauthenticated.
 pub(super) fn denied(
     request: &SsoHttpRequest,
-    asked: &AuthorizationRequest,
+    authorization: &AuthorizationRequest,
     why: &str,
 ) -> BrowserReply {
     // python3-saml shows the message instead of the status.
     let text = "NoPassive: the user cannot be logged in without interaction.";
-    if is_passive(asked)
+    if is_passive(authorization)
         && let Ok(xml) =
             request
                 .service()
                 .sso()
-                .refuse_saml(&request.sso, asked, Status::NoPassive, text)
+                .refuse_saml(&request.sso, authorization, Status::NoPassive, text)
     {
-        return post(asked, &xml);
+        return post(authorization, &xml);
     }
     let page = Page::translated(request.language(None), "refusal-title");
     BrowserReply::Page(page.error(
@@ -299,12 +300,12 @@ pub(super) fn denied(
     ))
 }
 
-/// The answer to a request that cannot be met. Few apps show the cause, so a page does, with a
-/// button that tells the app.
+/// Responds to a request that cannot be satisfied. Few apps show the cause, so a page shows it,
+/// with a button that sends the error to the app.
 pub(super) fn unmet(
     request: &SsoHttpRequest,
     app: &SsoApp,
-    asked: &AuthorizationRequest,
+    authorization: &AuthorizationRequest,
     why: &Unmet,
 ) -> BrowserReply {
     audit(request, app, why);
@@ -312,12 +313,12 @@ pub(super) fn unmet(
     let Ok(xml) = request
         .service()
         .sso()
-        .refuse_saml(&request.sso, asked, why.status(), &text)
+        .refuse_saml(&request.sso, authorization, why.status(), &text)
     else {
         return refused(request, &text);
     };
-    if is_passive(asked) {
-        return post(asked, &xml);
+    if is_passive(authorization) {
+        return post(authorization, &xml);
     }
     let name = &app.login_name;
     let mut advice = PageSection::new("For admins");
@@ -325,8 +326,8 @@ pub(super) fn unmet(
         let command = format!("quorid app modify {name} --subject id|mail");
         advice = advice.setting("To send the app a different NameID", command);
     }
-    // A level that is known is never ignored.
-    if asked.levels.is_empty() {
+    // `--saml-strict=false` does not help with a known level, which is always enforced.
+    if authorization.levels.is_empty() {
         let command = format!("quorid app modify {name} --saml-strict=false");
         advice = advice.setting("To ignore this part of the app's requests", command);
     } else {
@@ -335,9 +336,9 @@ pub(super) fn unmet(
     }
     let language = request.language(None);
     let form = PageForm {
-        hidden: fields(asked, &xml),
+        hidden: fields(authorization, &xml),
         ..PageForm::new(
-            asked.target.redirect_uri.clone(),
+            authorization.target.redirect_uri.clone(),
             language.text("login-continue"),
         )
     };

@@ -12,8 +12,9 @@ use crate::{
     url::Url,
 };
 
-/// The parameters that are passed on when a request continues. It is then no longer verified.
-const KEPT: [&str; 2] = ["SAMLRequest", "RelayState"];
+/// Parameters that are forwarded when a request continues. Its signature is dropped, so it then
+/// counts as unverified.
+const FORWARDED_PARAMETERS: [&str; 2] = ["SAMLRequest", "RelayState"];
 
 /// Whether a request to the login endpoint belongs to a logout. Some apps have one URL for both.
 pub(super) fn is_logout(request: &SsoHttpRequest) -> bool {
@@ -45,7 +46,7 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     }
 }
 
-/// Browsers send no cookie with a cross-site POST.
+/// Repeats the request as a GET, because browsers send no cookies with a cross-site POST.
 fn continue_by_get(request: &SsoHttpRequest, parameters: &[&str]) -> BrowserReply {
     let mut query = form_urlencoded::Serializer::new(String::new());
     query.extend_pairs(
@@ -72,14 +73,14 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     } else {
         request.uri.query()
     };
-    let read = LogoutRequest::decode(&request.parameter("SAMLRequest"))
-        .and_then(|asked| Ok((asked, QuerySignature::find(query.unwrap_or_default())?)));
-    let (asked, signature) = match read {
-        Ok(read) => read,
+    let parsed = LogoutRequest::decode(&request.parameter("SAMLRequest"))
+        .and_then(|logout_request| Ok((logout_request, QuerySignature::find(query.unwrap_or_default())?)));
+    let (logout_request, signature) = match parsed {
+        Ok(parsed) => parsed,
         Err(why) => return reject("", &why),
     };
     let (service, keys) = (request.service(), request.keys().await?);
-    let Some(app) = service.sso().saml_app(&asked.issuer)? else {
+    let Some(app) = service.sso().saml_app(&logout_request.issuer)? else {
         return reject(
             "",
             &"its Issuer does not match the entity ID of any enabled app",
@@ -91,37 +92,37 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     }
     let (sso, caller) = (service.sso(), &request.caller);
     let url = keys.issuer.url(request.uri.path());
-    let verified = match sso.sessions_to_end(keys, &url, &app, &asked, signature.as_ref())? {
+    let verified_sessions = match sso.sessions_to_end(keys, &url, &app, &logout_request, signature.as_ref())? {
         Ok(sessions) => sessions,
         Err(why) => return reject(&app.login_name, &why),
     };
     let cookie = session::token(&request.headers);
     if request.is_post && cookie.is_none() {
-        return Ok(continue_by_get(request, &KEPT));
+        return Ok(continue_by_get(request, &FORWARDED_PARAMETERS));
     }
-    let mut logout = SamlLogout::answering(&app, &asked, relay_state);
-    let own = session::stored(service, &request.headers)?;
-    if let Some(((cookie, text), own)) = cookie.zip(own.as_ref())
-        && verified.iter().all(|session| session.id != own.id)
+    let mut logout = SamlLogout::answering(&app, &logout_request, relay_state);
+    let browser_session = session::stored(service, &request.headers)?;
+    if let Some(((cookie, text), browser_session)) = cookie.zip(browser_session.as_ref())
+        && verified_sessions.iter().all(|session| session.id != browser_session.id)
     {
         let form_token = forms::form_token(text);
         if !login::has_sent_form(request, &form_token) {
             // The confirmation is not signed, so the verified sessions end now.
-            sso.log_out(caller, None, &verified, &mut logout).await?;
+            sso.log_out(caller, None, &verified_sessions, &mut logout).await?;
             let user = service.sessions().visitor_by_own_state(&cookie)?;
             let language = request.language(user.as_ref().map(|user| &user.account));
             let lead = language.format("logout-by-app", &[("app", &app.registration.name)]);
-            let form = (Url::SamlLogout, &KEPT[..]);
+            let form = (Url::SamlLogout, &FORWARDED_PARAMETERS[..]);
             return Ok(BrowserReply::Page(question(
                 request, form, language, lead, form_token,
             )));
         }
     }
-    sso.log_out(caller, own.as_ref(), &verified, &mut logout)
+    sso.log_out(caller, browser_session.as_ref(), &verified_sessions, &mut logout)
         .await?;
     // Without a `SessionIndex`, only the cookie says which session is meant.
-    let is_unidentified = asked.sessions.is_empty() && cookie.is_none();
-    logout.is_denied = is_unidentified || sso.names_active_session(keys, &app, &asked)?;
+    let is_unidentified = logout_request.sessions.is_empty() && cookie.is_none();
+    logout.is_denied = is_unidentified || sso.names_active_session(keys, &app, &logout_request)?;
     if logout.is_denied {
         let why = "it is not signed or names no session of this app, and the browser does not \
             have the session";
@@ -132,7 +133,7 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
 }
 
 /// Sends the browser to the next app of a logout, or to its end. The session has ended already, so
-/// an app that does not send the browser back only keeps the later ones from being told.
+/// an app that does not send the browser back only prevents the remaining apps from being notified.
 pub(super) async fn proceed(
     request: &SsoHttpRequest,
     mut logout: SamlLogout,
@@ -159,7 +160,8 @@ pub(super) async fn proceed(
         "logout-done"
     };
     let reply = match message {
-        // A page between the apps keeps the browser's limit on redirects from being reached.
+        // Use a page instead of a redirect, so that many apps do not exceed the browser's redirect
+        // limit.
         Some(Signed::Url(url)) => BrowserReply::Next(url),
         Some(Signed::Form(action, fields)) => BrowserReply::AppForm { action, fields },
         None => match logout.next {

@@ -1,5 +1,5 @@
 //! The page of an account, which answers the help desk's questions and has the actions at the top,
-//! and its page for a new password.
+//! and its password reset page.
 
 mod access;
 mod activity;
@@ -53,11 +53,11 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
         "" => (account.name(), ""),
         _ => (full_name, account.name()),
     };
-    let mut about = vec![username, account.text(MAIL), account.text(DEPARTMENT)];
-    about.retain(|text| !text.is_empty());
+    let mut summary = vec![username, account.text(MAIL), account.text(DEPARTMENT)];
+    summary.retain(|text| !text.is_empty());
     let mut page = Page::new(title)
         .language(language)
-        .lead(about.join(" \u{b7} "));
+        .lead(summary.join(" \u{b7} "));
     page.avatar = Some(subject::avatar(account));
     let state = AccountState::for_account(reading, account);
     page.badges
@@ -71,7 +71,7 @@ pub(crate) async fn page(visit: &Visit, subject: &Subject) -> Result<Page, Servi
     }
     if account.id != visit.visitor.account.id {
         page.buttons
-            .extend(switches(language, reading, account, allowed));
+            .extend(state_buttons(language, reading, account, allowed));
         if allowed.attributes.contains(&DISABLED) && !account.is_set(DISABLED) {
             page = page.danger(
                 language.text("desk-disable"),
@@ -166,7 +166,7 @@ fn with_links(
 
 /// Creates the buttons that unlock or enable an account. Each sends one field of the form behind
 /// *Edit*.
-fn switches(
+fn state_buttons(
     language: Language,
     reading: &Reader,
     account: &DirectoryObject,
@@ -200,15 +200,15 @@ fn switches(
     buttons
 }
 
-/// Creates the page on which the help desk gives an account a link for a new password, or a
+/// Creates the page on which the help desk gives an account a password reset link or a new
 /// password.
 pub(crate) async fn password_page(
     visit: &Visit,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
 ) -> Result<Page, ServiceError> {
     let Subject {
         object, allowed, ..
-    } = Subject::read(visit, named).await?;
+    } = Subject::read(visit, selector).await?;
     if allowed.confirmation_link {
         let page = action_page(visit.language, "desk-confirm-title", &object);
         let lead = visit.language.text("desk-confirm-lead");
@@ -245,11 +245,11 @@ pub(crate) async fn password_page(
 /// Creates the page that shows what an account would lose, with the button that disables it.
 pub(crate) async fn disable_page(
     visit: &Visit,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
 ) -> Result<Page, ServiceError> {
     let Subject {
         object, allowed, ..
-    } = Subject::read(visit, named).await?;
+    } = Subject::read(visit, selector).await?;
     let language = visit.language;
     let page = action_page(language, "desk-disable", &object);
     if !allowed.attributes.contains(&DISABLED) {
@@ -272,11 +272,11 @@ pub(crate) async fn disable_page(
 /// Creates the page that asks before the second factors of an account are reset.
 pub(crate) async fn reset_page(
     visit: &Visit,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
 ) -> Result<Page, ServiceError> {
     let Subject {
         object, allowed, ..
-    } = Subject::read(visit, named).await?;
+    } = Subject::read(visit, selector).await?;
     let page = action_page(visit.language, "desk-reset-factors", &object);
     Ok(if allowed.factors && has_second_factor(&object) {
         page.section(factor_reset::section(visit.language, &object))

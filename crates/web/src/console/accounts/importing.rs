@@ -51,17 +51,17 @@ const FORM: FileForm = FileForm {
         files, run quorid import.",
     page: |visit| Ok(page(visit)),
 };
-/// Field of the confirmation by which the visitor has the new groups created.
+/// Checkbox in the confirmation form that allows creating missing groups.
 const CREATE_GROUPS: &str = "create-groups";
 /// Field by which the visitor chooses the encoding of a CSV file.
 const ENCODING: &str = "encoding";
 /// Maximum number of uploaded imports that a server keeps. Each account has one at most.
-const KEPT_MAX: usize = 4;
+const IMPORTS_MAX: usize = 4;
 /// Maximum number of lines in the form fields for the column options of an import. Each line is
 /// compared with each column of the file.
 const OPTIONS_MAX: usize = 100;
 /// Time after which an uploaded import is deleted if it is not running.
-const KEPT_FOR: Duration = Duration::from_secs(30 * 60);
+const RETENTION: Duration = Duration::from_secs(30 * 60);
 
 /// The buttons of the page.
 #[derive(Clone, Copy, PartialEq, Eq, Display, EnumString)]
@@ -94,7 +94,7 @@ struct WebConsoleImportProgress {
     to_invite: Vec<ObjectSelector>,
     unchanged: usize,
     rejected: RejectedImportLines,
-    /// Values that accounts are imported without, and other remarks on lines that are not rejected.
+    /// Skipped values, and other warnings about lines that are not rejected.
     remarks: RejectedImportLines,
     /// Line, username and full name of the first accounts that are created.
     first_created: Vec<[String; 3]>,
@@ -106,14 +106,14 @@ struct WebConsoleImportProgress {
     ignored: Vec<String>,
     /// The file, until the import begins.
     upload: Option<UploadedImportFile>,
-    /// The columns of a CSV file, whose meanings the visitor may choose.
+    /// The columns of a CSV file, which the visitor can map to fields.
     columns: Vec<ImportColumn>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum WebConsoleImportPhase {
-    /// The visitor chooses the meanings of the columns. The field says why the last ones did not
-    /// fit, if so.
+    /// The visitor maps columns to fields. The string says why the last mapping was rejected, or is
+    /// empty.
     Mapping(String),
     /// The import only shows a preview, and nothing was changed yet.
     Planned,
@@ -126,7 +126,7 @@ enum WebConsoleImportPhase {
 impl Imports {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<ObjectId, Arc<WebConsoleImportJob>>> {
         let mut all = self.0.lock();
-        all.retain(|_, import| import.state.lock().is_kept());
+        all.retain(|_, import| import.state.lock().should_retain());
         all
     }
 
@@ -136,17 +136,17 @@ impl Imports {
 
     /// Stores an import and replaces the previous import of the same account. Returns false if the
     /// previous import is running, or if too many accounts have an import.
-    fn keep(&self, visitor: ObjectId, import: WebConsoleImportJob) -> bool {
+    fn try_insert(&self, visitor: ObjectId, import: WebConsoleImportJob) -> bool {
         let mut all = self.lock();
-        let before = all.get(&visitor);
-        let is_free = match before {
-            Some(before) => before.state.lock().phase != WebConsoleImportPhase::Running,
-            None => all.len() < KEPT_MAX,
+        let previous = all.get(&visitor);
+        let has_room = match previous {
+            Some(previous) => previous.state.lock().phase != WebConsoleImportPhase::Running,
+            None => all.len() < IMPORTS_MAX,
         };
-        if is_free {
+        if has_room {
             all.insert(visitor, Arc::new(import));
         }
-        is_free
+        has_room
     }
 }
 
@@ -170,14 +170,15 @@ impl WebConsoleImportProgress {
     }
 
     fn enter(&mut self, phase: WebConsoleImportPhase) {
-        (self.phase, self.since) = (phase, Instant::now());
+        self.phase = phase;
+        self.since = Instant::now();
     }
 
     fn remark(&mut self, line: u64, name: &str, text: &str) {
         self.remarks.push(RejectedImportLine::new(line, name, text));
     }
 
-    /// The file, as long as the visitor may choose the meanings of its columns and its encoding.
+    /// The uploaded CSV file, while the visitor can still choose its column mapping and encoding.
     fn csv(&self) -> Option<&UploadedImportFile> {
         if self.columns.is_empty() {
             return None;
@@ -197,8 +198,8 @@ impl WebConsoleImportProgress {
         Some(upload)
     }
 
-    fn is_kept(&self) -> bool {
-        self.phase == WebConsoleImportPhase::Running || self.since.elapsed() < KEPT_FOR
+    fn should_retain(&self) -> bool {
+        self.phase == WebConsoleImportPhase::Running || self.since.elapsed() < RETENTION
     }
 }
 
@@ -206,7 +207,7 @@ impl WebConsoleImportProgress {
 pub(crate) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response {
     let (visit, file) = match FORM.read(web, head, body).await {
         Ok(read) => read,
-        Err(refusal) => return refusal,
+        Err(response) => return response,
     };
     let Some(UploadedFile { name, content }) = file else {
         return FORM.refuse(&visit, StatusCode::UNPROCESSABLE_ENTITY, "Choose a file.");
@@ -229,13 +230,13 @@ pub(crate) async fn upload(web: &Arc<Web>, head: &Parts, body: Body) -> Response
     respond_to(&visit, preview(&visit, upload).await)
 }
 
-/// Reads a file and keeps its import. If the columns of a CSV file do not fit, the visitor is asked
-/// for their meanings.
+/// Parses a file, runs it as a dry run and stores the import. If the columns of a CSV file are not
+/// recognized, asks the visitor to map them.
 async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, ServiceError> {
-    let refuse = |status, why: &str| Ok(Reply::Page(page(visit).error(status, why)));
+    let reject = |status, why: &str| Ok(Reply::Page(page(visit).error(status, why)));
     let name = upload.name.clone();
-    let (read, columns) = upload.read_in_pool(&visit.web).await?;
-    let mut state = match read
+    let (parsed, columns) = upload.read_in_pool(&visit.web).await?;
+    let mut state = match parsed
         .map_err(|why| format!("The file cannot be read: {}.", file::for_console(&why)))
     {
         Ok((state, lines)) => {
@@ -243,11 +244,11 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
             let state = Mutex::new(state);
             if let Err(error) = run::import(lines, client, true, &state).await {
                 let (status, why) = problem::of_plan(&error)?;
-                return refuse(status, &format!("Nothing was changed. {why}"));
+                return reject(status, &format!("Nothing was changed. {why}"));
             }
             state.into_inner()
         }
-        Err(why) if columns.is_empty() => return refuse(StatusCode::UNPROCESSABLE_ENTITY, &why),
+        Err(why) if columns.is_empty() => return reject(StatusCode::UNPROCESSABLE_ENTITY, &why),
         Err(why) => WebConsoleImportProgress {
             phase: WebConsoleImportPhase::Mapping(mapping::missing_choice(&columns).unwrap_or(why)),
             ..WebConsoleImportProgress::new()
@@ -260,10 +261,10 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
         file: name,
         state: Mutex::new(state),
     };
-    if !visit.web.imports.keep(visit.visitor.account.id, import) {
+    if !visit.web.imports.try_insert(visit.visitor.account.id, import) {
         let why = "Nothing was changed: your last import is still running, or this server is busy with other users' \
             imports. Try again later.";
-        return refuse(StatusCode::SERVICE_UNAVAILABLE, why);
+        return reject(StatusCode::SERVICE_UNAVAILABLE, why);
     }
     Ok(if is_planned {
         Reply::To(Url::Import.into())
@@ -341,13 +342,13 @@ mod tests {
             file: String::new(),
             state: Mutex::new(WebConsoleImportProgress::new()),
         };
-        assert!(imports.keep(visitor, import));
+        assert!(imports.try_insert(visitor, import));
         let import = imports.get(&visitor).expect("kept");
         import.state.lock().enter(WebConsoleImportPhase::Running);
-        advance(KEPT_FOR * 2).await;
+        advance(RETENTION * 2).await;
         import.state.lock().enter(WebConsoleImportPhase::Done);
         assert!(imports.get(&visitor).is_some());
-        advance(KEPT_FOR).await;
+        advance(RETENTION).await;
         assert!(imports.get(&visitor).is_none());
     }
 }

@@ -28,11 +28,11 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         page = page.error(status, text);
     }
     let days = visit.query.get("days").trim();
-    let tried_ms = days
+    let preview_ms = days
         .parse::<u16>()
         .ok()
         .map(|days| u64::from(days) * DAY_MS);
-    if tried_ms.is_none() && !days.is_empty() {
+    if preview_ms.is_none() && !days.is_empty() {
         page = page.error(
             StatusCode::UNPROCESSABLE_ENTITY,
             "Enter a number of days, such as 90.",
@@ -41,7 +41,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     let report = visit
         .service()
         .accounts()
-        .inactive_accounts(&visit.caller, tried_ms)
+        .inactive_accounts(&visit.caller, preview_ms)
         .await?
         .value;
     let rule = match report.after_ms {
@@ -51,12 +51,12 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
             span(ms)
         ),
     };
-    let lead = if tried_ms.is_some() {
+    let lead = if preview_ms.is_some() {
         format!("Nothing has been changed yet. With this setting, {rule}.")
     } else {
         format!("Currently, {rule}.")
     };
-    let trial = PageForm::query(Url::Inactive, "Preview changes")
+    let preview_form = PageForm::query(Url::Inactive, "Preview changes")
         .field(
             HtmlFormField::new("days", "Days without a login", days)
                 .with_help("0 turns it off.")
@@ -64,12 +64,12 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         )
         .quiet();
     let mut list = list(visit, &report);
-    if visit.has(Role::Operator) && (tried_ms.is_some() || report.is_held()) {
+    if visit.has(Role::Operator) && (preview_ms.is_some() || report.is_held()) {
         list = list.form(approval(&report));
     }
     Ok(page
         .lead(lead)
-        .section(PageSection::default().form(trial))
+        .section(PageSection::default().form(preview_form))
         .section(list)
         .into())
 }

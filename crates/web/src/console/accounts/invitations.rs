@@ -29,17 +29,17 @@ use crate::{
     url::Url,
 };
 
-/// Name of the box on the page *New account*.
+/// Name of the checkbox on the page *New account*.
 const FIELD: &str = "invite";
 
 /// A change of the invitations of some accounts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Display, EnumString)]
 #[strum(serialize_all = "lowercase")]
 pub(crate) enum Action {
-    /// Invites those who were not sent an email yet.
+    /// Invites the users who have not been sent an invitation yet.
     #[strum(serialize = "everybody")]
     Invite,
-    /// Also invites those who were.
+    /// Also invites the users who have already been sent one.
     #[strum(serialize = "again")]
     InviteAgain,
     Cancel,
@@ -55,14 +55,14 @@ impl Action {
     }
 }
 
-/// Numbers of the accounts to which an action has applied, and of the others.
+/// Counts of the accounts that an action has changed or skipped.
 #[derive(Default)]
 struct Tally {
     done: usize,
     skipped: BTreeMap<InvitationObstacle, usize>,
 }
 
-/// Describes the open invitation of an account, for visitors who may read it.
+/// Describes the pending invitation of an account, for visitors who may read it.
 pub(crate) async fn status(
     visit: &Visit,
     account: &DirectoryObject,
@@ -70,31 +70,29 @@ pub(crate) async fn status(
     if !visit.has(Role::HelpDesk) {
         return Ok(None);
     }
-    let named = [ObjectSelector::AccountId(account.id)];
-    let (invitations, query) = (
-        visit.service().account_invitations(),
-        InvitationQuery::Accounts(&named),
-    );
+    let selectors = [ObjectSelector::AccountId(account.id)];
+    let invitations = visit.service().account_invitations();
+    let query = InvitationQuery::Accounts(&selectors);
     let listed = invitations.list(&visit.caller, query, ReadConsistency::Stale);
-    let Some(shown) = listed.await?.value.page.items.pop() else {
+    let Some(item) = listed.await?.value.page.items.pop() else {
         return Ok(None);
     };
-    let message = match shown.invitation.state {
+    let message = match item.invitation.state {
         InvitationState::Answered { .. } => return Ok(None),
         InvitationState::Waiting => "desk-status-waiting",
         InvitationState::Deferred { .. } => "desk-status-deferred",
         InvitationState::Failed { .. } => "desk-status-failed",
-        InvitationState::Sent { .. } if shown.is_expired => "desk-status-expired",
+        InvitationState::Sent { .. } if item.is_expired => "desk-status-expired",
         InvitationState::Sent { .. } => "desk-status-sent",
     };
-    let expires = shown
+    let expires = item
         .expires()
         .map(|time| visit.translated_time(time))
         .unwrap_or_default();
     let values = [
-        ("address", shown.invitation.address.as_str()),
-        ("time", &visit.translated_time(shown.time())),
-        ("why", &shown.reason()),
+        ("address", item.invitation.address.as_str()),
+        ("time", &visit.translated_time(item.time())),
+        ("why", &item.reason()),
         ("expires", &expires),
     ];
     Ok(Some(visit.language.format(message, &values)))
@@ -109,7 +107,7 @@ pub(crate) async fn may_invite(
     Ok(visit.web.email().is_some() && invitations.may_invite(&visit.caller, account).await?)
 }
 
-/// Creates the box for the page *New account*, if the server can send email.
+/// Creates the checkbox for the page *New account*, if the server can send email.
 pub(crate) fn field(visit: &Visit) -> Option<HtmlFormField> {
     let is_checked = !visit.is_form() || visit.form.find(FIELD).is_some();
     let help = "A user with an email address and no password gets a link to choose a passkey or a password.";
@@ -161,8 +159,8 @@ pub(crate) async fn change(
         .get(ACTION)
         .parse()
         .unwrap_or(Action::InviteAgain);
-    if let Some(refusal) = refusal(visit, action) {
-        return Ok(Ok(refusal));
+    if let Some(reply) = no_smtp_error(visit, action) {
+        return Ok(Ok(reply));
     }
     let tally = apply(visit, &visit.caller, action, std::slice::from_ref(named)).await?;
     if let Some(state) = visit.form.find("state") {
@@ -188,8 +186,8 @@ pub(crate) async fn change(
     )))
 }
 
-/// Shows the page *Invitations*. The parameter `do` asks about an action on all of them, and the
-/// form executes it.
+/// Shows the page *Invitations*. With the query parameter `do`, asks to confirm an action on all
+/// invitations; the confirmation form then executes it.
 pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
     let Some(choice) = visit.form.find(ACTION).or(visit.query.find(ACTION)) else {
         return page::show(visit).await;
@@ -201,7 +199,7 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
     };
     let accounts = match action {
         Action::Invite => without_login(visit).await?,
-        Action::InviteAgain | Action::Cancel => unanswered(visit).await?,
+        Action::InviteAgain | Action::Cancel => pending_invitees(visit).await?,
     };
     let form = PageForm {
         to: Url::Invitations.into(),
@@ -219,7 +217,7 @@ pub(crate) async fn confirm(
     accounts: &[ObjectSelector],
     mut form: PageForm,
 ) -> Result<Reply, ServiceError> {
-    if visit.form.find("confirmed").is_some() || refusal(visit, action).is_some() {
+    if visit.form.find("confirmed").is_some() || no_smtp_error(visit, action).is_some() {
         return execute(visit, action, accounts).await;
     }
     let mut caller = visit.caller.clone();
@@ -240,14 +238,14 @@ pub(crate) async fn execute(
     action: Action,
     accounts: &[ObjectSelector],
 ) -> Result<Reply, ServiceError> {
-    if let Some(refusal) = refusal(visit, action) {
-        return Ok(refusal);
+    if let Some(reply) = no_smtp_error(visit, action) {
+        return Ok(reply);
     }
     let tally = apply(visit, &visit.caller, action, accounts).await?;
     Ok(page::result(action, &tally, ""))
 }
 
-fn refusal(visit: &Visit, action: Action) -> Option<Reply> {
+fn no_smtp_error(visit: &Visit, action: Action) -> Option<Reply> {
     (action != Action::Cancel && visit.web.email().is_none() && visit.has(Role::HelpDesk)).then(
         || {
             let text = no_email_text(visit.language);
@@ -284,7 +282,8 @@ async fn apply(
     action: Action,
     accounts: &[ObjectSelector],
 ) -> Result<Tally, ServiceError> {
-    let (invitations, mut tally) = (visit.service().account_invitations(), Tally::default());
+    let invitations = visit.service().account_invitations();
+    let mut tally = Tally::default();
     for chunk in accounts.chunks(AccountInvitation::BATCH_MAX) {
         let outcomes = if action == Action::Cancel {
             invitations.cancel(caller, chunk, None).await?
@@ -307,14 +306,15 @@ pub(crate) fn by_id(ids: impl IntoIterator<Item = ObjectId>) -> Vec<ObjectSelect
     ids.into_iter().map(ObjectSelector::AccountId).collect()
 }
 
-/// Finds all accounts that match a filter and are wanted. Only their ids are kept, so there may be
-/// any number.
+/// Finds all accounts that match both `filter` and `is_wanted`. Only their ids are kept, so there
+/// may be any number.
 pub(crate) async fn matching(
     reading: &Reader,
     filter: SearchFilter,
     is_wanted: impl Fn(&DirectoryObject) -> bool,
 ) -> Result<Vec<ObjectSelector>, ServiceError> {
-    let (mut search, mut ids) = (reading.search(filter, None).await?, Vec::new());
+    let mut search = reading.search(filter, None).await?;
+    let mut ids = Vec::new();
     while !search.has_ended() {
         let found = reading.next(&mut search, usize::MAX).await?;
         ids.extend(
@@ -333,8 +333,9 @@ async fn without_login(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceErro
     matching(&reading, SearchFilter::Kinds(users), has_no_password).await
 }
 
-async fn unanswered(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
-    let (invitations, mut ids) = (visit.service().account_invitations(), Vec::new());
+async fn pending_invitees(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceError> {
+    let invitations = visit.service().account_invitations();
+    let mut ids = Vec::new();
     loop {
         let query = InvitationQuery::Page {
             stages: &InvitationStage::UNANSWERED,

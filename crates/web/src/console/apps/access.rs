@@ -1,4 +1,4 @@
-//! The sections of an app's page that state who gets in, and by which flows.
+//! The sections of an app's page that state who has access, and which OAuth flows the app can use.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -44,7 +44,7 @@ pub(super) fn flows(app: &DirectoryObject, level: FeatureLevel) -> PageSection {
     )
 }
 
-/// Creates the section with the groups that open an app, and that which opens it to everybody.
+/// Creates the section with an app's assigned groups, and the section that gives all users access.
 pub(super) async fn groups(
     reading: &Reader,
     app: &DirectoryObject,
@@ -86,7 +86,7 @@ pub(super) async fn groups(
         .lead(lead)
         .table(table)
         .form(add);
-    let opening = (open_to != OpenTo::Everybody).then(|| {
+    let allow_all = (open_to != OpenTo::Everybody).then(|| {
         let open = PageForm::new(to, "Allow all users")
             .hidden("open", EVERYBODY)
             .quiet();
@@ -94,15 +94,15 @@ pub(super) async fn groups(
             .lead("This removes the assigned groups and gives all users access.")
             .form(open)
     });
-    Ok((groups, opening))
+    Ok((groups, allow_all))
 }
 
-/// Adds a group whose members may open the app, removes one, or opens the app to everybody.
-pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+/// Assigns a group to the app, unassigns one, or gives all users access.
+pub(crate) async fn change(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
     let app = reading
-        .find(named)?
-        .ok_or_else(|| subject::missing(&reading, named))?;
+        .find(selector)?
+        .ok_or_else(|| subject::missing(&reading, selector))?;
     let open_to = reading.open_to(&app).await?;
     let name = visit.form.get("add").trim();
     let added = find_group(&reading, name)?;
@@ -116,8 +116,8 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
         )
     };
     if visit.form.get("open") == EVERYBODY {
-        // In this order, the members of the groups keep their logins.
-        set_open_to(visit, named, EVERYBODY).await?;
+        // Allow everyone before removing the groups, so that their members never lose access.
+        set_open_to(visit, selector, EVERYBODY).await?;
         for group in open_to.groups() {
             remove(group.id).await?;
         }
@@ -131,14 +131,15 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
             EditAction::Add(vec![reference(&app.id)]),
         )
         .await?;
-        // The group may have listed the app before, and then nothing has changed.
+        // If the group already listed the app, the edit above was a no-op and has not restricted
+        // access.
         if app.text(OPEN_TO) == EVERYBODY {
-            set_open_to(visit, named, GROUPS).await?;
+            set_open_to(visit, selector, GROUPS).await?;
         }
     } else {
         let text = format!("There is no group \"{name}\". Nothing was changed.");
         return Ok(Reply::Page(
-            page(visit, named, None)
+            page(visit, selector, None)
                 .await?
                 .error(StatusCode::NOT_FOUND, text),
         ));

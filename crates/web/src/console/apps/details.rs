@@ -1,4 +1,4 @@
-//! The form with the attributes of an app, an API or a machine.
+//! The form with the attributes of an app, an API or an M2M application.
 
 use std::collections::BTreeSet;
 
@@ -23,8 +23,8 @@ pub(super) fn section(
     visit: &Visit,
     reading: &Reader,
     app: &DirectoryObject,
-    may: &BTreeSet<AttributeNumber>,
-    given: Option<&WebFormWithErrors<'_>>,
+    editable: &BTreeSet<AttributeNumber>,
+    submitted: Option<&WebFormWithErrors<'_>>,
 ) -> Result<PageSection, ServiceError> {
     let parsed = App::parse(app);
     let options = OPTIONS.iter().filter(|option| {
@@ -34,7 +34,7 @@ pub(super) fn section(
                 .iter()
                 .any(|kind| option.kinds.contains(kind))
     });
-    let mut inputs = fields::fields(reading, &visit.zone, app, may, given)?;
+    let mut inputs = fields::fields(reading, &visit.zone, app, editable, submitted)?;
     let mut ordered = Vec::new();
     let mut section = None;
     for option in options {

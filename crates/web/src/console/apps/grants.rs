@@ -58,10 +58,10 @@ pub(super) async fn sections(
         }
         scope_rows.extend(rows);
     }
-    let others = grants.iter().filter(|grant| !values.contains(&grant.value));
+    let role_grants = grants.iter().filter(|grant| !values.contains(&grant.value));
 
     let kinds = App::parse(app).kinds();
-    let rows = others.map(|grant| row(app, &grant.value[prefix.len()..], grant));
+    let rows = role_grants.map(|grant| row(app, &grant.value[prefix.len()..], grant));
     let roles = kinds
         .iter()
         .any(|kind| *kind != Kind::Machine)
@@ -141,9 +141,9 @@ fn form(
 }
 
 /// Lets a group grant a scope or a role, or removes such a grant.
-pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(crate) async fn change(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
-    let app = find(&reading, named)?;
+    let app = find(&reading, selector)?;
     let requested = requested(visit, &reading, &app)?;
     drop(reading);
     match requested {
@@ -152,7 +152,7 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
             Ok(Reply::To(path(&app.id).done(GRANTED)))
         }
         Err((status, why)) => {
-            let page = page(visit, named, None).await?;
+            let page = page(visit, selector, None).await?;
             let text = format!("{why} Nothing was changed.");
             Ok(Reply::Page(page.error(status, text)))
         }
@@ -160,13 +160,13 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
 }
 
 /// A group and the edit of its grants, or the status and text of an error.
-type Requested = Result<(ObjectId, EditAction), (StatusCode, String)>;
+type GrantEdit = Result<(ObjectId, EditAction), (StatusCode, String)>;
 
 fn requested(
     visit: &Visit,
     reading: &Reader,
     app: &DirectoryObject,
-) -> Result<Requested, ServiceError> {
+) -> Result<GrantEdit, ServiceError> {
     let form = &visit.form;
     let parse = |text: &str| match fields::parse(reading, GRANTS, text) {
         Ok(value) => Ok(vec![value]),

@@ -1,4 +1,4 @@
-//! Forms that create an app, an API or a machine: the step after the [`catalog`].
+//! Forms that create an app, an API or an M2M application: the step after the [`catalog`].
 
 use http::StatusCode;
 use quorid_directory::{
@@ -39,8 +39,8 @@ use crate::{
     url::Url,
 };
 
-/// Hidden field of a form with boxes for the flows. A browser sends nothing else if none is
-/// selected.
+/// Hidden field that marks a form with flow checkboxes, because browsers omit unselected
+/// checkboxes.
 const HAS_FLOWS: &str = "has-flows";
 /// The field that says who has access to an app or an API, and its values.
 const ACCESS: &str = "access";
@@ -143,19 +143,19 @@ impl Form {
 }
 
 /// Reason why a form created nothing.
-enum Refusal {
+enum CreateError {
     Fields(FormFieldErrors),
     Other(StatusCode, String),
     Service(ServiceError),
 }
 
-impl From<ServiceError> for Refusal {
+impl From<ServiceError> for CreateError {
     fn from(error: ServiceError) -> Self {
         Self::Service(error)
     }
 }
 
-impl From<quorid_plans::Error> for Refusal {
+impl From<quorid_plans::Error> for CreateError {
     fn from(error: quorid_plans::Error) -> Self {
         match problem::of_plan(&error) {
             Ok((status, text)) => Self::Other(status, text),
@@ -182,19 +182,19 @@ pub(crate) async fn show(visit: &Visit, kind: Kind) -> Result<Reply, ServiceErro
 async fn form_page(
     visit: &Visit,
     kind: Kind,
-    wrong: &FormFieldErrors,
+    errors: &FormFieldErrors,
 ) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
     let form = Form::for_kind(visit, kind);
     let preset = preset_for(visit, kind);
     let saml_preset = saml_preset_for(visit, kind);
-    // A web server protects another app, so it suggests no names.
+    // A web server preset protects some other app, so it suggests no names.
     let (name, title) = preset
         .map(|preset| (preset.name, preset.title))
         .or(saml_preset.map(|preset| (preset.name, preset.title)))
         .filter(|(_, title)| !title.is_empty())
         .unwrap_or_default();
-    let given = |attribute: &&str| {
+    let attribute_field = |attribute: &&str| {
         let row = reading.schema().by_usual_name(attribute)?;
         let mut input = fields::as_app_option(row, fields::field(row));
         let suggested = match *attribute {
@@ -208,12 +208,12 @@ async fn form_page(
             "Application URL".clone_into(&mut input.label);
             input.help = Some("The app's URL, such as https://app.example.org.".to_owned());
         }
-        input.error = wrong.get(&row.number).cloned();
+        input.error = errors.get(&row.number).cloned();
         input.is_required |= row.number == form.required.0;
         Some(input)
     };
     let attributes = preset.map_or(form.attributes, |_| PRESET_ATTRIBUTES);
-    let mut all: Vec<_> = saml_preset
+    let mut form_fields: Vec<_> = saml_preset
         .map(|preset| {
             HtmlFormField::new(TENANT, "Account or organization", visit.form.get(TENANT))
                 .with_help(format!("Enter {}.", preset.tenant))
@@ -221,33 +221,33 @@ async fn form_page(
         })
         .into_iter()
         .collect();
-    all.extend(attributes.iter().filter_map(given));
+    form_fields.extend(attributes.iter().filter_map(attribute_field));
     let has_metadata = needs_metadata(visit, kind);
-    all.extend(has_metadata.then(|| saml::metadata_field(visit)));
+    form_fields.extend(has_metadata.then(|| saml::metadata_field(visit)));
     let some_users = if kind == Kind::Api {
         "Groups with a scope"
     } else {
         "Selected groups"
     };
-    all.extend((kind != Kind::Machine).then(|| {
+    form_fields.extend((kind != Kind::Machine).then(|| {
         HtmlFormField::new(ACCESS, "Who has access", visit.form.get(ACCESS))
             .with_choices([(SOME_USERS, some_users), (ALL_USERS, "All users")])
     }));
     let [field, label, help] = form.groups;
-    all.push(HtmlFormField {
+    form_fields.push(HtmlFormField {
         help: Some(help.to_owned()),
         input: FormInputType::Lines,
         suggestions: (kind != Kind::Api).then_some(SuggestionKind::Groups),
-        error: wrong.get(&OPENS_APP).cloned(),
+        error: errors.get(&OPENS_APP).cloned(),
         ..HtmlFormField::new(field, label, visit.form.get(field))
     });
-    let flows = flows_field(visit, &reading, form, wrong);
-    // Without the boxes, this field gives a preset the usual flows.
+    let flows = flows_field(visit, &reading, form, errors);
+    // A preset's form has no flow checkboxes, so this field gives it the default flows.
     let has_flows = flows.is_some().then(|| (HAS_FLOWS, "true".to_owned()));
     if preset.is_none() {
-        all.extend(flows);
+        form_fields.extend(flows);
     }
-    all.extend(confirmation::field(visit));
+    form_fields.extend(confirmation::field(visit));
     let chosen = preset_names(visit, kind);
     let inputs = PageForm {
         id: Some("new-app"),
@@ -257,7 +257,7 @@ async fn form_page(
             .into_iter()
             .chain(has_flows)
             .collect(),
-        fields: all,
+        fields: form_fields,
         dry_run: Some("Show changes"),
         ..PageForm::new(form.url, form.submit)
     };
@@ -270,12 +270,12 @@ async fn form_page(
         .section(PageSection::default().form(inputs)))
 }
 
-/// The boxes for the flows, unless this kind of app has none.
+/// The checkboxes for the flows, unless this kind of app has none.
 fn flows_field(
     visit: &Visit,
     reading: &Reader,
     form: &Form,
-    wrong: &FormFieldErrors,
+    errors: &FormFieldErrors,
 ) -> Option<HtmlFormField> {
     if form.flows.is_empty() {
         return None;
@@ -283,13 +283,13 @@ fn flows_field(
     let row = reading.schema().by_number(CLIENT_FLOW)?;
     let input = fields::as_app_option(row, fields::field(row));
     let name = fields::name(row);
-    let mut ticked: Vec<_> = visit.form.all(&name).collect();
-    if ticked.is_empty() {
-        ticked.extend(form.flows.iter().map(|flow| flow.as_str()));
+    let mut selected: Vec<_> = visit.form.all(&name).collect();
+    if selected.is_empty() {
+        selected.extend(form.flows.iter().map(|flow| flow.as_str()));
     }
     Some(HtmlFormField {
-        value: ticked.join("\n"),
-        error: wrong.get(&CLIENT_FLOW).cloned(),
+        value: selected.join("\n"),
+        error: errors.get(&CLIENT_FLOW).cloned(),
         ..input
     })
 }
@@ -318,48 +318,49 @@ fn needs_metadata(visit: &Visit, kind: Kind) -> bool {
     kind == Kind::App && saml::is_chosen(visit)
 }
 
-/// Creates an app, an API or a machine, and shows its settings and, only this once, its client
-/// secret.
+/// Creates an app, an API or an M2M application, and shows its settings and, only this once, its
+/// client secret.
 pub(crate) async fn create(visit: &Visit, kind: Kind) -> Result<Reply, ServiceError> {
-    let (wrong, status, text) = match write(visit, kind).await {
+    let (errors, status, text) = match write(visit, kind).await {
         Ok(reply) => return Ok(reply),
-        Err(Refusal::Fields(wrong)) => {
+        Err(CreateError::Fields(errors)) => {
             let text = "Nothing was created: correct the highlighted fields.";
-            (wrong, StatusCode::UNPROCESSABLE_ENTITY, text.to_owned())
+            (errors, StatusCode::UNPROCESSABLE_ENTITY, text.to_owned())
         }
-        Err(Refusal::Other(status, text)) => (FormFieldErrors::new(), status, text),
-        Err(Refusal::Service(error)) if problem::is_session_ended(&error) => return Err(error),
-        Err(Refusal::Service(error)) => {
+        Err(CreateError::Other(status, text)) => (FormFieldErrors::new(), status, text),
+        Err(CreateError::Service(error)) if problem::is_session_ended(&error) => return Err(error),
+        Err(CreateError::Service(error)) => {
             let (status, text) = (problem::status(&error), problem::text(&error));
             (FormFieldErrors::new(), status, text)
         }
     };
-    let page = form_page(visit, kind, &wrong).await?;
+    let page = form_page(visit, kind, &errors).await?;
     Ok(Reply::Page(page.error(status, text)))
 }
 
 /// Executes the plan of the form, or only shows it.
-async fn write(visit: &Visit, kind: Kind) -> Result<Reply, Refusal> {
+async fn write(visit: &Visit, kind: Kind) -> Result<Reply, CreateError> {
     let mut pasted = Pasted::default();
     let spec = spec(visit, &visit.reading().await?, kind, &mut pasted)?.check(&pasted)?;
     let client = visit.client(confirmation::caller(visit)?);
     let plan = Plan::single(spec, Mode::Add, &client, &pasted).await?;
-    // A service account would keep its groups, and an app would be reported as created.
+    // Reject an existing name. Otherwise a service account would become the app and keep its
+    // groups, or an existing app would be reported as created.
     if plan.outcome() != Outcome::Created {
         let text = format!(
             "the name `{}` already belongs to an account; choose another one",
             plan.spec.name
         );
-        return Err(Refusal::Other(
+        return Err(CreateError::Other(
             StatusCode::CONFLICT,
             problem::sentence(&text),
         ));
     }
-    let mut joined = Vec::new();
+    let mut groups_to_join = Vec::new();
     if kind == Kind::Machine {
         let reading = visit.reading().await?;
         for name in group_lines(visit, kind) {
-            joined.push(group_id(&reading, name)?);
+            groups_to_join.push(group_id(&reading, name)?);
         }
     }
     if plan::is_dry_run(visit) {
@@ -375,11 +376,11 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, Refusal> {
         .id
         .parse()
         .map_err(|why| ServiceError::from(Fault::new("reading an id", why)))?;
-    let named = ObjectSelector::AccountId(id);
+    let selector = ObjectSelector::AccountId(id);
     // The secret is shown in any case, so a membership that fails is only a warning.
     let mut warnings = plan.warnings;
-    for group in joined {
-        let join = ChangeRequest::adding_member(ObjectSelector::GroupId(group), named.clone());
+    for group in groups_to_join {
+        let join = ChangeRequest::adding_member(ObjectSelector::GroupId(group), selector.clone());
         if let Err(error) = visit.service().objects().modify(&visit.caller, join).await {
             warnings.push(format!(
                 "the M2M app was not added to all its groups: {error}"
@@ -387,16 +388,17 @@ async fn write(visit: &Visit, kind: Kind) -> Result<Reply, Refusal> {
         }
     }
     let mut page = match app.secret {
-        Some(secret) => secret_page(visit, &find(&visit.reading().await?, &named)?, &secret)?,
+        Some(secret) => secret_page(visit, &find(&visit.reading().await?, &selector)?, &secret)?,
         None if warnings.is_empty() => {
             let mut to = path(&id).done("created");
-            // No attribute names a SAML preset, whose instructions the next page shows.
+            // The SAML preset is not stored, so pass it to the next page, which shows its
+            // instructions.
             to.extend(
                 saml_preset_for(visit, kind).map(|preset| format!("&preset={}", preset.name)),
             );
             return Ok(Reply::To(to));
         }
-        None => page(visit, &named, None).await?.with_success("Created."),
+        None => page(visit, &selector, None).await?.with_success("Created."),
     };
     page.badges.push(catalog::step(3));
     Ok(Reply::Page(page.with_warnings(&warnings)))
@@ -408,42 +410,43 @@ fn spec(
     reading: &Reader,
     kind: Kind,
     pasted: &mut Pasted,
-) -> Result<AppSpec, Refusal> {
+) -> Result<AppSpec, CreateError> {
     let form = Form::for_kind(visit, kind);
     let edits = fields::edits(reading, None, ObjectKind::Service, &visit.form)?;
-    let edits = edits.map_err(Refusal::Fields)?;
-    let list = |attribute| {
+    let edits = edits.map_err(CreateError::Fields)?;
+    let values = |attribute| {
         edits
             .iter()
             .find(|edit| edit.attribute == attribute)
             .map(plan::texts)
     };
-    let one = |attribute| list(attribute)?.pop();
-    let flag = |attribute| Some((attribute, is_true(&one(attribute)?)));
+    let value = |attribute| values(attribute)?.pop();
+    let flag = |attribute| Some((attribute, is_true(&value(attribute)?)));
     let preset = preset_names(visit, kind);
     let has_metadata = needs_metadata(visit, kind);
     let (required, if_missing) = form.required;
-    if preset.is_none() && !has_metadata && list(required).is_none() {
-        return Err(Refusal::Fields([(required, if_missing.to_owned())].into()));
+    if preset.is_none() && !has_metadata && values(required).is_none() {
+        return Err(CreateError::Fields([(required, if_missing.to_owned())].into()));
     }
-    let usual_flows = || form.flows.iter().map(Flow::to_string).collect();
+    let default_flows = || form.flows.iter().map(Flow::to_string).collect();
     let mut spec = AppSpec {
-        // As typed, because a spelling with capitals becomes a further client id.
+        // Keep the name as typed: if it has capitals, that spelling becomes an additional client
+        // id.
         name: visit.form.get("a-login_name").trim().to_owned(),
         preset: Some(preset.map_or("", |(name, _)| name).to_owned()),
         tenant: saml_preset_for(visit, kind).map(|_| visit.form.get(TENANT).trim().to_owned()),
-        url: one(APP_ADDRESS),
-        display_name: one(APP_NAME),
-        redirect_uris: list(REDIRECT_URI).unwrap_or_default(),
+        url: value(APP_ADDRESS),
+        display_name: value(APP_NAME),
+        redirect_uris: values(REDIRECT_URI).unwrap_or_default(),
         flags: [PUBLIC_CLIENT, ASKS_CONSENT]
             .into_iter()
             .filter_map(flag)
             .collect(),
-        flows: list(CLIENT_FLOW).or_else(|| visit.form.find(HAS_FLOWS).map(|_| usual_flows())),
-        api: one(API_ADDRESS),
-        calls: list(CALLS_API),
-        keys: list(CLIENT_KEY).map(|keys| keys.iter().map(|key| pasted.add(key)).collect()),
-        workloads: list(WORKLOAD),
+        flows: values(CLIENT_FLOW).or_else(|| visit.form.find(HAS_FLOWS).map(|_| default_flows())),
+        api: value(API_ADDRESS),
+        calls: values(CALLS_API),
+        keys: values(CLIENT_KEY).map(|keys| keys.iter().map(|key| pasted.add(key)).collect()),
+        workloads: values(WORKLOAD),
         metadata: has_metadata.then(|| pasted.add(visit.form.get("metadata"))),
         ..AppSpec::default()
     };
@@ -458,7 +461,7 @@ fn spec(
     };
     spec.everybody = is_for_all.then_some(true);
     if let Some(text) = conflict {
-        return Err(Refusal::Fields([(OPENS_APP, text.to_owned())].into()));
+        return Err(CreateError::Fields([(OPENS_APP, text.to_owned())].into()));
     }
     match kind {
         _ if lines.is_empty() => {}
@@ -485,10 +488,10 @@ fn scope(line: &str) -> Grant {
     }
 }
 
-fn group_id(reading: &Reader, name: &str) -> Result<ObjectId, Refusal> {
+fn group_id(reading: &Reader, name: &str) -> Result<ObjectId, CreateError> {
     let group = subject::find_group(reading, name)?;
     group.map(|group| group.id).ok_or_else(|| {
         let text = format!("There is no group \"{name}\". Nothing was created.");
-        Refusal::Other(StatusCode::NOT_FOUND, text)
+        CreateError::Other(StatusCode::NOT_FOUND, text)
     })
 }

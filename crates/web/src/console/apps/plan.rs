@@ -66,8 +66,9 @@ pub(super) fn texts(edit: &AttributeEdit) -> Vec<String> {
 
 /// Checks the edits of an app's form as `quorid app apply` would.
 ///
-/// There is no plan if a spec has no key for any of them. So an app that breaks a newer rule can
-/// still be disabled. Nor is there one for an app that stays unfinished.
+/// Returns `None` if no edit touches an attribute that a spec has a key for, so that an app that
+/// violates a newer rule can still be disabled. Also `None` if the account is not an OAuth client
+/// yet and no edit would make it one. A dry run always gets a plan.
 pub(crate) async fn of_edits(
     visit: &Visit,
     app: &DirectoryObject,

@@ -26,7 +26,7 @@ fn chosen_name(visit: &Visit) -> Option<&str> {
     visit.form.find("preset").or(visit.query.find("preset"))
 }
 
-/// Creates a section with the settings of each preset that fits an app.
+/// Creates a section with the settings of each preset that matches an app.
 pub(super) fn settings(
     visit: &Visit,
     app: &DirectoryObject,

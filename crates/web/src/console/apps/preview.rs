@@ -1,4 +1,4 @@
-//! Preview of the claims that a user or a machine would get.
+//! Preview of the claims that a user or an M2M application would get.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -81,9 +81,9 @@ async fn callers(reading: &Reader, api: &ObjectId) -> Result<Vec<(String, String
 }
 
 /// Answers the form with the preview, and the form again.
-pub(crate) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(crate) async fn show(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
-    let app = find(&reading, named)?;
+    let app = find(&reading, selector)?;
     let form = section(visit, &reading, &app).await?;
     let request = request(visit, &reading, &app)?;
     drop(reading);
@@ -148,7 +148,7 @@ fn with_result(mut page: Page, preview: Preview) -> Page {
     page
 }
 
-/// Values are shown as JSON, because programs tell a string from a number or a list.
+/// Values are shown as JSON, because applications distinguish strings, numbers and lists.
 fn table(claims: &Map<String, Value>) -> HtmlTable {
     let rows = claims.iter().map(|(name, value)| {
         vec![

@@ -32,8 +32,8 @@ const PAGE: usize = 50;
 const BATCH: u32 = 500;
 /// Parameter with the position of a page. A URL without it and without filters shows the summary.
 const OFFSET: &str = "offset";
-/// Number of rows from which a file is left to the command line. The server has all of them in
-/// memory.
+/// Maximum number of rows in a CSV download, which the server holds in memory. Larger reports need
+/// the command line.
 const DOWNLOADED_MAX: usize = 50_000;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 const FIELDS: [&str; 6] = ["account", "app", "group", "show", "since", "at"];
@@ -142,11 +142,11 @@ fn question(visit: &Visit, page_size: u32) -> Result<Question, &'static str> {
                         .saturating_sub(u64::from(days) * DAY_MS),
                 )
             };
-            let is_about_all = ["account", "app", "group", "at"]
+            let is_unfiltered = ["account", "app", "group", "at"]
                 .into_iter()
                 .all(|name| field(name).is_none());
             Ok(Question::Entries(ListAccessRequest {
-                with_certificates: filter == Some("privileged") && is_about_all,
+                with_certificates: filter == Some("privileged") && is_unfiltered,
                 query,
                 with_refused: filter == Some("refused"),
                 only_privileged: filter == Some("privileged"),
@@ -266,7 +266,7 @@ pub(crate) async fn effects(
     }
 }
 
-/// Adds to the draft of a client that an account is disabled or enabled.
+/// Adds disabling or enabling an account to a client's draft.
 pub(crate) async fn draft_disabling(
     drafting: &Client,
     account: &DirectoryObject,

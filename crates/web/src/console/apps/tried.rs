@@ -1,4 +1,5 @@
-//! The addresses that a migrated app has sent in vain, and the buttons that accept an address.
+//! Unregistered redirect URIs that a migrated app has tried, and the buttons that accept or dismiss
+//! them.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -20,7 +21,7 @@ use crate::{
 
 const LOGOUT: &str = "logout";
 
-/// Creates the section, if there is an address to accept or the app has none yet.
+/// Creates the section, if there is a URL to accept or the app has none yet.
 pub(super) fn section(app: &DirectoryObject) -> Option<PageSection> {
     let mut rows = Vec::new();
     let mut is_full = false;
@@ -70,8 +71,8 @@ pub(super) fn section(app: &DirectoryObject) -> Option<PageSection> {
     )
 }
 
-/// Accepts or dismisses an address. The page that refuses an unregistered redirect URI has such a
-/// button too.
+/// Accepts or dismisses a URL. The page that rejects an unregistered redirect URI has such a button
+/// too.
 pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
     let kind = if visit.form.get("kind") == LOGOUT {
         AddressKind::Logout

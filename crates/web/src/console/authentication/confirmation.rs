@@ -1,6 +1,6 @@
 //! Confirmation of changes that outlive a session, so that nobody else can make them at an
-//! unattended browser. A visitor enters their password again. One who has no password logs in
-//! again.
+//! unattended browser. A visitor enters their password again. A visitor without a password must log
+//! in again.
 
 use quorid_directory::{ClearTextPassword, Username, check_factor_change};
 use quorid_runtime::access::AccessDenied;
@@ -24,8 +24,8 @@ pub(crate) fn field(visit: &Visit) -> Option<HtmlFormField> {
     })
 }
 
-/// Returns the client of a confirmed form: authenticated by the password in it, or by a recent
-/// login without one.
+/// Returns the caller for a form that needs confirmation. It is authenticated by the password in
+/// the form, or by a recent login if the visitor has no password.
 pub(crate) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
     let (service, user) = (visit.service(), &visit.visitor);
     if !visit.has_password() {
@@ -39,16 +39,19 @@ pub(crate) fn caller(visit: &Visit) -> Result<Caller, ServiceError> {
     Ok(visit.with(Some(LoginCredentials::new(username, password))))
 }
 
-/// Returns the URL path of the login that a visitor without a password must pass first, if the
-/// route needs a confirmation. A form is opened only while there is still time to fill it in.
+/// Returns the re-authentication URL if the route needs confirmation and the visitor has neither a
+/// password nor a recent login. To open a form, the login must be recent enough to leave time to
+/// fill it in.
 #[allow(
     clippy::wildcard_enum_match_arm,
     reason = "few routes need a confirmation"
 )]
 pub(crate) fn login_first(visit: &Visit, route: Path) -> Option<String> {
-    let (path, revokes) = (visit.path.as_str(), visit.form.find("revoke").is_some());
+    if visit.has_password() || visit.form.find("revoke").is_some() {
+        return None;
+    }
+    let path = visit.path.as_str();
     let back = match route {
-        _ if visit.has_password() || revokes => return None,
         Path::OwnPassword
         | Path::NewApp
         | Path::NewApi

@@ -50,11 +50,12 @@ fn next(visit: &Visit) -> &str {
 pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, ServiceError> {
     let (service, caller) = (visit.service(), &visit.caller);
     let changes_factors = !matches!(route, FactorPage::Overview | FactorPage::ForgetDevice);
-    // The form of an enrolment was made while the login was recent enough, and the rules allow time
-    // to fill it in.
-    let is_enrolment = matches!(route, FactorPage::AddTotp | FactorPage::AddPasskey);
+    // An enrollment form was opened while the login was recent enough, and the service allows extra
+    // time to submit it.
+    let submits_enrolment =
+        matches!(route, FactorPage::AddTotp | FactorPage::AddPasskey) && visit.is_form();
     if changes_factors
-        && !(is_enrolment && visit.is_form())
+        && !submits_enrolment
         && !service.factors().may_begin_factor_change(&visit.visitor)
     {
         let back = if route == FactorPage::AddTotp {
@@ -67,7 +68,7 @@ pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, Se
         return Ok(Reply::To(login::path(&back, true)));
     }
     let token = visit.form.get("id").parse::<TokenId>();
-    let answered = match (route, token) {
+    let result = match (route, token) {
         (FactorPage::AddTotp, _) => add_totp(visit).await,
         (FactorPage::AddPasskey, _) => add_passkey(visit).await,
         (FactorPage::RenewRecoveryCodes, _) => {
@@ -99,7 +100,7 @@ pub(crate) async fn answer(visit: &Visit, route: FactorPage) -> Result<Reply, Se
         }
         (FactorPage::Overview, _) | (_, Err(_)) => Ok(Reply::Page(overview(visit).await?)),
     };
-    match answered {
+    match result {
         Ok(response) => Ok(response),
         Err(SecondFactorError::Failed(error)) if problem::is_session_ended(&error) => Err(error),
         Err(error) => {
@@ -200,12 +201,12 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
             &Url::Factors.to_string(),
         ));
     }
-    let left = of_kind(&listed, SecondFactorKind::RecoveryCode).count();
+    let unused_codes = of_kind(&listed, SecondFactorKind::RecoveryCode).count();
     let codes = PageSection::new(language.text("factors-codes"))
         .lead(language.text("factors-codes-lead"))
-        .fact(language.text("factors-unused"), left)
+        .fact(language.text("factors-unused"), unused_codes)
         .form(PageForm {
-            is_quiet: left > 0,
+            is_quiet: unused_codes > 0,
             ..PageForm::new(Url::RecoveryCodes, language.text("factors-renew-codes"))
         });
     let head = [
@@ -278,7 +279,8 @@ fn row(
 async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
     let language = visit.language;
     let (service, user) = (visit.service(), &visit.visitor);
-    let (sealed, mut is_refused) = (visit.form.find("seed"), false);
+    let sealed = visit.form.find("seed");
+    let mut is_wrong_code = false;
     if let Some(sealed) = sealed {
         let code = visit.form.get("code");
         match service
@@ -293,7 +295,7 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
                     language.text("factors-app-added"),
                 ));
             }
-            Err(SecondFactorError::WrongCode) => is_refused = true,
+            Err(SecondFactorError::WrongCode) => is_wrong_code = true,
             Err(error) => return Err(error),
         }
     }
@@ -315,17 +317,17 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
                 help: Some(language.text("factors-six-digits").to_owned()),
                 autocomplete: Some("one-time-code"),
                 is_required: true,
-                has_focus: is_refused,
+                has_focus: is_wrong_code,
                 // A phone scrolls to the focused field, so an error at the top of the page would be
                 // out of sight.
-                error: is_refused.then(|| language.text("login-wrong-code").to_owned()),
+                error: is_wrong_code.then(|| language.text("login-wrong-code").to_owned()),
                 ..HtmlFormField::new("code", language.text("login-code"), "")
             }),
     );
     let page = Page::translated(language, "factors-add-app");
     let page = page.link(language.text("factors-back"), path(next(visit)));
     let mut page = page.section(scan).section(confirm);
-    if is_refused {
+    if is_wrong_code {
         page.status = StatusCode::FORBIDDEN;
     }
     Ok(Reply::Page(page))
@@ -337,7 +339,7 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
     let (service, user, form) = (visit.service(), &visit.visitor, &visit.form);
     let response = (form.get("challenge"), form.get("passkey"));
     if !response.1.is_empty() {
-        // The browser has made the passkey already, so a name that is too long must not lose it.
+        // The browser has already created the passkey, so truncate a long name instead of failing.
         let name = form.get("label").trim();
         let name = &name[..name.floor_char_boundary(TokenLabel::BYTES_MAX)];
         let label = TokenLabel::parse(name.trim_end()).unwrap_or_default();

@@ -1,6 +1,6 @@
-//! Password links: one-time links with which the owner of an account sets a new password without a
-//! login. A user who has no way to log in yet may choose a passkey or a provider instead. If an
-//! LDAP source checks the password, the link only confirms MFA methods.
+//! Password reset links: one-time links with which the owner of an account sets a new password
+//! without a login. A user who has no sign-in method yet may choose a passkey or a provider
+//! instead. If an LDAP source checks the password, the link only confirms MFA methods.
 //!
 //! Opening a password link does not use it up, because email scanners open links too. Only sending
 //! the form does. If the response is lost, the form can be sent again: the link is invalid then,
@@ -38,10 +38,10 @@ use crate::{
 
 /// Value of the form field `way` that selects delivery of a password link by email.
 const BY_EMAIL: &str = "mail";
-/// Hidden field of the form for a first password. A form that is sent again comes without a valid
-/// link to tell that.
+/// Hidden field that marks the form for a first password. When a form is resubmitted, its link is
+/// used up and can no longer tell this.
 const FIRST: &str = "first";
-/// Query parameter with the provider that a newcomer has chosen.
+/// Query parameter with the provider that a new user has chosen.
 const PROVIDER: &str = "provider";
 
 /// Creates the section on an account's page in which a visitor can create a password link.
@@ -60,7 +60,7 @@ pub(crate) fn section(visit: &Visit, account: &DirectoryObject) -> PageSection {
 pub(crate) fn form(visit: &Visit, account: &DirectoryObject) -> PageForm {
     let address = account.text(MAIL);
     let may_email = visit.web.email().is_some() && !address.is_empty();
-    let ways = may_email.then(|| {
+    let delivery_field = may_email.then(|| {
         HtmlFormField::new("way", visit.language.text("desk-link-delivery"), "")
             .with_help(
                 visit
@@ -76,7 +76,7 @@ pub(crate) fn form(visit: &Visit, account: &DirectoryObject) -> PageForm {
         Url::PasswordLink(account.id),
         visit.language.text("desk-link-create"),
     )
-    .field(ways)
+    .field(delivery_field)
 }
 
 fn title(link: &NewTokenWithSecret) -> &'static str {
@@ -88,17 +88,17 @@ fn title(link: &NewTokenWithSecret) -> &'static str {
 }
 
 /// Creates a password link for an account, and shows the link once or sends it by email.
-pub(crate) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
-    let new = TokenCreationRequest::password_link(named.clone(), None, None, None);
+pub(crate) async fn create(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
+    let new = TokenCreationRequest::password_link(selector.clone(), None, None, None);
     let created = visit.service().tokens().create(&visit.caller, new).await?;
     let shown = &created.value.shown;
-    let mut unsent = None;
+    let mut send_error = None;
     if let Some(email) = &visit.web.email()
         && visit.form.get("way") == BY_EMAIL
     {
-        match send(visit, email, named, &created.value).await? {
+        match send(visit, email, selector, &created.value).await? {
             Ok(page) => return Ok(Reply::Page(page)),
-            Err(why) => unsent = Some(why),
+            Err(why) => send_error = Some(why),
         }
     }
     let link = visit.web.password_link(&created.value.text, false);
@@ -116,11 +116,11 @@ pub(crate) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Repl
     };
     let lead = visit.language.format(lead, &[("name", &shown.login_name)]);
     let page = Page::translated(visit.language, title(&created.value)).lead(lead);
-    let to = path(named.kind(), shown.token.account);
+    let to = path(selector.kind(), shown.token.account);
     let page = page
         .section(section)
         .link(visit.language.text("desk-back"), to);
-    Ok(Reply::Page(match unsent {
+    Ok(Reply::Page(match send_error {
         None => page,
         Some(why) => {
             let text = visit
@@ -136,11 +136,11 @@ pub(crate) async fn create(visit: &Visit, named: &ObjectSelector) -> Result<Repl
 async fn send(
     visit: &Visit,
     email: &EmailClient,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
     created: &NewTokenWithSecret,
 ) -> Result<Result<Page, EmailError>, ServiceError> {
     let token = &created.shown.token;
-    let account = visit.reading().await?.find(named)?;
+    let account = visit.reading().await?.find(selector)?;
     let link = PasswordResetLinkEmail {
         recipient: account.as_ref().map(Recipient::new).unwrap_or_default(),
         code: created.text.clone(),
@@ -152,7 +152,7 @@ async fn send(
         let text = visit
             .language
             .format("desk-link-sent", &[("address", &link.recipient.address)]);
-        let to = path(named.kind(), token.account);
+        let to = path(selector.kind(), token.account);
         let page = Page::translated(visit.language, title(created)).with_success(&text);
         page.link(visit.language.text("desk-back"), to)
     }))
@@ -171,13 +171,13 @@ pub(crate) async fn follow(
     let (kind, in_path) = path.split_once('/').unwrap_or((path, ""));
     let code = form.as_ref().map_or(in_path, |form| form.get("code"));
     let holder = match PresentedToken::parse(code) {
-        Some(given) => {
-            let holder = web.service.passwords().link_holder(&caller, &given).await?;
-            holder.map(|holder| (given, holder))
+        Some(token_from_link) => {
+            let holder = web.service.passwords().link_holder(&caller, &token_from_link).await?;
+            holder.map(|holder| (token_from_link, holder))
         }
         None => None,
     };
-    let Some((given, holder)) = holder else {
+    let Some((token_from_link, holder)) = holder else {
         let language = web.language(headers);
         return match form.as_ref().filter(|form| !has_passkey(form)) {
             Some(form) => log_in_after_link(web, language, caller, headers, form, false).await,
@@ -194,18 +194,18 @@ pub(crate) async fn follow(
     match &form {
         None if link.holder.only_confirms => Ok(Reply::Page(link.confirmation_page())),
         Some(_) if link.holder.only_confirms => link.confirm(&caller, headers).await,
-        // Another site could otherwise have a visitor's account at the provider linked to the
-        // holder of its link.
+        // Require the same origin. Otherwise another site could link a visitor's provider account
+        // to the owner of an attacker's reset link.
         None if query.find(PROVIDER).is_some() && is_same_origin(headers, &parts.uri) => Ok(link
             .go_to_provider(&caller, headers, query.get(PROVIDER))
             .await),
-        // The button of the page at another host has led here.
+        // A provider button on another host has led here, so offer the providers again.
         None if query.find(PROVIDER).is_some() && !has_credential(&link.holder.account) => {
             Ok(Reply::Page(link.with_providers(link.heading())))
         }
         None => link.page(&FormValues::default()).map(Reply::Page),
         Some(form) if has_passkey(form) => link.add_passkey(&caller, headers, form).await,
-        Some(form) => link.set_password(caller, given, headers, form).await,
+        Some(form) => link.set_password(caller, token_from_link, headers, form).await,
     }
 }
 
@@ -240,7 +240,8 @@ impl OpenLink<'_> {
             .section(section)
     }
 
-    /// Exchanges the link for its receipt, and asks for the login at which the receipt counts.
+    /// Exchanges the link for a receipt cookie, and asks for a new login, during which the receipt
+    /// confirms the user's MFA methods.
     async fn confirm(&self, caller: &Caller, headers: &HeaderMap) -> Result<Reply, ServiceError> {
         let factors = self.web.service.factors();
         let Some(receipt) = factors.redeem_link(caller, &self.holder).await? else {
@@ -260,7 +261,7 @@ impl OpenLink<'_> {
     async fn set_password(
         &self,
         caller: Caller,
-        given: PresentedToken,
+        token_from_link: PresentedToken,
         headers: &HeaderMap,
         form: &FormValues,
     ) -> Result<Reply, ServiceError> {
@@ -276,7 +277,7 @@ impl OpenLink<'_> {
             match password.and_then(|password| Ok((password, self.names(form)?))) {
                 Ok(filled_in) => filled_in,
                 Err(InvalidInput(why)) => {
-                    return self.again(form, StatusCode::UNPROCESSABLE_ENTITY, why);
+                    return self.retry_page(form, StatusCode::UNPROCESSABLE_ENTITY, why);
                 }
             };
         let change = ChangeRequest {
@@ -285,7 +286,7 @@ impl OpenLink<'_> {
         };
         let by_link = caller.clone().with_login(Some(LoginCredentials::Token {
             login_name: None,
-            token: given,
+            token: token_from_link,
             purpose: TokenPurpose::PasswordLink,
         }));
         match web.service.objects().modify(&by_link, change).await {
@@ -304,9 +305,9 @@ impl OpenLink<'_> {
             }
             Err(ServiceError::Unavailable(_)) => {
                 let text = language.text("link-timed-out").to_owned();
-                self.again(form, StatusCode::SERVICE_UNAVAILABLE, text)
+                self.retry_page(form, StatusCode::SERVICE_UNAVAILABLE, text)
             }
-            Err(error) => self.again(
+            Err(error) => self.retry_page(
                 form,
                 problem::status(&error),
                 problem::text_in(language, &error),
@@ -323,19 +324,19 @@ impl OpenLink<'_> {
         let edits = match self.names(form) {
             Ok(edits) => edits,
             Err(InvalidInput(why)) => {
-                return self.again(form, StatusCode::UNPROCESSABLE_ENTITY, why);
+                return self.retry_page(form, StatusCode::UNPROCESSABLE_ENTITY, why);
             }
         };
         let forms = login_forms(self.web, self.language, headers, true);
-        let begun = forms.with_first_passkey(caller, headers, &self.holder, form, edits);
-        match begun.await {
-            Ok(outcome) => Ok(logged_in(outcome, &forms, headers)),
+        let login_result = forms.with_first_passkey(caller, headers, &self.holder, form, edits);
+        match login_result.await {
+            Ok(outcome) => Ok(login_reply(outcome, &forms, headers)),
             Err(SecondFactorError::Failed(error)) if problem::is_session_ended(&error) => {
                 Ok(Reply::Page(invalid_link_page(self.language)))
             }
             Err(SecondFactorError::Passkey(PasskeyError::UserNotVerified)) => {
                 let text = self.language.text("link-unverified-passkey").to_owned();
-                self.again(form, StatusCode::FORBIDDEN, text)
+                self.retry_page(form, StatusCode::FORBIDDEN, text)
             }
             Err(error) => Ok(Reply::Page(login::with_error(self.page(form)?, &error))),
         }
@@ -380,7 +381,7 @@ impl OpenLink<'_> {
         Ok(edits)
     }
 
-    fn again(
+    fn retry_page(
         &self,
         form: &FormValues,
         status: StatusCode,
@@ -397,15 +398,17 @@ impl OpenLink<'_> {
             language.text("link-login-name"),
             language.text("link-real-name"),
         );
-        let named = |name: &str, label: &str, autocomplete| {
+        let name_field = |name: &str, label: &str, autocomplete| {
             HtmlFormField::new(name, label, form.get(name))
                 .with_autocomplete(autocomplete)
                 .required()
         };
-        let (mut section, mut fields, mut username) = (PageSection::default(), Vec::new(), None);
+        let mut section = PageSection::default();
+        let mut fields = Vec::new();
+        let mut username = None;
         if self.with_names && self.holder.may_rename_itself {
             fields.push(
-                named("login_name", username_label, "username")
+                name_field("login_name", username_label, "username")
                     .with_help(language.text("link-login-name-help")),
             );
         } else {
@@ -413,7 +416,7 @@ impl OpenLink<'_> {
             section = section.fact(username_label, account.username());
         }
         if self.with_names {
-            fields.push(named("real_name", full_name, "name"));
+            fields.push(name_field("real_name", full_name, "name"));
         } else {
             section = section.fact(full_name, account.text(REAL_NAME));
         }
@@ -492,9 +495,9 @@ async fn log_in_after_link(
 ) -> Result<Reply, ServiceError> {
     let name = form.find("login_name").unwrap_or(form.get("name"));
     let forms = login_forms(web, language, headers, form.find(FIRST).is_some());
-    let begun = forms.with_password(&caller, headers, name, form.get("new-password"));
-    Ok(match begun.await {
-        Ok(outcome) => logged_in(outcome, &forms, headers),
+    let login_result = forms.with_password(&caller, headers, name, form.get("new-password"));
+    Ok(match login_result.await {
+        Ok(outcome) => login_reply(outcome, &forms, headers),
         Err(_) if is_set => {
             let page = forms.first_page(name);
             Reply::Page(page.with_success(language.text("link-password-set")))
@@ -522,11 +525,11 @@ fn login_forms<'a>(
     )
 }
 
-fn logged_in(outcome: LoginFormOutcome, forms: &LoginForms<'_>, headers: &HeaderMap) -> Reply {
-    let used = session::return_path(headers).map(|_| session::return_cookie(None));
+fn login_reply(outcome: LoginFormOutcome, forms: &LoginForms<'_>, headers: &HeaderMap) -> Reply {
+    let cookie_deletion = session::return_path(headers).map(|_| session::return_cookie(None));
     outcome
         .console_response(forms.language, &forms.next)
-        .with_cookies(used)
+        .with_cookies(cookie_deletion)
 }
 
 fn invalid_link_page(language: Language) -> Page {

@@ -26,24 +26,25 @@ pub(crate) fn answer(
     form: &FormValues,
 ) -> Reply {
     let next = login::safe_next_path(form.get("next"));
-    let named = form.get("name").trim().to_owned();
+    let name = form.get("name").trim().to_owned();
     let login = LoginForms::of_console(web, language, next).first_page("");
     let web = Arc::clone(web);
-    tokio::spawn(async move { send(&web, &caller, language, &named).await });
+    tokio::spawn(async move { send(&web, &caller, language, &name).await });
     let page = login.with_success(language.text("reset-sent"));
-    // The way back is not in the link: an app accepts a login only in the browser that began it.
+    // Keep the return path in a cookie, not in the link: an app accepts a login only in the browser
+    // that began it.
     Reply::Page(page).with_cookies([session::return_cookie(
         Some(next).filter(|path| *path != CONSOLE),
     )])
 }
 
 /// Emails a link in the language of the account, or else in that of the page.
-async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
+async fn send(web: &Web, caller: &Caller, language: Language, name: &str) {
     let Some(email_client) = &web.email() else {
         return;
     };
     // The server sends no further email if too many already wait for the SMTP server.
-    let Some(_place) = email_client.place() else {
+    let Some(_queue_slot) = email_client.place() else {
         warn!(
             event = "mail_failed",
             "email not sent: too many emails are queued for the mail server"
@@ -53,7 +54,7 @@ async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
     let mut link = match web
         .service
         .passwords()
-        .create_reset_email(caller, named)
+        .create_reset_email(caller, name)
         .await
     {
         Ok(Some(link)) => link,
@@ -66,9 +67,9 @@ async fn send(web: &Web, caller: &Caller, language: Language, named: &str) {
     if Language::find(&link.recipient.locale).is_none() {
         link.recipient.locale = language.tag().to_owned();
     }
-    let mut pauses = PAUSES.into_iter();
+    let mut retry_delays = PAUSES.into_iter();
     while let Err(why) = post(web, email_client, &link).await {
-        match pauses.next() {
+        match retry_delays.next() {
             Some(pause) if why.may_pass() => sleep(pause).await,
             Some(_) | None => return,
         }

@@ -1,5 +1,5 @@
-//! The page *Login rules*: the groups, apps and roles that require a second factor or a fresh
-//! login. Before a requirement is set, the page shows whom it affects.
+//! The page *Authentication policies*: the groups, apps and roles that require MFA or
+//! re-authentication. Before a requirement is set, the page shows whom it affects.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -37,7 +37,7 @@ const HOLDERS_MAX: usize = 60;
 /// Number of affected users from which the page says "at least".
 const COUNTED_MAX: usize = 1_000;
 
-/// The users for whom a requirement holds.
+/// The users to whom a requirement applies.
 enum Scope {
     Everybody,
     Roles,
@@ -247,17 +247,17 @@ fn row(scope: &Scope, requirement: LoginRequirement) -> Vec<HtmlTableCell> {
         Scope::Group(group) => path(group.kind, group.id),
         Scope::App(app) => apps::path(&app.id),
     };
-    let mut end = ButtonForm {
+    let mut remove = ButtonForm {
         name: "Remove",
         about: format!("the policy for {}", scope.description()),
         to: Url::Requirements.into(),
         hidden: scope.fields(requirement),
     };
-    end.hidden.push(("waive", "yes".to_owned()));
+    remove.hidden.push(("waive", "yes".to_owned()));
     vec![
         HtmlTableCell::link(scope.description(), to.into()),
         HtmlTableCell::text(names(requirement).1),
-        HtmlTableCell::button(Some(end)),
+        HtmlTableCell::button(Some(remove)),
     ]
 }
 
@@ -284,10 +284,10 @@ async fn preview(
     scope: &Scope,
     requirement: LoginRequirement,
 ) -> Result<Page, ServiceError> {
-    let is_of_app = matches!(scope, Scope::App(_));
+    let is_for_app = matches!(scope, Scope::App(_));
     let mut filter = vec![scope.filter(reading).await?];
-    // Logins to an app already ask those who have a second factor for it.
-    if is_of_app && requirement == LoginRequirement::SecondFactor {
+    // Users who have MFA are already asked for it at every app, so they are not affected.
+    if is_for_app && requirement == LoginRequirement::SecondFactor {
         filter.push(SearchFilter::Not(Box::new(SearchFilter::Present {
             attribute: SECOND_FACTORS,
         })));
@@ -303,33 +303,33 @@ async fn preview(
     };
     let mut users = found.objects;
     users.sort_by_key(has_second_factor);
-    let without = users.iter().filter(|user| !has_second_factor(user)).count();
-    let affected = users.iter().map(|person| AffectedUser {
-        login_name: person.username().to_owned(),
-        has_second_factor: has_second_factor(person),
+    let without_mfa = users.iter().filter(|user| !has_second_factor(user)).count();
+    let affected = users.iter().map(|user| AffectedUser {
+        login_name: user.username().to_owned(),
+        has_second_factor: has_second_factor(user),
     });
     let mut summary = PageSection::default()
-        .lead(consequence(requirement, is_of_app))
+        .lead(consequence(requirement, is_for_app))
         .fact("Affected users", count(users.len()))
-        .fact("Without MFA", count(without))
+        .fact("Without MFA", count(without_mfa))
         .form(PageForm {
             hidden: scope.fields(requirement),
             ..PageForm::new(Url::Requirements, "Require it")
         });
     if !is_partial {
-        let impact = Impact::among(affected.collect(), requirement, is_of_app);
+        let impact = Impact::among(affected.collect(), requirement, is_for_app);
         summary.items = problem::sentences(&impact.warnings());
     }
-    let rows = users.iter().take(PAGE).map(|person| {
-        let has = has_second_factor(person);
-        let badge = if has {
+    let rows = users.iter().take(PAGE).map(|user| {
+        let has_mfa = has_second_factor(user);
+        let badge = if has_mfa {
             Tone::Good.badge("yes")
         } else {
             Tone::Warning.badge("no")
         };
         vec![
-            HtmlTableCell::link(person.name(), path(person.kind, person.id).into()),
-            HtmlTableCell::text(person.text(REAL_NAME)),
+            HtmlTableCell::link(user.name(), path(user.kind, user.id).into()),
+            HtmlTableCell::text(user.text(REAL_NAME)),
             HtmlTableCell::badge(badge),
         ]
     });
@@ -359,9 +359,10 @@ async fn preview(
         .section(list))
 }
 
-/// Sets a requirement, or ends it.
+/// Sets a requirement, or removes it.
 pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
-    let (requirement, is_required) = (requirement(&visit.form), visit.form.find("waive").is_none());
+    let requirement = requirement(&visit.form);
+    let is_required = visit.form.find("waive").is_none();
     let reading = visit.reading().await?;
     let scope = match Scope::parse(&reading, &visit.form)? {
         Ok(_) if is_required && !has_sso(visit)? => Err(ScopeError::WithoutSso),

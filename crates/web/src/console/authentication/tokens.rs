@@ -1,4 +1,5 @@
-//! Web console page with the access tokens of an account, which programs use instead of a password.
+//! Web console page with the access tokens of an account, which apps and scripts use instead of a
+//! password.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -28,17 +29,17 @@ const LIFETIMES: [(&str, &str, Option<u64>); 4] = [
     ("never", "until it is revoked", None),
 ];
 
-pub(crate) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
-    Ok(Reply::Page(page(visit, named).await?))
+pub(crate) async fn show(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
+    Ok(Reply::Page(page(visit, selector).await?))
 }
 
-async fn page(visit: &Visit, named: &ObjectSelector) -> Result<Page, ServiceError> {
-    let to = to(named);
-    let table = table(visit, named, TokenPurpose::Program, &to).await?;
+async fn page(visit: &Visit, selector: &ObjectSelector) -> Result<Page, ServiceError> {
+    let to = to(selector);
+    let table = table(visit, selector, TokenPurpose::Program, &to).await?;
     let service = visit.service();
     let reading = visit.reading().await?;
-    let account = reading.find(named)?;
-    let may = match &account {
+    let account = reading.find(selector)?;
+    let may_create = match &account {
         Some(account) => {
             service
                 .permissions()
@@ -53,7 +54,7 @@ async fn page(visit: &Visit, named: &ObjectSelector) -> Result<Page, ServiceErro
     let mut page = Page::new(format!("Tokens of {title}"))
         .link("Back", to.trim_end_matches("/tokens"))
         .section(PageSection::default().lead(lead).table(table));
-    if may {
+    if may_create {
         page = page.section(PageSection::new("New token").form(form(visit, &to)));
     }
     Ok(page)
@@ -63,15 +64,15 @@ async fn page(visit: &Visit, named: &ObjectSelector) -> Result<Page, ServiceErro
 /// token post to the URL path `to`.
 pub(crate) async fn table(
     visit: &Visit,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
     purpose: TokenPurpose,
     to: &str,
 ) -> Result<HtmlTable, ServiceError> {
-    let (of, stale) = (Some(named), ReadConsistency::Stale);
+    let (owner, stale) = (Some(selector), ReadConsistency::Stale);
     let listed = visit
         .service()
         .tokens()
-        .list(&visit.caller, purpose, of, None, usize::MAX, stale);
+        .list(&visit.caller, purpose, owner, None, usize::MAX, stale);
     let is_client_secret = purpose == TokenPurpose::ClientSecret;
     let rows = listed.await?.value.items.into_iter().map(|shown| {
         let token = shown.token;
@@ -118,8 +119,8 @@ pub(crate) async fn table(
     })
 }
 
-fn to(named: &ObjectSelector) -> String {
-    match named {
+fn to(selector: &ObjectSelector) -> String {
+    match selector {
         ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => Url::Tokens(*id).into(),
         ObjectSelector::Username(_) | ObjectSelector::GroupName(_) => Url::Console.into(),
     }
@@ -128,15 +129,15 @@ fn to(named: &ObjectSelector) -> String {
 fn form(visit: &Visit, to: &str) -> PageForm {
     let scopes = vec![("read", "read"), ("write", "read and write")];
     let lifetimes = LIFETIMES.iter().map(|(value, name, _)| (*value, *name));
-    let given = |name| visit.form.get(name).to_owned();
+    let submitted = |name| visit.form.get(name).to_owned();
     PageForm::new(to, "Create token")
         .field(
-            HtmlFormField::new("label", "Purpose", given("label"))
+            HtmlFormField::new("label", "Purpose", submitted("label"))
                 .with_help("Optional. For example, the host that uses the token."),
         )
-        .field(HtmlFormField::new("scope", "Access", given("scope")).with_choices(scopes))
+        .field(HtmlFormField::new("scope", "Access", submitted("scope")).with_choices(scopes))
         .field(
-            HtmlFormField::new("lifetime", "Valid for", given("lifetime")).with_choices(lifetimes),
+            HtmlFormField::new("lifetime", "Valid for", submitted("lifetime")).with_choices(lifetimes),
         )
         .field(confirmation::field(visit))
 }
@@ -157,11 +158,11 @@ pub(crate) async fn revoke(visit: &Visit) -> Result<bool, ServiceError> {
 }
 
 /// Revokes an access token, or creates one and shows it once, for a web console form.
-pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(crate) async fn change(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
     if revoke(visit).await? {
-        return Ok(Reply::To(to(named)));
+        return Ok(Reply::To(to(selector)));
     }
-    match create(visit, named, TokenPurpose::Program).await {
+    match create(visit, selector, TokenPurpose::Program).await {
         Ok(created) => {
             let token = &created.shown.token;
             let section = PageSection::default()
@@ -177,11 +178,11 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
                 ),
                 ..Page::new("New token")
             };
-            let page = page.section(section).link("Back to the tokens", to(named));
+            let page = page.section(section).link("Back to the tokens", to(selector));
             Ok(Reply::Page(page))
         }
         Err(error) => {
-            let page = page(visit, named).await?;
+            let page = page(visit, selector).await?;
             let (status, text) = error.shown();
             Ok(Reply::Page(page.error(status, text)))
         }
@@ -219,7 +220,7 @@ impl<E: Into<ServiceError>> From<E> for CreateError {
 /// Client secrets do not expire, because an expired one would break all logins to the app.
 pub(crate) async fn create(
     visit: &Visit,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
     purpose: TokenPurpose,
 ) -> Result<NewTokenWithSecret, CreateError> {
     let form = &visit.form;
@@ -229,7 +230,7 @@ pub(crate) async fn create(
     let (.., lifetime_ms) = lifetime.unwrap_or(&LIFETIMES[0]);
     let caller = confirmation::caller(visit)?;
     let new = TokenCreationRequest {
-        account: named.clone(),
+        account: selector.clone(),
         purpose,
         scope: TokenScope::parse(form.get("scope")).unwrap_or(TokenScope::Read),
         label,

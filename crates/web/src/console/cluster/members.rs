@@ -29,7 +29,7 @@ pub(crate) enum WebConsoleClusterAction {
 }
 
 impl WebConsoleClusterAction {
-    fn make<'a>(
+    fn execute<'a>(
         self,
         service: &'a DirectoryService,
         caller: &'a Caller,
@@ -53,13 +53,13 @@ pub(crate) async fn change(
         return Ok(Reply::Page(not_found_page(visit)));
     };
     if !visit.is_form() {
-        return Ok(Reply::Page(question(visit, &cluster, member, change)));
+        return Ok(Reply::Page(confirmation_page(visit, &cluster, member, change)));
     }
-    let done = match confirmation::caller(visit) {
-        Ok(caller) => change.make(visit.service(), &caller, name).await,
+    let result = match confirmation::caller(visit) {
+        Ok(caller) => change.execute(visit.service(), &caller, name).await,
         Err(error) => Err(error),
     };
-    match done {
+    match result {
         Ok(_) => {
             let what = match change {
                 WebConsoleClusterAction::Lead => "leads",
@@ -68,16 +68,17 @@ pub(crate) async fn change(
             Ok(Reply::To(Url::Cluster.done(what)))
         }
         Err(error) => {
-            // A leader hands over instead of removing itself, so the page may now link to another.
+            // A leader hands over instead of removing itself, so reload the cluster state for the
+            // link to the new leader.
             let cluster = visit.service().cluster().watch().borrow().clone();
-            let page = question(visit, &cluster, member, change);
+            let page = confirmation_page(visit, &cluster, member, change);
             let (status, text) = (problem::status(&error), problem::text(&error));
             Ok(Reply::Page(page.error(status, text)))
         }
     }
 }
 
-fn question(
+fn confirmation_page(
     visit: &Visit,
     cluster: &ObservedCluster,
     member: &ClusterMember,
@@ -136,8 +137,8 @@ fn question(
     page.section(PageSection::default().lead(lead).form(form))
 }
 
-/// Creates the page that shows the command to invite a new server. The invitation needs the key of
-/// the certificate authority, which no server has, so the web console cannot invite servers itself.
+/// Creates the page that shows the command to invite a new server. The invitation needs the CA key,
+/// which no server has, so the web console cannot invite servers itself.
 pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
     let is_form = visit.is_form();
     let text = |name| {
@@ -147,7 +148,7 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
             visit.query.get(name).trim()
         }
     };
-    let (name, lost, votes) = (text("name"), text("replace"), text("votes"));
+    let (name, replaced, votes) = (text("name"), text("replace"), text("votes"));
     let mut name_field = HtmlFormField::new("name", "Name of the new server", name)
         .with_help("Lower-case letters, digits and hyphens, for example s4.")
         .required();
@@ -156,25 +157,25 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
             Some("The name of a server that was lost or will be removed. Leave it empty to add a server without \
                 replacing one."
                 .to_owned()),
-        ..HtmlFormField::new("replace", "Server to replace", lost)
+        ..HtmlFormField::new("replace", "Server to replace", replaced)
     };
     let page = Page::new("Invite a server").link("All servers", Url::Cluster);
     if is_form {
         let cluster = visit.service().cluster().watch().borrow().clone();
         if let Err(bad) = check_name(name) {
             name_field.error = Some(problem::sentence(&bad.to_string()));
-        } else if cluster.named(name).is_some() && name != lost {
+        } else if cluster.named(name).is_some() && name != replaced {
             name_field.error = Some(format!("The cluster already has a server named {name}."));
         }
-        if !lost.is_empty() && cluster.named(lost).is_none() {
+        if !replaced.is_empty() && cluster.named(replaced).is_none() {
             lost_field.error = Some("The cluster has no server with that name.".to_owned());
         }
         if name_field.error.is_none() && lost_field.error.is_none() {
             let mut command = format!("quorid cluster invite {name}");
-            match (lost, votes) {
+            match (replaced, votes) {
                 ("", "no") => command += " --learner",
                 ("", _) => {}
-                (lost, _) => command += &format!(" --replace {lost}"),
+                (replaced, _) => command += &format!(" --replace {replaced}"),
             }
             return Ok(Reply::Page(page.section(how_to_invite(name, command))));
         }

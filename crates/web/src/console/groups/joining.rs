@@ -1,4 +1,4 @@
-//! The page *Temporary access*, on which users join groups for a while. It is translated.
+//! The page *Temporary access*, on which users join groups for a limited time. It is translated.
 
 use http::StatusCode;
 use quorid_directory::{Joining, parse_reason};
@@ -15,7 +15,7 @@ use crate::{
 };
 
 const MINUTE_MS: u64 = 60 * 1_000;
-/// The lengths that the form offers, as far as a group allows them.
+/// The durations that the form offers, up to the maximum of each group.
 const MINUTES: [u64; 6] = [15, 30, 60, 2 * 60, 4 * 60, 8 * 60];
 
 pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
@@ -26,6 +26,7 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
     let choice = choice
         .and_then(|(group, minutes)| Some((group.parse().ok()?, minutes.parse::<u32>().ok()?)));
     let reason = parse_reason(visit.form.get("reason")).ok();
+    // Zero minutes means leaving the group, which needs no reason.
     let Some(((group, minutes), reason)) = choice
         .zip(reason)
         .filter(|((_, minutes), reason)| *minutes == 0 || !reason.is_empty())
@@ -116,7 +117,8 @@ fn row(visit: &Visit, group: &JoinableGroup) -> Vec<HtmlTableCell> {
 }
 
 fn form(visit: &Visit, groups: &[JoinableGroup]) -> PageForm {
-    let (language, mut choices) = (visit.language, Vec::new());
+    let language = visit.language;
+    let mut choices = Vec::new();
     for group in groups {
         let longest = group.longest_ms.div_ceil(MINUTE_MS);
         for minutes in MINUTES

@@ -33,7 +33,7 @@ use crate::{
 /// Maximum number of groups that the page of their member lists.
 const GROUPS_MAX: usize = 100;
 /// Choices for the length of a new membership, in hours.
-const TERMS: [u64; 5] = [1, 8, 24, 168, 720];
+const DURATIONS_HOURS: [u64; 5] = [1, 8, 24, 168, 720];
 
 /// Creates the page section with the groups of an account or group, and the roles that they grant.
 pub(crate) fn groups(
@@ -42,9 +42,10 @@ pub(crate) fn groups(
     object: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
     let to = Url::GroupsOf(object.id).to_string();
-    let manages = object.kind.is_account() && visit.has(Role::UserManager);
+    let may_manage = object.kind.is_account() && visit.has(Role::UserManager);
     let mut roles = role_labels(visit.language, object);
-    let (mut rows, mut groups) = (Vec::new(), reading.memberships(&object.id)?);
+    let mut rows = Vec::new();
+    let mut groups = reading.memberships(&object.id)?;
     groups.sort_by_cached_key(|group| group.name.to_lowercase());
     for group in groups {
         let stored = reading.object(&group.id)?;
@@ -57,7 +58,7 @@ pub(crate) fn groups(
                 .language
                 .format("desk-role-from", &[("role", role), ("group", &group.name)])
         }));
-        let remove = (manages && group.is_direct).then(|| {
+        let remove = (may_manage && group.is_direct).then(|| {
             ButtonForm::new(to.clone(), visit.language.text("desk-remove"))
                 .about(
                     visit
@@ -81,7 +82,7 @@ pub(crate) fn groups(
             }),
             HtmlTableCell::lines(granted),
         ];
-        row.extend(manages.then(|| HtmlTableCell::button(remove)));
+        row.extend(may_manage.then(|| HtmlTableCell::button(remove)));
         rows.push(row);
     }
     let sees_all = reading.shows_all_groups() || object.id == visit.visitor.account.id;
@@ -100,12 +101,13 @@ pub(crate) fn groups(
             &[("shown", &GROUPS_MAX.to_string())],
         );
     }
+    let columns = if may_manage { 4 } else { 3 };
     let head = &[
         visit.language.text("desk-group"),
         visit.language.text("desk-membership"),
         visit.language.text("desk-roles"),
         visit.language.text("sessions-action"),
-    ][..3 + usize::from(manages)];
+    ][..columns];
     let empty = if sees_all {
         visit.language.text("desk-no-groups")
     } else {
@@ -115,7 +117,7 @@ pub(crate) fn groups(
     let section = PageSection::new(visit.language.text("desk-groups-and-roles"))
         .lead(lead)
         .table(table);
-    Ok(if manages {
+    Ok(if may_manage {
         section.form(add_form(
             visit.language,
             to,
@@ -128,12 +130,13 @@ pub(crate) fn groups(
     })
 }
 
-/// Describes a direct membership: its origins, or `word` if it is only manual, and its expiry.
+/// Describes a direct membership: its origins, or `manual_label` if it is only manual, and its
+/// expiry.
 fn describe(
     visit: &Visit,
     reading: &Reader,
     (group, kind, member): (&ObjectId, ObjectKind, &ObjectId),
-    word: &str,
+    manual_label: &str,
 ) -> Result<String, ServiceError> {
     let language = visit.language;
     let label = |origin: &Origin| match origin {
@@ -143,12 +146,12 @@ fn describe(
         Origin::Source(name) => language.format("desk-origin-source", &[("name", name)]),
     };
     let what = match reading.origins(group, kind, member)?.as_slice() {
-        [] | [Origin::Manual] => word.to_owned(),
+        [] | [Origin::Manual] => manual_label.to_owned(),
         origins => origins.iter().map(label).collect::<Vec<_>>().join(", "),
     };
     Ok(match reading.membership_end(group, member)? {
-        Some(end) => {
-            let time = visit.translated_time(end);
+        Some(expiry) => {
+            let time = visit.translated_time(expiry);
             language.format("desk-until", &[("what", &what), ("time", &time)])
         }
         None => what,
@@ -162,7 +165,7 @@ fn add_form(
     help: &str,
     kind: SuggestionKind,
 ) -> PageForm {
-    let hours = TERMS.map(|hours| (hours.to_string(), language.duration(hours * 60 * 60_000)));
+    let hours = DURATIONS_HOURS.map(|hours| (hours.to_string(), language.duration(hours * 60 * 60_000)));
     let mut terms = vec![("", language.text("desk-no-end"))];
     terms.extend(
         hours
@@ -339,7 +342,8 @@ fn head(language: Language, allowed: &AllowedObjectActions) -> Vec<&'static str>
         "desk-direct-member",
         "sessions-action",
     ];
-    all.map(|id| language.text(id))[..3 + usize::from(allowed.members)].to_vec()
+    let columns = if allowed.members { 4 } else { 3 };
+    all.map(|id| language.text(id))[..columns].to_vec()
 }
 
 /// Creates the row of an account or group, with the text for a direct member. Its button returns to
@@ -383,12 +387,12 @@ pub(crate) async fn change_members(
     group: &ObjectSelector,
 ) -> Result<FormOutcome, ServiceError> {
     let mut members = GroupMemberEdits::default();
-    members.remove.extend(named_by(visit, "remove"));
-    members.add.extend(named_by(visit, "add-object"));
+    members.remove.extend(selector_in_field(visit, "remove"));
+    members.add.extend(selector_in_field(visit, "add-object"));
     if let Some(typed) = visit.form.find("add") {
         match find_member(&visit.reading().await?, typed)? {
             Ok(member) => members.add.push(member),
-            Err(refusal) => return Ok(refuse(refusal)),
+            Err(error) => return Ok(reject(error)),
         }
     }
     save(visit, group, group.clone(), members).await
@@ -401,7 +405,7 @@ pub(crate) async fn change_groups(
 ) -> Result<FormOutcome, ServiceError> {
     let mut members = GroupMemberEdits::default();
     if let Some(group) =
-        named_by(visit, "remove").filter(|selector| selector.kind() == ObjectKind::Group)
+        selector_in_field(visit, "remove").filter(|selector| selector.kind() == ObjectKind::Group)
     {
         members.remove.push(account.clone());
         return save(visit, account, group, members).await;
@@ -411,19 +415,19 @@ pub(crate) async fn change_groups(
         find_changeable_group(visit, &visit.reading().await?, visit.form.get("add")).await?;
     match found {
         Ok(group) => save(visit, account, group, members).await,
-        Err(refusal) => Ok(refuse(refusal)),
+        Err(error) => Ok(reject(error)),
     }
 }
 
-/// The object whose page's path a field of the form has.
-fn named_by(visit: &Visit, field: &str) -> Option<ObjectSelector> {
+/// The object whose page path is in a form field.
+fn selector_in_field(visit: &Visit, field: &str) -> Option<ObjectSelector> {
     selector(below_console(visit.form.find(field)?))
 }
 
-/// Changes the members of a group, and returns to the page of the object `shown`.
+/// Changes the members of a group, and returns to the page of the object `return_to`.
 async fn save(
     visit: &Visit,
-    shown: &ObjectSelector,
+    return_to: &ObjectSelector,
     group: ObjectSelector,
     members: GroupMemberEdits,
 ) -> Result<FormOutcome, ServiceError> {
@@ -443,7 +447,7 @@ async fn save(
                     |why| format!("Reason: {why}."),
                     |_| "Choose a time.".to_owned(),
                 );
-                return Ok(refuse((StatusCode::UNPROCESSABLE_ENTITY, why)));
+                return Ok(reject((StatusCode::UNPROCESSABLE_ENTITY, why)));
             }
         };
         let duration_ms = hours.map(|hours| u64::from(hours) * 60 * 60 * 1_000);
@@ -463,10 +467,10 @@ async fn save(
         .append_pair("done", "saved")
         .extend_pairs(visit.form.find("q").map(|text| ("q", text)))
         .finish();
-    Ok(Ok(Reply::To(path_of(shown).with_query(query))))
+    Ok(Ok(Reply::To(path_of(return_to).with_query(query))))
 }
 
-fn refuse((status, why): (StatusCode, String)) -> FormOutcome {
+fn reject((status, why): (StatusCode, String)) -> FormOutcome {
     Err((status, format!("{why} Nobody was added.")))
 }
 

@@ -1,5 +1,5 @@
-//! The page *Requests and reviews*, on which users request apps and groups, and owners answer. It
-//! is translated.
+//! The page *Requests and reviews*, on which users request apps and groups, and owners approve or
+//! deny the requests. It is translated.
 
 mod form;
 
@@ -21,7 +21,7 @@ use crate::{
     url::Url,
 };
 
-/// Maximum number of requests that the page offers for an answer. The next ones move up.
+/// Maximum number of pending requests that the page lists for approval.
 const WAITING_MAX: usize = 200;
 const DESCRIPTION_CHARS_MAX: usize = 80;
 
@@ -125,7 +125,7 @@ pub(crate) async fn apps_section(visit: &Visit) -> Result<Option<PageSection>, S
     Ok(Some(section.table(HtmlTable::new(&head, "", rows))))
 }
 
-/// Whether the visitor has an open request for a group.
+/// Whether the visitor has a pending request for a group.
 fn is_pending(visit: &Visit, requests: &[ShownRequest], group: ObjectId) -> bool {
     requests.iter().any(|ShownRequest { request, .. }| {
         request.key.account == visit.visitor.account.id

@@ -122,8 +122,8 @@ async fn named_members(visit: &Visit) -> Result<Vec<ObjectSelector>, ServiceErro
             .into_iter()
             .collect::<Vec<_>>());
     }
-    let ticked = visit.form.all("id").filter_map(parse_member);
-    Ok(ticked
+    let selected = visit.form.all("id").filter_map(parse_member);
+    Ok(selected
         .map(|(kind, id)| ObjectSelector::from_id(kind, id))
         .collect())
 }
@@ -228,7 +228,7 @@ fn row(visit: &Visit, member: &RosterEntry) -> Vec<HtmlTableCell> {
         || language.text("owners-permanent").to_owned(),
         |end| visit.translated_time(end),
     );
-    // The rules refuse an owner's own renewal, and with it the whole selection.
+    // An owner cannot renew their own membership, and selecting it would fail the whole form.
     let is_other = member.id != visit.visitor.account.id;
     vec![
         HtmlTableCell {

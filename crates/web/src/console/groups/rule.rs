@@ -41,7 +41,7 @@ pub(crate) async fn answer(visit: &Visit, id: ObjectId) -> Result<Reply, Service
     let Some(rule) = entered else {
         return Ok(page.into());
     };
-    Ok(match act(visit, id, rule).await {
+    Ok(match plan_or_apply(visit, id, rule).await {
         Ok(Some(plan)) => {
             let client = visit.client(visit.caller.clone());
             let draft = Draft::default();
@@ -60,7 +60,7 @@ pub(crate) async fn answer(visit: &Visit, id: ObjectId) -> Result<Reply, Service
 }
 
 /// Stores a confirmed rule, or returns the plan to confirm.
-async fn act(visit: &Visit, id: ObjectId, rule: &str) -> quorid_plans::Result<Option<Plan>> {
+async fn plan_or_apply(visit: &Visit, id: ObjectId, rule: &str) -> quorid_plans::Result<Option<Plan>> {
     let client = visit.client(visit.caller.clone());
     let rule = Some(rule).filter(|rule| !rule.is_empty());
     let plan = Plan::new(&client, GroupName::meant_by(&id.to_string()), rule).await?;
@@ -79,8 +79,8 @@ fn preview(plan: &Plan, id: ObjectId, rule: &str) -> PageSection {
             "Nothing has been changed yet.{}",
             warning.unwrap_or_default()
         ))
-        .fact("Join", listed(&plan.joining))
-        .fact("Leave", listed(&plan.leaving))
+        .fact("Join", format_names(&plan.joining))
+        .fact("Leave", format_names(&plan.leaving))
         .fact("Stay", plan.staying)
         .form(PageForm {
             hidden: vec![
@@ -92,7 +92,7 @@ fn preview(plan: &Plan, id: ObjectId, rule: &str) -> PageSection {
         })
 }
 
-fn listed(names: &[String]) -> String {
+fn format_names(names: &[String]) -> String {
     match names.len() {
         0 => "nobody".to_owned(),
         count @ 1..=NAMES_MAX => format!("{count}: {}", names.join(", ")),

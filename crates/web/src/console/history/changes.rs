@@ -28,7 +28,7 @@ use crate::{
     url::Url,
 };
 
-/// Size of a page of changes in the web console. Further members of a change are only counted.
+/// Size of a page of changes in the web console. Additional members of a change are only counted.
 const PAGE: ChangePageLimits = ChangePageLimits {
     changes: 40,
     member_names: 20,
@@ -37,7 +37,7 @@ const PAGE: ChangePageLimits = ChangePageLimits {
 /// Length after which a value, such as an SSH key, is cut off.
 const VALUE_CHARS_MAX: usize = 80;
 
-pub(crate) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(crate) async fn history(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
     let number = |name| visit.query.get(name).parse().ok().map(Revision);
     let (own, mention) = (number("own"), number("mention"));
     let from = (own.is_some() || mention.is_some()).then_some(ObjectHistoryCursor { own, mention });
@@ -45,16 +45,16 @@ pub(crate) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Rep
     let history =
         service
             .history()
-            .of_object(&visit.caller, named, from, PAGE, ReadConsistency::Stale);
+            .of_object(&visit.caller, selector, from, PAGE, ReadConsistency::Stale);
     let history = history.await?.value;
     let mut page = Page::new("Activity");
-    let id = match named {
+    let id = match selector {
         ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => *id,
         ObjectSelector::Username(_) | ObjectSelector::GroupName(_) => {
             return Ok(Reply::To(Url::Console.into()));
         }
     };
-    let to = path(named.kind(), id);
+    let to = path(selector.kind(), id);
     page = page.link("Back", to);
     if let Some(next) = history.next {
         let text = |name, at: Option<Revision>| at.map(|at| format!("{name}={at}"));
@@ -64,7 +64,7 @@ pub(crate) async fn history(visit: &Visit, named: &ObjectSelector) -> Result<Rep
             .collect();
         page = page.link(
             "Older changes",
-            if named.kind() == ObjectKind::Group {
+            if selector.kind() == ObjectKind::Group {
                 Url::GroupHistory(id)
             } else {
                 Url::AccountHistory(id)
@@ -169,12 +169,12 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
                         to: to.map(String::from),
                         ..HtmlTableCell::text(name)
                     },
-                    of_object(visit, &reading, &change, record)?,
+                    describe_object_change(visit, &reading, &change, record)?,
                 )
             }
             HistoryRecord::Directory(record) => (
                 HtmlTableCell::text("the directory"),
-                of_directory(&record.change),
+                describe_directory_change(&record.change),
             ),
         };
         let undo = ButtonForm::new(Url::Revert, "Undo")
@@ -195,7 +195,7 @@ async fn table(visit: &Visit, changes: Vec<VisibleChange>) -> Result<HtmlTable, 
     Ok(HtmlTable::new(head, "Nothing was changed.", rows))
 }
 
-fn of_object(
+fn describe_object_change(
     visit: &Visit,
     reading: &Reader,
     change: &VisibleChange,
@@ -221,7 +221,7 @@ fn of_object(
     if !is_deleted {
         for (number, values) in &record.attributes {
             let row = change.schema.by_number(*number);
-            let text = |values| of_values(visit, reading, row, values);
+            let text = |values| format_values(visit, reading, row, values);
             let name = attribute_name(&change.schema, *number);
             lines.push(if values.before.is_empty() {
                 format!("{name}: {}", text(&values.after)?)
@@ -308,7 +308,7 @@ fn of_object(
 }
 
 /// Formats the values of an attribute on one line, with times in the visitor's time zone.
-fn of_values(
+fn format_values(
     visit: &Visit,
     reading: &Reader,
     row: Option<&SchemaAttribute>,
@@ -337,7 +337,7 @@ fn attribute_name(schema: &Schema, number: quorid_directory::AttributeNumber) ->
     row.map_or_else(|| schema.name(number).to_string(), fields::label)
 }
 
-fn of_directory(change: &DirectoryWideChange) -> Vec<String> {
+fn describe_directory_change(change: &DirectoryWideChange) -> Vec<String> {
     match change {
         DirectoryWideChange::Settings(records) => {
             let line = |diff: &quorid_directory::SettingDiff| {

@@ -26,8 +26,8 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
             .history()
             .deleted(&visit.caller, after, PAGE, ReadConsistency::Stale);
     let listed = listed.await?.value;
-    let rows = listed.items.into_iter().map(|gone| {
-        let object = gone.shown.object;
+    let rows = listed.items.into_iter().map(|item| {
+        let object = item.shown.object;
         let restore = ButtonForm::new(Url::Restore, "Restore")
             .about(object.name())
             .hidden("object", path(object.kind, object.id));
@@ -38,8 +38,8 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
                 HtmlTableCell::text(object.name())
             },
             HtmlTableCell::text(labels::object_type(Language::ENGLISH, &object)),
-            HtmlTableCell::text(visit.time(gone.deleted.time)),
-            HtmlTableCell::text(visit.time(gone.until)),
+            HtmlTableCell::text(visit.time(item.deleted.time)),
+            HtmlTableCell::text(visit.time(item.until)),
             HtmlTableCell::button(visit.has(Role::UserManager).then_some(restore)),
         ]
     });

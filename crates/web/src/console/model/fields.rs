@@ -39,7 +39,7 @@ pub(crate) struct WebFormWithErrors<'a> {
 
 /// Label of an attribute on pages of the web console.
 pub(crate) fn label(row: &SchemaAttribute) -> String {
-    // A built-in attribute that has yielded its name to a custom one must not share its label.
+    // If a custom attribute has taken a built-in attribute's name, the two must not share a label.
     if let Some(field) = row.field().filter(|field| field.name == row.name) {
         return field.label.to_owned();
     }
@@ -56,8 +56,8 @@ pub(crate) fn label_from_name(name: &str) -> String {
         .replace(" dpop", " DPoP")
 }
 
-/// Formats the values of an attribute for a web console page, one on each line. References to
-/// accounts are shown as usernames.
+/// Formats the values of an attribute for a web console page, one per line. References to accounts
+/// are shown as usernames.
 pub(crate) fn format_values(
     reading: &Reader,
     row: &SchemaAttribute,
@@ -108,12 +108,12 @@ pub(crate) fn fields(
     reading: &Reader,
     zone: &VisitorTimeZone,
     object: &DirectoryObject,
-    may: &BTreeSet<AttributeNumber>,
-    given: Option<&WebFormWithErrors<'_>>,
+    editable: &BTreeSet<AttributeNumber>,
+    submitted: Option<&WebFormWithErrors<'_>>,
 ) -> Result<Vec<HtmlFormField>, ServiceError> {
     let rows = reading.schema().rows().iter();
     let rows = rows.filter(|row| {
-        may.contains(&row.number)
+        editable.contains(&row.number)
             && row.kinds.contains(&object.kind)
             && row.form_position().is_some()
     });
@@ -126,20 +126,20 @@ pub(crate) fn fields(
             field.input = FormInputType::DateTime;
             field.help = Some(format!("Time zone: {}", zone.name()));
         }
-        let now = in_form(reading, zone, row, object)?;
-        field.value.clone_from(&now);
-        field.was = Some(value_fingerprint(&now));
-        let sent = given.and_then(|given| Some((given, changed_value(given.form, row)?)));
-        if let Some((given, sent)) = sent {
-            if given.is_conflict && sent != now {
-                field.error = Some(match now.as_str() {
-                    "" => given.language.text("profile-no-value").to_owned(),
-                    now => given
+        let current = form_value(reading, zone, row, object)?;
+        field.value.clone_from(&current);
+        field.was = Some(value_fingerprint(&current));
+        let sent = submitted.and_then(|submitted| Some((submitted, changed_value(submitted.form, row)?)));
+        if let Some((submitted, sent)) = sent {
+            if submitted.is_conflict && sent != current {
+                field.error = Some(match current.as_str() {
+                    "" => submitted.language.text("profile-no-value").to_owned(),
+                    current => submitted
                         .language
-                        .format("profile-current-value", &[("value", now)]),
+                        .format("profile-current-value", &[("value", current)]),
                 });
             }
-            if let Some(wrong) = given.wrong.get(&row.number) {
+            if let Some(wrong) = submitted.wrong.get(&row.number) {
                 field.error = Some(wrong.clone());
             }
             field.value = sent;
@@ -150,7 +150,7 @@ pub(crate) fn fields(
 }
 
 /// The text of an attribute in its form field.
-fn in_form(
+fn form_value(
     reading: &Reader,
     zone: &VisitorTimeZone,
     row: &SchemaAttribute,
@@ -159,11 +159,11 @@ fn in_form(
     let text = format_values(reading, row, object)?;
     if let Some(boxes) = boxes(row) {
         // A browser sends the selected boxes in this order.
-        let ticked = boxes
+        let selected = boxes
             .into_iter()
             .map(|(value, _)| value)
             .filter(|value| text.lines().any(|line| line == *value));
-        return Ok(ticked.collect::<Vec<_>>().join("\n"));
+        return Ok(selected.collect::<Vec<_>>().join("\n"));
     }
     Ok(
         if row.syntax == AttributeSyntax::Time && row.values_max == 1 {
@@ -181,7 +181,7 @@ pub(crate) fn in_sections(
     object: &DirectoryObject,
     fields: Vec<HtmlFormField>,
 ) -> Vec<HtmlFormField> {
-    let mut placed = Vec::new();
+    let mut positioned = Vec::new();
     for mut field in fields {
         let Some(row) = row_of(schema, &field) else {
             continue;
@@ -201,32 +201,32 @@ pub(crate) fn in_sections(
             };
             "true".clone_into(&mut field.value);
         }
-        placed.push((position, field));
+        positioned.push((position, field));
     }
-    placed.sort_by_key(|(position, _)| *position);
+    positioned.sort_by_key(|(position, _)| *position);
     let mut previous = None;
-    let headed = placed.into_iter().map(|((section, _), mut field)| {
+    let with_legends = positioned.into_iter().map(|((section, _), mut field)| {
         if previous.replace(section) != Some(section) {
             field.legend = Some(section.title());
         }
         field
     });
-    headed.collect()
+    with_legends.collect()
 }
 
 /// Whether the *Edit* form offers an attribute for which the object has no value.
 fn applies_to(object: &DirectoryObject, row: &SchemaAttribute, section: Section) -> bool {
-    let is = |account_type| AccountType::from_object(object) == Some(account_type);
+    let is_type = |account_type| AccountType::from_object(object) == Some(account_type);
     // Groups and apps have login requirements.
     let is_requirement = LoginRequirement::ALL
         .map(LoginRequirement::attribute)
         .contains(&row.number);
-    let is_app_option = row.field().is_none() && row.app_option().is_some()
-        || is_requirement && object.kind == ObjectKind::Service;
+    let is_app_option = (row.field().is_none() && row.app_option().is_some())
+        || (is_requirement && object.kind == ObjectKind::Service);
     if is_app_option || [Section::Login, Section::Provisioning].contains(&section) {
-        is(AccountType::App)
+        is_type(AccountType::App)
     } else if section == Section::Provider {
-        is(AccountType::Provider)
+        is_type(AccountType::Provider)
     } else {
         section != Section::Migration
     }
@@ -273,15 +273,15 @@ fn requirement_help(row: &SchemaAttribute, object: &DirectoryObject) -> Option<S
     reason = "most values are entered as plain text"
 )]
 pub(crate) fn field(row: &SchemaAttribute) -> HtmlFormField {
-    let several = row.values_max > 1;
+    let is_multi_valued = row.values_max > 1;
     let declared = row.field().map_or("", |field| field.hint);
     let help = match row.syntax {
         _ if !declared.is_empty() => declared,
         AttributeSyntax::SshKey => "One key per line, as in the file id_ed25519.pub.",
-        AttributeSyntax::Reference if several => "Usernames, one per line.",
+        AttributeSyntax::Reference if is_multi_valued => "Usernames, one per line.",
         AttributeSyntax::Reference => "A username.",
         AttributeSyntax::Time => "For example 2026-12-31T18:00:00Z.",
-        _ if several => "One per line.",
+        _ if is_multi_valued => "One per line.",
         _ => "",
     };
     let input = match row.syntax {
@@ -308,7 +308,7 @@ pub(crate) fn field(row: &SchemaAttribute) -> HtmlFormField {
             (GROUPS, "the members of its groups"),
         ]),
         AttributeSyntax::Text { .. } => FormInputType::Lines,
-        _ if several => FormInputType::Lines,
+        _ if is_multi_valued => FormInputType::Lines,
         _ => FormInputType::Line,
     };
     let suggestions = match row.syntax {
@@ -325,7 +325,7 @@ pub(crate) fn field(row: &SchemaAttribute) -> HtmlFormField {
     }
 }
 
-/// The values and labels of an attribute that has a box for each value.
+/// The values and labels of an attribute that has a checkbox for each value.
 fn boxes(row: &SchemaAttribute) -> Option<Vec<(&'static str, &'static str)>> {
     if row.syntax == AttributeSyntax::Role {
         return Some(
@@ -370,11 +370,11 @@ pub(crate) fn name(row: &SchemaAttribute) -> String {
 /// another client may have changed it since the page was loaded.
 fn changed_value(form: &FormValues, row: &SchemaAttribute) -> Option<String> {
     let name = name(row);
-    let was = form.find(&format!("was-{name}"));
-    let was_text = |text: &str| was == Some(value_fingerprint(text).as_str());
-    // A browser sends nothing for a box that is not selected.
-    let has_boxes = was.is_some() && (row.syntax == AttributeSyntax::Flag || boxes(row).is_some());
-    if form.find(&name).is_none() && (!has_boxes || was_text("false")) {
+    let old_fingerprint = form.find(&format!("was-{name}"));
+    let is_original = |text: &str| old_fingerprint == Some(value_fingerprint(text).as_str());
+    // A browser sends nothing for an unselected checkbox.
+    let has_boxes = old_fingerprint.is_some() && (row.syntax == AttributeSyntax::Flag || boxes(row).is_some());
+    if form.find(&name).is_none() && (!has_boxes || is_original("false")) {
         return None;
     }
     let text = form
@@ -382,7 +382,7 @@ fn changed_value(form: &FormValues, row: &SchemaAttribute) -> Option<String> {
         .collect::<Vec<_>>()
         .join("\n")
         .replace("\r\n", "\n");
-    (!was_text(&text)).then(|| text.trim().to_owned())
+    (!is_original(&text)).then(|| text.trim().to_owned())
 }
 
 /// Fingerprint of a form field's original value, by which the server recognizes an unchanged field.
@@ -398,7 +398,7 @@ pub(crate) fn edits(
     kind: ObjectKind,
     form: &FormValues,
 ) -> Result<Result<Vec<AttributeEdit>, FormFieldErrors>, ServiceError> {
-    let (mut edits, mut wrong) = (Vec::new(), FormFieldErrors::new());
+    let (mut edits, mut errors) = (Vec::new(), FormFieldErrors::new());
     let zone = VisitorTimeZone::first_of([form.get(ZONE_FIELD)]);
     let rows = reading.schema().rows().iter();
     for row in rows.filter(|row| row.kinds.contains(&kind)) {
@@ -407,14 +407,14 @@ pub(crate) fn edits(
         };
         // Without a value, the client would have every flow.
         if row.number == CLIENT_FLOW && sent.is_empty() {
-            wrong.insert(row.number, "Select at least one.".to_owned());
+            errors.insert(row.number, "Select at least one.".to_owned());
             continue;
         }
-        let was = match object {
-            Some(object) => in_form(reading, &zone, row, object)?,
+        let current = match object {
+            Some(object) => form_value(reading, &zone, row, object)?,
             None => String::new(),
         };
-        if sent == was {
+        if sent == current {
             continue;
         }
         let lines: Vec<&str> = match row.values_max {
@@ -434,7 +434,7 @@ pub(crate) fn edits(
             Ok(values) if values.is_empty() => EditAction::Clear,
             Ok(values) => EditAction::Replace(values),
             Err(why) => {
-                wrong.insert(row.number, sentence(&why.to_string()));
+                errors.insert(row.number, sentence(&why.to_string()));
                 continue;
             }
         };
@@ -443,17 +443,19 @@ pub(crate) fn edits(
             action,
         });
     }
-    Ok(if wrong.is_empty() {
+    Ok(if errors.is_empty() {
         Ok(edits)
     } else {
-        Err(wrong)
+        Err(errors)
     })
 }
 
 /// Splits the text of a field for public keys. A pasted PEM block is one key, and so is each line
 /// outside of a block.
 fn keys(text: &str) -> Vec<&str> {
-    let (mut keys, mut start, mut end, mut in_block) = (Vec::new(), 0, 0, false);
+    let mut keys = Vec::new();
+    let (mut start, mut end) = (0, 0);
+    let mut in_block = false;
     for line in text.split_inclusive('\n') {
         end += line.len();
         in_block = (in_block || line.contains("-----BEGIN")) && !line.contains("-----END");
@@ -465,7 +467,8 @@ fn keys(text: &str) -> Vec<&str> {
     keys
 }
 
-/// Describes what a requirement means for people. A group or the roles set it, unless `is_of_app`.
+/// Describes what a requirement means for users. It is set on an app if `is_of_app`, and otherwise
+/// on a group or on roles.
 pub(crate) fn consequence(requirement: LoginRequirement, is_of_app: bool) -> &'static str {
     match (requirement, is_of_app) {
         (LoginRequirement::SecondFactor, false) => {

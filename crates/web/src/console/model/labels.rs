@@ -34,7 +34,7 @@ const LABELS: [(&str, &str); 21] = [
     ("external_id", "profile-external-id"),
 ];
 
-/// The languages that the form offers, each in its own words.
+/// The languages that the form offers, each by its native name.
 const LANGUAGES: [(&str, &str); 5] = [
     ("de", "Deutsch"),
     ("en", "English"),
@@ -91,11 +91,11 @@ pub(crate) fn translate_own(
     language: Language,
     schema: &Schema,
     inputs: &mut [HtmlFormField],
-    given: Option<&WebFormWithErrors<'_>>,
+    submitted: Option<&WebFormWithErrors<'_>>,
 ) {
     for input in inputs {
         if let Some(row) = row_of(schema, input) {
-            translate(language, row, input, given);
+            translate(language, row, input, submitted);
         }
     }
 }
@@ -106,7 +106,7 @@ pub(crate) fn translate_for_staff(
     schema: &Schema,
     zone: &VisitorTimeZone,
     inputs: &mut [HtmlFormField],
-    given: Option<&WebFormWithErrors<'_>>,
+    submitted: Option<&WebFormWithErrors<'_>>,
 ) {
     if language == Language::ENGLISH {
         return;
@@ -119,7 +119,7 @@ pub(crate) fn translate_for_staff(
             input.legend = Some(language.text(message));
         }
         if let Some(row) = row_of(schema, input).filter(|row| staff_message(row).is_some()) {
-            translate(language, row, input, given);
+            translate(language, row, input, submitted);
             input.label = for_staff(language, row);
         }
         if matches!(input.input, FormInputType::DateTime) {
@@ -132,7 +132,7 @@ fn translate(
     language: Language,
     row: &SchemaAttribute,
     input: &mut HtmlFormField,
-    given: Option<&WebFormWithErrors<'_>>,
+    submitted: Option<&WebFormWithErrors<'_>>,
 ) {
     if let Some(label) = for_owner(language, row) {
         input.label = label;
@@ -142,8 +142,8 @@ fn translate(
         Some("ssh_public_key") => Some(language.text("profile-ssh-keys-help").to_owned()),
         _ => (row.values_max > 1).then(|| language.text("profile-lines-help").to_owned()),
     };
-    // The rules give their reasons only in English.
-    if given.is_some_and(|input| input.wrong.contains_key(&row.number))
+    // Validation errors exist only in English.
+    if submitted.is_some_and(|input| input.wrong.contains_key(&row.number))
         && language != Language::ENGLISH
     {
         input.error = Some(language.text("profile-invalid").to_owned());

@@ -173,11 +173,11 @@ fn table(
     objects: &[DirectoryObject],
 ) -> Result<HtmlTable, ServiceError> {
     let language = visit.language;
-    let selects = !query.is_of_groups() && visit.has(Role::UserManager) && !objects.is_empty();
-    let has_menus = selects && query.kind == ListKind::Users;
+    let has_selection = !query.is_of_groups() && visit.has(Role::UserManager) && !objects.is_empty();
+    let has_menus = has_selection && query.kind == ListKind::Users;
     let mut rows = Vec::new();
     for object in objects {
-        let mut row: Vec<_> = selects
+        let mut row: Vec<_> = has_selection
             .then(|| HtmlTableCell {
                 checkbox: Some((object.id.to_string(), object.name().to_owned())),
                 ..HtmlTableCell::default()
@@ -194,7 +194,7 @@ fn table(
         row.extend(has_menus.then(|| menu(visit, object)));
         rows.push(row);
     }
-    let head: Vec<_> = selects
+    let head: Vec<_> = has_selection
         .then_some(language.text("desk-select"))
         .into_iter()
         .chain(columns.iter().map(|column| column.heading(language)))
@@ -206,7 +206,7 @@ fn table(
         language.text("desk-no-account-found")
     };
     let mut table = HtmlTable::new(&head, empty, rows);
-    for (heading, column) in table.head.iter_mut().skip(selects.into()).zip(columns) {
+    for (heading, column) in table.head.iter_mut().skip(has_selection.into()).zip(columns) {
         let is_sorted = query.sorted_by() == Some(*column);
         heading.order = match (is_sorted, query.is_descending) {
             (false, _) => None,
@@ -220,12 +220,11 @@ fn table(
         };
         heading.sort_to = column.is_sortable().then(|| sorted.url(&[]));
     }
-    table.selection = selects.then(|| selection::form(visit, query));
+    table.selection = has_selection.then(|| selection::form(visit, query));
     Ok(table)
 }
 
-/// Creates the menu of a user's row. Each of its pages says whether the visitor may do that to this
-/// user.
+/// Creates the menu of a user's row. Permissions are checked by the pages that it links to.
 fn menu(visit: &Visit, user: &DirectoryObject) -> HtmlTableCell {
     let text = |id| visit.language.text(id);
     let mut links = vec![

@@ -38,8 +38,8 @@ use crate::{
     url::Url,
 };
 
-pub(crate) async fn show(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
-    let page = page(visit, named, None).await?;
+pub(crate) async fn show(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
+    let page = page(visit, selector, None).await?;
     let done = success_message(page.language, visit.query.get("done"));
     Ok(Reply::Page(page.with_success(done)))
 }
@@ -61,19 +61,19 @@ fn success_message(language: Language, what: &str) -> &'static str {
 
 pub(crate) async fn page(
     visit: &Visit,
-    named: &ObjectSelector,
-    given: Option<WebFormWithErrors<'_>>,
+    selector: &ObjectSelector,
+    submitted: Option<WebFormWithErrors<'_>>,
 ) -> Result<Page, ServiceError> {
     if is_app_page(visit) {
-        return apps::page(visit, named, given).await;
+        return apps::page(visit, selector, submitted).await;
     }
     if is_profile(visit) {
-        return profile::form_page(visit, given).await;
+        return profile::form_page(visit, submitted).await;
     }
-    if given.is_some() {
-        return form_page(visit, named, given).await;
+    if submitted.is_some() {
+        return form_page(visit, selector, submitted).await;
     }
-    let subject = Subject::read(visit, named).await?;
+    let subject = Subject::read(visit, selector).await?;
     if subject.object.kind.is_account() {
         account::page(visit, &subject).await
     } else {
@@ -81,15 +81,15 @@ pub(crate) async fn page(
     }
 }
 
-/// Shows the refusal of a form on the page of its object.
+/// Shows a form's error on the page of its object.
 pub(crate) async fn after_form(
     visit: &Visit,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
     outcome: FormOutcome,
 ) -> Result<Reply, ServiceError> {
     match outcome {
         Ok(reply) => Ok(reply),
-        Err((status, text)) => Ok(page(visit, named, None).await?.error(status, text).into()),
+        Err((status, text)) => Ok(page(visit, selector, None).await?.error(status, text).into()),
     }
 }
 
@@ -141,14 +141,14 @@ async fn group_page(visit: &Visit, subject: &Subject) -> Result<Page, ServiceErr
 /// Creates the page behind *Edit*, with the attributes that the visitor may change.
 pub(crate) async fn form_page(
     visit: &Visit,
-    named: &ObjectSelector,
-    given: Option<WebFormWithErrors<'_>>,
+    selector: &ObjectSelector,
+    submitted: Option<WebFormWithErrors<'_>>,
 ) -> Result<Page, ServiceError> {
     let Subject {
         reading,
         object,
         mut allowed,
-    } = Subject::read(visit, named).await?;
+    } = Subject::read(visit, selector).await?;
     // A rule has its own page, with a preview.
     allowed.attributes.remove(&MEMBER_RULE);
     let back = path(object.kind, object.id);
@@ -164,7 +164,7 @@ pub(crate) async fn form_page(
         &visit.zone,
         &object,
         &allowed.attributes,
-        given.as_ref(),
+        submitted.as_ref(),
     )?;
     if fields.is_empty() {
         return Ok(page.lead(visit.language.text("desk-nothing-to-edit")));
@@ -175,7 +175,7 @@ pub(crate) async fn form_page(
         reading.schema(),
         &visit.zone,
         &mut fields,
-        given.as_ref(),
+        submitted.as_ref(),
     );
     page = page.section(
         PageSection::default().form(
@@ -204,70 +204,71 @@ fn version(visit: &Visit) -> Option<Revision> {
 
 /// Changes attributes of an object, unless another client has changed it since the web console form
 /// was created.
-pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(crate) async fn change(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
-    let found = reading.find(named)?;
-    let object = found.ok_or_else(|| missing(&reading, named))?;
+    let found = reading.find(selector)?;
+    let object = found.ok_or_else(|| missing(&reading, selector))?;
     let language = if is_app_page(visit) {
         Language::ENGLISH
     } else {
         visit.language
     };
-    let again = |wrong, is_conflict| WebFormWithErrors {
+    let submitted_form = |errors, is_conflict| WebFormWithErrors {
         language,
         form: &visit.form,
-        wrong,
+        wrong: errors,
         is_conflict,
     };
     let expected = version(visit);
-    let refused = match fields::edits(&reading, Some(&object), object.kind, &visit.form)? {
+    let failure = match fields::edits(&reading, Some(&object), object.kind, &visit.form)? {
+        // `None` stands for a version conflict.
         _ if expected != Some(object.version) => None,
-        Err(wrong) => {
-            let page = page(visit, named, Some(again(wrong, false))).await?;
+        Err(errors) => {
+            let page = page(visit, selector, Some(submitted_form(errors, false))).await?;
             let text = language.text("profile-not-saved");
             return Ok(Reply::Page(
                 page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
             ));
         }
         Ok(edits) if edits.is_empty() && !apps::plan::is_dry_run(visit) => {
-            return Ok(Reply::To(path_here(visit, named).into()));
+            return Ok(Reply::To(path_here(visit, selector).into()));
         }
         Ok(edits) => {
             let mut warnings = Vec::new();
             // The form of a service account can make it an app.
-            if is_app_page(visit) || object.kind == ObjectKind::Service && !is_oauth_client(&object)
-            {
-                let entered = || page(visit, named, Some(again(FormFieldErrors::new(), false)));
+            let may_become_app = object.kind == ObjectKind::Service && !is_oauth_client(&object);
+            if is_app_page(visit) || may_become_app {
+                let page_with_input = || page(visit, selector, Some(submitted_form(FormFieldErrors::new(), false)));
                 match apps::plan::of_edits(visit, &object, &edits).await {
                     Ok(Some(plan)) if apps::plan::is_dry_run(visit) => {
-                        let mut page = entered().await?;
+                        let mut page = page_with_input().await?;
                         apps::plan::show(visit, &plan, &mut page).await;
                         return Ok(Reply::Page(page));
                     }
                     Ok(plan) => warnings.extend(plan.into_iter().flat_map(|plan| plan.warnings)),
                     Err(error) => {
                         let (status, text) = problem::of_plan(&error)?;
-                        return Ok(Reply::Page(entered().await?.error(status, text)));
+                        return Ok(Reply::Page(page_with_input().await?.error(status, text)));
                     }
                 }
             }
             let service = visit.service();
             let change = ChangeRequest {
                 expected_version: expected,
-                ..ChangeRequest::new(named.clone(), edits)
+                ..ChangeRequest::new(selector.clone(), edits)
             };
             let changed = service.objects().modify(&visit.caller, change).await;
             match changed {
                 Ok(_) if warnings.is_empty() => {
                     let is_disabled =
                         changed.is_ok_and(|changed| changed.value.object.is_set(DISABLED));
-                    let is_new =
+                    let is_newly_disabled_user =
                         is_disabled && !object.is_set(DISABLED) && object.kind == ObjectKind::User;
-                    let done = if is_new { "disabled" } else { "saved" };
-                    return Ok(Reply::To(path_here(visit, named).done(done)));
+                    let done = if is_newly_disabled_user { "disabled" } else { "saved" };
+                    return Ok(Reply::To(path_here(visit, selector).done(done)));
                 }
                 Ok(_) => {
-                    let page = page(visit, named, None)
+                    let page = page(visit, selector, None)
                         .await?
                         .with_success(success_message(language, "saved"));
                     return Ok(Reply::Page(page.with_warnings(&warnings)));
@@ -280,11 +281,11 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
     };
     let page = page(
         visit,
-        named,
-        Some(again(FormFieldErrors::new(), refused.is_none())),
+        selector,
+        Some(submitted_form(FormFieldErrors::new(), failure.is_none())),
     )
     .await?;
-    Ok(Reply::Page(match refused {
+    Ok(Reply::Page(match failure {
         Some(error) => page.error(problem::status(&error), problem::text_in(language, &error)),
         None => page.error(StatusCode::CONFLICT, language.text("profile-conflict")),
     }))
@@ -293,14 +294,14 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
 /// Sets the password of an account other than the visitor's own.
 pub(crate) async fn set_password(
     visit: &Visit,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
-    let refused = match new_password::parse(visit.language, &visit.form) {
+    let failure = match new_password::parse(visit.language, &visit.form) {
         Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why.to_string()),
         Ok(password) => {
             let change = ChangeRequest {
                 password: PasswordChange::Set(password),
-                ..ChangeRequest::new(named.clone(), Vec::new())
+                ..ChangeRequest::new(selector.clone(), Vec::new())
             };
             match visit
                 .service()
@@ -309,7 +310,7 @@ pub(crate) async fn set_password(
                 .await
             {
                 Ok(_) => {
-                    return Ok(Reply::To(path_of(named).done("password")));
+                    return Ok(Reply::To(path_of(selector).done("password")));
                 }
                 Err(error) if problem::is_session_ended(&error) => return Err(error),
                 Err(error) => (
@@ -319,25 +320,25 @@ pub(crate) async fn set_password(
             }
         }
     };
-    let page = account::password_page(visit, named).await?;
-    Ok(Reply::Page(page.error(refused.0, refused.1)))
+    let page = account::password_page(visit, selector).await?;
+    Ok(Reply::Page(page.error(failure.0, failure.1)))
 }
 
 /// Number of accounts after which the page before a deletion stops counting, so that it appears at
 /// once.
 const EFFECTS_MAX: u32 = 1_000;
 
-/// Says who would lose what by a deletion, above its button.
+/// Creates the page that shows who would lose what access by a deletion, above the delete button.
 pub(crate) async fn deletion_page(
     visit: &Visit,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
     to: Url<'_>,
 ) -> Result<Page, ServiceError> {
     let Subject {
         object, allowed, ..
-    } = Subject::read(visit, named).await?;
+    } = Subject::read(visit, selector).await?;
     let page =
-        Page::new(format!("Delete {}", object.name())).link("Cancel", path_here(visit, named));
+        Page::new(format!("Delete {}", object.name())).link("Cancel", path_here(visit, selector));
     if !allowed.delete {
         return Ok(page.error(
             StatusCode::FORBIDDEN,
@@ -358,14 +359,14 @@ pub(crate) async fn deletion_page(
     Ok(page.section(effects).section(button))
 }
 
-pub(crate) async fn delete(visit: &Visit, named: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(crate) async fn delete(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
     let removal = DeleteRequest {
-        target: named.clone(),
+        target: selector.clone(),
         expected_version: version(visit),
         current_password: None,
         request: None,
     };
-    let object = visit.reading().await?.find(named)?;
+    let object = visit.reading().await?.find(selector)?;
     visit
         .service()
         .objects()
@@ -389,7 +390,7 @@ pub(crate) async fn new(visit: &Visit, is_group: bool) -> Result<Reply, ServiceE
 async fn new_page(
     visit: &Visit,
     is_group: bool,
-    wrong: FormFieldErrors,
+    errors: FormFieldErrors,
 ) -> Result<Page, ServiceError> {
     let reading = visit.reading().await?;
     let is_service =
@@ -416,7 +417,7 @@ async fn new_page(
         .map(|row| {
             let mut field = fields::field(row);
             field.value = visit.form.get(&field.name).to_owned();
-            field.error = wrong.get(&row.number).cloned();
+            field.error = errors.get(&row.number).cloned();
             if row.number == LOGIN_NAME {
                 field.autocomplete = Some("username");
                 field.legend = Some("Name");
@@ -474,8 +475,8 @@ pub(crate) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
     let reading = visit.reading().await?;
     let edits = match fields::edits(&reading, None, kind, &visit.form)? {
         Ok(edits) => edits,
-        Err(wrong) => {
-            let page = new_page(visit, is_group, wrong).await?;
+        Err(errors) => {
+            let page = new_page(visit, is_group, errors).await?;
             let text = "Nothing was created: correct the highlighted fields.";
             return Ok(Reply::Page(
                 page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
@@ -516,7 +517,7 @@ pub(crate) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
         "" => Ok(None),
         _ => new_password::parse(Language::ENGLISH, &visit.form).map(Some),
     };
-    let refused = match password {
+    let failure = match password {
         Err(why) => (StatusCode::UNPROCESSABLE_ENTITY, why.to_string()),
         Ok(password) => {
             let service = visit.service();
@@ -550,5 +551,5 @@ pub(crate) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
         }
     };
     let page = new_page(visit, is_group, FormFieldErrors::new()).await?;
-    Ok(Reply::Page(page.error(refused.0, refused.1)))
+    Ok(Reply::Page(page.error(failure.0, failure.1)))
 }

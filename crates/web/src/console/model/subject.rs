@@ -139,7 +139,7 @@ pub(crate) fn facts(
     object: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
     let mut section = PageSection::new(visit.language.text("profile-details"));
-    // The title, the badge and the ways to log in show these.
+    // The title, the badge and the sign-in methods show these.
     let is_shown_elsewhere = |number| {
         [
             LOGIN_NAME,

@@ -15,12 +15,12 @@ const SUGGESTIONS_MAX: usize = 10;
 /// Number of users whose departments are compared. Many of them have the same one.
 const DEPARTMENT_HOLDERS_MAX: usize = 512;
 
-/// Responds with one suggestion on each line: the value, a tab, and a description.
+/// Responds with one suggestion per line: the value, a tab, and a description.
 pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
     let (reading, typed) = (visit.reading().await?, visit.query.get("q").trim());
-    let is = |kind: SuggestionKind| visit.query.get("kind") == kind.as_str();
+    let is_requested = |kind: SuggestionKind| visit.query.get("kind") == kind.as_str();
     let mut lines = Vec::new();
-    if is(SuggestionKind::Departments) {
+    if is_requested(SuggestionKind::Departments) {
         lines = departments(&reading, typed).await?;
     }
     for (kind, kinds) in [
@@ -28,7 +28,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         (SuggestionKind::Accounts, ObjectKind::ACCOUNTS),
         (SuggestionKind::Users, ObjectKind::USERS),
     ] {
-        if is(kind) || (is(SuggestionKind::Members) && kind != SuggestionKind::Users) {
+        if is_requested(kind) || (is_requested(SuggestionKind::Members) && kind != SuggestionKind::Users) {
             let found = by_text(&reading, kinds, typed, SUGGESTIONS_MAX).await?;
             lines.extend(found.iter().map(|object| match object.kind {
                 ObjectKind::Group => format!("{}\tgroup", object.name()),

@@ -28,7 +28,8 @@ pub(super) async fn sections(
         checks = Box::pin(visit.web.run_checks(&visit.caller, FRESH)).await?;
     }
     let is_about_admins = |check: &Check| check.topic == Topic::AdminRecovery;
-    // This does not fail `quorid doctor`, but it can lock everybody out.
+    // A missing admin recovery does not fail `quorid doctor`, but can lock everybody out, so show
+    // it as a warning.
     for check in &mut checks {
         if check.status == Status::Todo && is_about_admins(check) {
             check.status = Status::Warning;
@@ -117,7 +118,8 @@ async fn tasks(visit: &Visit, language: Language) -> Result<Vec<Step>, ServiceEr
     Ok(steps)
 }
 
-/// The SCIM targets and webhooks that miss changes, unless an admin has stopped them on purpose.
+/// The SCIM targets and webhooks that are not receiving changes, except those that an admin has
+/// paused or disabled.
 fn stuck_provisioning(visit: &Visit) -> Result<Vec<Step>, ServiceError> {
     let mut statuses = visit.service().deliveries().statuses()?;
     statuses.retain(|status| match status.state {

@@ -26,7 +26,7 @@ pub(super) fn title(preset: Preset) -> &'static str {
     }
 }
 
-/// A provider as its form has it.
+/// A provider's settings as they are edited in its form.
 pub(super) struct Draft {
     pub(super) settings: Settings,
     pub(super) permissions: Vec<Permission>,
@@ -58,7 +58,7 @@ impl Draft {
         }
     }
 
-    /// Creates the form. If it was sent, the draft takes its values.
+    /// Creates the form. If it was submitted, also copies its values into the draft.
     pub(super) fn form(&mut self, visit: &Visit, is_sent: bool) -> PageForm {
         let Self {
             settings,
@@ -83,7 +83,7 @@ impl Draft {
                 ("Issuer", "Change this only for a self-hosted server.")
             }
         };
-        let admitted = match preset {
+        let claim_example = match preset {
             Preset::Google => "hd=example.org for a Google Workspace",
             Preset::Entra => "roles=staff for a role of the application",
             Preset::Github => "organisation=acme, in lower case",
@@ -116,16 +116,16 @@ impl Draft {
             .input(FormInputType::Password)
             .autocomplete = Some("off");
         form.lines("admits", "Required claims", &mut settings.admits).first_of("Users")
-            .help(format!("One per line, such as {admitted}. To log in, a user must match at least one listed value \
+            .help(format!("One per line, such as {claim_example}. To log in, a user must match at least one listed value \
                 for each claim."));
         form.flag("creates", "Create users at first login", &mut settings.creates)
             .help("Requires at least one claim above. If this is off, users link their accounts themselves. Accounts \
                 are never linked by a matching email address.");
         for (permission, name, label, help) in PERMISSIONS {
-            let mut is_given = permissions.contains(&permission);
-            form.flag(name, label, &mut is_given).help(help);
+            let mut is_granted = permissions.contains(&permission);
+            form.flag(name, label, &mut is_granted).help(help);
             permissions.retain(|other| *other != permission);
-            permissions.extend(is_given.then_some(permission));
+            permissions.extend(is_granted.then_some(permission));
         }
         form.text("links_by", "Link by external ID", &mut settings.links_by)
             .help(
@@ -142,10 +142,10 @@ impl Draft {
         )
         .help("Values of the amr claim that count as MFA, such as mfa.");
         for quirk in Quirk::ALL {
-            let mut has = settings.has(quirk);
-            form.flag(quirk.as_str(), quirk.effect(), &mut has);
+            let mut has_quirk = settings.has(quirk);
+            form.flag(quirk.as_str(), quirk.effect(), &mut has_quirk);
             settings.quirks.retain(|other| *other != quirk);
-            settings.quirks.extend(has.then_some(quirk));
+            settings.quirks.extend(has_quirk.then_some(quirk));
         }
         form.text("keys", "Public keys", &mut settings.keys)
             .input(FormInputType::Lines)
@@ -171,7 +171,7 @@ impl Draft {
     }
 }
 
-/// The box of each permission: its name, label and help.
+/// The checkbox of each permission: its name, label and help.
 const PERMISSIONS: [(Permission, &str, &str, &str); Permission::ALL.len()] = [
     (
         Permission::LocalLogins,

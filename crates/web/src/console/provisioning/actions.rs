@@ -1,4 +1,4 @@
-//! The forms of the pages *Deliveries*. Those that decide where data goes need the admin's
+//! The forms of the pages *Provisioning*. Those that decide where data goes need the admin's
 //! confirmation.
 
 use http::StatusCode;
@@ -60,7 +60,7 @@ pub(crate) async fn add(visit: &Visit) -> Result<Reply, ServiceError> {
     };
     let warnings = spec.warnings(&client).await;
     let warnings = warnings.unwrap_or_else(|error| vec![error.message]);
-    // The secret is stored, so it is shown even if the app cannot be read now.
+    // The secret is already stored and must be shown, so ignore a failure to read the app.
     let app = client
         .get_account(&AccountName::meant_by(&target.app), Read::Linearizable)
         .await;
@@ -185,7 +185,7 @@ pub(crate) async fn control(visit: &Visit, app: ObjectId) -> Result<Reply, Servi
     }
 }
 
-/// Returns the keyword of the success.
+/// Executes the form's action, and returns the value for the query parameter `done`.
 async fn try_control(
     visit: &Visit,
     app: &ObjectSelector,
@@ -230,8 +230,8 @@ pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceE
     let Some(protocol) = protocol(visit) else {
         return Ok(not_found_page(visit).into());
     };
-    let lists_namesakes = visit.query.find("existing").is_some();
-    let page = if lists_namesakes {
+    let lists_existing_users = visit.query.find("existing").is_some();
+    let page = if lists_existing_users {
         Page::new("Existing users").lead(
             "As of the last comparison, these users have an active \
             app account that is not managed by Quorid.",
@@ -248,7 +248,7 @@ pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceE
             &visit.caller,
             target,
             visit.query.get("after"),
-            lists_namesakes,
+            lists_existing_users,
         )
         .await
     {
@@ -270,19 +270,19 @@ pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceE
             format!(
                 "{}{}&after={}",
                 protocol_url(Url::TargetPlan(app), protocol),
-                if lists_namesakes { "&existing" } else { "" },
+                if lists_existing_users { "&existing" } else { "" },
                 preview.next
             ),
         )
     });
     let empty = if more.is_some() {
         "Nothing so far."
-    } else if lists_namesakes {
+    } else if lists_existing_users {
         "There are no more."
     } else {
         "There is nothing more to send."
     };
-    let detail = if lists_namesakes {
+    let detail = if lists_existing_users {
         "ID in the app"
     } else if protocol == Protocol::Scim {
         "Group"

@@ -1,5 +1,5 @@
-//! The deprovisioning status of an account: which apps have confirmed its present state, and what
-//! is left to do by hand.
+//! The deprovisioning status of an account: which apps have confirmed its current state, and what
+//! is left to do manually.
 
 use std::time::Duration;
 
@@ -63,30 +63,30 @@ pub(crate) fn open_tasks(language: Language, receipt: &DeprovisioningStatus) -> 
     language.plural("desk-open-tasks", receipt.open_tasks() as u64, &[])
 }
 
-/// Shows the deprovisioning status by itself, as a deleted account needs it, and takes the forms of
-/// all deprovisioning statuses.
+/// Shows the deprovisioning status on its own page, which a deleted account needs. Also handles the
+/// status forms on the page of an existing account.
 pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, ServiceError> {
     let deliveries = visit.service().deliveries();
-    let named = ObjectSelector::AccountId(account);
+    let selector = ObjectSelector::AccountId(account);
     let exists = visit
         .reading()
         .await?
         .name_of(ObjectKind::User, &account)?
         .is_some();
-    let mut refusal = None;
+    let mut failure = None;
     if let Ok(action) = visit.form.get(ACTION).parse::<Action>() {
         if action == Action::Ask {
             deliveries
-                .receipt(&visit.caller, &named, Duration::ZERO, true)
+                .receipt(&visit.caller, &selector, Duration::ZERO, true)
                 .await?;
         } else if let Ok(app) = visit.form.get("app").parse() {
-            let line = (&named, &ObjectSelector::AccountId(app));
-            refusal = deliveries
+            let line = (&selector, &ObjectSelector::AccountId(app));
+            failure = deliveries
                 .tick_off(&visit.caller, line, action == Action::Tick, None)
                 .await
                 .err();
         }
-        if refusal.is_none() {
+        if failure.is_none() {
             let next = if exists {
                 subject::path(ObjectKind::User, account)
             } else {
@@ -98,7 +98,7 @@ pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, Serv
     let receipt = read(visit, account).await?;
     let page = Page::new(format!("Offboarding of {}", receipt.login_name))
         .section(section(visit, account, &receipt).await?);
-    Ok(match refusal {
+    Ok(match failure {
         Some(error) => refuse(page, &error),
         None => Reply::Page(page),
     })
@@ -106,11 +106,11 @@ pub(crate) async fn page(visit: &Visit, account: ObjectId) -> Result<Reply, Serv
 
 async fn read(visit: &Visit, account: ObjectId) -> Result<DeprovisioningStatus, ServiceError> {
     let wait = visit.query.find("done").map_or(Duration::ZERO, |_| WAIT);
-    let named = ObjectSelector::AccountId(account);
+    let selector = ObjectSelector::AccountId(account);
     Ok(visit
         .service()
         .deliveries()
-        .receipt(&visit.caller, &named, wait, false)
+        .receipt(&visit.caller, &selector, wait, false)
         .await?
         .value)
 }

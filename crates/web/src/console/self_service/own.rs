@@ -25,8 +25,8 @@ pub(crate) fn password_set(is_first: bool) -> String {
     Url::Console.done(if is_first { "welcome" } else { "password" })
 }
 
-/// Ends the browser's session, or `everywhere` all sessions and tokens of its user. The browser
-/// then visits its session's SAML apps.
+/// Revokes the browser's session or, if `everywhere`, all sessions and tokens of its user. The
+/// browser then visits the session's SAML apps to log out there.
 pub(crate) async fn log_out(
     web: &Web,
     caller: &Caller,
@@ -52,7 +52,8 @@ pub(crate) async fn log_out(
     })
 }
 
-/// Whether the visitor may have a password. One who is bound to a provider may not.
+/// Whether the visitor may have a password. Users who are bound to an identity provider may not,
+/// unless they are admins.
 pub(crate) fn may_set_password(visit: &Visit) -> Result<bool, ServiceError> {
     let provider = visit
         .service()
@@ -101,8 +102,8 @@ pub(crate) fn password_page(visit: &Visit) -> Result<Page, ServiceError> {
 }
 
 /// Changes the visitor's own password. The form must contain the current password, so that nobody
-/// else can take over the account at an unattended browser. For a first password, the rules ask for
-/// a recent login instead.
+/// else can take over the account at an unattended browser. For a first password, the service
+/// requires a recent login instead.
 pub(crate) async fn change_password(
     visit: &Visit,
     headers: &HeaderMap,
@@ -158,8 +159,8 @@ pub(crate) async fn change_password(
         return Ok(Reply::To(next));
     }
     let forms = LoginForms::of_console(&visit.web, language, &next);
-    let begun = forms.with_password(&visit.caller, headers, account.username(), new.expose());
-    Ok(match begun.await {
+    let login_result = forms.with_password(&visit.caller, headers, account.username(), new.expose());
+    Ok(match login_result.await {
         Ok(outcome) => outcome.console_response(language, &next),
         // The password was changed, but no new session could be started, so the visitor has to log
         // in.
@@ -212,7 +213,7 @@ pub(crate) async fn sessions(visit: &Visit, headers: &HeaderMap) -> Result<Reply
     )))
 }
 
-/// Ends one web console session of the visitor, or all of them.
+/// Revokes one web console session of the visitor, or all of them.
 pub(crate) async fn end_sessions(
     visit: &Visit,
     headers: &HeaderMap,

@@ -1,5 +1,5 @@
-//! Home of users without a role: the apps that the visitor may open or request, and those that have
-//! access to their data.
+//! Home of users without a role: the apps that the visitor has access to or can request, and those
+//! that can read the visitor's data.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -28,13 +28,14 @@ pub(crate) const APPS_MAX: usize = 500;
 pub(crate) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     let (service, caller, language) = (visit.service(), &visit.caller, visit.language);
     let account = &visit.visitor.account;
-    let may_open = service
+    let assigned_apps = service
         .sso()
         .apps_to_open(caller, &account.id, APPS_MAX)
         .await?;
     let connected = service.sso().connected_apps(caller).await?;
-    let has_apps = !may_open.is_empty() || !connected.is_empty();
-    let (mut apps, done) = (tiles(visit, may_open), visit.query.get("done"));
+    let has_apps = !assigned_apps.is_empty() || !connected.is_empty();
+    let mut apps = tiles(visit, assigned_apps);
+    let done = visit.query.get("done");
     let mut page = Page::translated(language, "home-title");
     match done {
         "welcome" => {
@@ -142,8 +143,8 @@ fn row(
         .iter()
         .map(|grant| grant.grant.scopes.as_str())
         .collect();
-    let may_read = OauthScopeSet::parse(&scopes.join(" ")).iter();
-    let may_read = may_read.map(|scope| scopes::describe(language, scope).to_owned());
+    let scope_lines = OauthScopeSet::parse(&scopes.join(" ")).iter();
+    let scope_lines = scope_lines.map(|scope| scopes::describe(language, scope).to_owned());
     let since = grants.iter().map(|grant| grant.grant.logged_in).min();
     let end = ButtonForm::new(Url::OwnApps, language.text("home-end-access"))
         .about(language.format("home-end-access-of", &[("app", name)]))
@@ -155,13 +156,13 @@ fn row(
             to: non_empty(&app.address),
             ..HtmlTableCell::lines(lines)
         },
-        HtmlTableCell::lines(may_read.chain(apis(visit, grants)?).collect()),
+        HtmlTableCell::lines(scope_lines.chain(apis(visit, grants)?).collect()),
         HtmlTableCell::text(since.map_or_else(String::new, |time| visit.translated_time(time))),
         HtmlTableCell::button(Some(end)),
     ])
 }
 
-/// Describes each API that an app may call in the visitor's name, with the scopes of all its
+/// Describes each API that an app may call on the visitor's behalf, with the scopes of all its
 /// grants.
 fn apis(visit: &Visit, grants: &[Arc<ActiveGrant>]) -> Result<Vec<String>, ServiceError> {
     let mut scopes_by_api = BTreeMap::<_, BTreeSet<_>>::new();
@@ -184,7 +185,7 @@ fn apis(visit: &Visit, grants: &[Arc<ActiveGrant>]) -> Result<Vec<String>, Servi
     Ok(lines)
 }
 
-/// Ends the access of an app to the visitor's data.
+/// Revokes the access of an app to the visitor's data.
 pub(crate) async fn end_access(visit: &Visit) -> Result<Reply, ServiceError> {
     let (service, caller) = (visit.service(), &visit.caller);
     let app = visit.form.get("app").parse::<ObjectId>().ok();

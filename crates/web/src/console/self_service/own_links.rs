@@ -101,7 +101,7 @@ async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     };
     let mut rows = Vec::new();
     for link in &links {
-        let or = |text: &str, id| {
+        let text_or_message = |text: &str, id| {
             if text.is_empty() {
                 language.text(id)
             } else {
@@ -109,10 +109,10 @@ async fn page(visit: &Visit) -> Result<Page, ServiceError> {
             }
             .to_owned()
         };
-        let mut account = vec![or(&link.label, "providers-linked")];
+        let mut account = vec![text_or_message(&link.label, "providers-linked")];
         account.extend((!link.is_usable).then(|| language.text("providers-unusable").to_owned()));
         rows.push(row(
-            &or(&link.provider_label, "providers-removed"),
+            &text_or_message(&link.provider_label, "providers-removed"),
             account,
             "providers-unlink",
             ("unlink", link.provider.to_string()),

@@ -96,7 +96,7 @@ pub(crate) fn success_message(visit: &Visit) -> &'static str {
 
 pub(crate) async fn form_page(
     visit: &Visit,
-    given: Option<WebFormWithErrors<'_>>,
+    submitted: Option<WebFormWithErrors<'_>>,
 ) -> Result<Page, ServiceError> {
     let Subject {
         reading,
@@ -113,9 +113,9 @@ pub(crate) async fn form_page(
         &visit.zone,
         &object,
         &allowed.attributes,
-        given.as_ref(),
+        submitted.as_ref(),
     )?;
-    labels::translate_own(language, schema, &mut inputs, given.as_ref());
+    labels::translate_own(language, schema, &mut inputs, submitted.as_ref());
     let form = PageForm::new(Url::Profile, language.text("profile-save"))
         .hidden("version", object.version.etag())
         .hidden(fields::ZONE_FIELD, visit.zone.name())

@@ -69,12 +69,12 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     if matches!(sso, SsoAvailability::Off) {
         let help = "Saving sets up single sign-on at this URL. Apps and passkeys are bound to the URL, so avoid \
             changing it later.";
-        let usual = usual_issuer(&visit.web);
+        let default_url = default_issuer(&visit.web);
         fields.push(
             HtmlFormField::new(
                 "issuer",
                 "Login page URL",
-                visit.form.find("issuer").unwrap_or(&usual),
+                visit.form.find("issuer").unwrap_or(&default_url),
             )
             .with_help(help)
             .required(),
@@ -117,13 +117,13 @@ fn dark_logo_section(stored: &LoginPageAppearance) -> Option<PageSection> {
     (!stored.logo.is_empty()).then(|| PageSection::new("Dark mode").lead(lead).form(form))
 }
 
-/// The setting `url`, or else the address of the console.
-fn usual_issuer(web: &Web) -> String {
-    let of_console = || {
+/// The setting `url`, or else the console's origin.
+fn default_issuer(web: &Web) -> String {
+    let console_origin = || {
         let host = web.console_address.split('/').next().unwrap_or_default();
         format!("https://{}", host.trim_end_matches(":443"))
     };
-    web.url().unwrap_or_else(of_console)
+    web.url().unwrap_or_else(console_origin)
 }
 
 fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {

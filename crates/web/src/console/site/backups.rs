@@ -56,14 +56,14 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         .into())
 }
 
-/// Lists the places, and says what their backups lack.
+/// Lists the backup locations, and the problems of each.
 pub(crate) fn section(visit: &Visit, places: &[BackupPlace]) -> PageSection {
     let rows = places.iter().map(|place| {
         let last = match place.time_ms {
             0 => vec!["none yet".to_owned()],
             ms => vec![visit.time(Time(ms)), mebibytes(place.bytes)],
         };
-        let lack = place.lacks_secret.then_some(LACKS_SECRET);
+        let missing_secret = place.lacks_secret.then_some(LACKS_SECRET);
         let failure = Some(place.error.as_str()).filter(|error| !error.is_empty());
         let archive = archive_problem(place, visit.service().time());
         let recoverable = match recoverable_time_ms(place) {
@@ -78,7 +78,7 @@ pub(crate) fn section(visit: &Visit, places: &[BackupPlace]) -> PageSection {
             HtmlTableCell::lines(
                 failure
                     .into_iter()
-                    .chain(lack)
+                    .chain(missing_secret)
                     .chain(archive.as_deref())
                     .map(problem::sentence)
                     .collect(),
@@ -115,9 +115,9 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     let stored = visit.web.site(&visit.caller).await?.value;
     let mut backups = stored.backups.clone().unwrap_or_default();
     backups.recipients = quorid_plans::backups::recipients(&stored);
-    let mut makes_key = backups.recipients.is_empty();
+    let mut generate_key = backups.recipients.is_empty();
     let mut invalid = None;
-    let fields = fields(visit, &mut backups, &mut makes_key, &mut invalid);
+    let fields = fields(visit, &mut backups, &mut generate_key, &mut invalid);
     let form = PageForm::new(Url::BackupSettings, "Test and save").fields(fields);
     let page = Page::new(TITLE)
         .lead("These settings apply to all servers, unless a server's configuration file overrides them. A backup \
@@ -126,7 +126,7 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     if !visit.is_form() {
         return Ok(page.into());
     }
-    let key = makes_key.then(BackupPublicKey::generate);
+    let key = generate_key.then(BackupPublicKey::generate);
     backups
         .recipients
         .extend(key.iter().map(|(public, _)| public.to_string()));
@@ -154,7 +154,7 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
 fn fields(
     visit: &Visit,
     backups: &mut BackupSettings,
-    makes_key: &mut bool,
+    generate_key: &mut bool,
     invalid: &mut Option<String>,
 ) -> Vec<HtmlFormField> {
     let mut bound = BoundFields::new(visit.is_form().then_some(&visit.form));
@@ -175,7 +175,7 @@ fn fields(
         .first_of("Encryption")
         .help("Public age keys, one per line. Anyone with a matching private key can decrypt the backups. If empty, \
             the key from quorid init is used.");
-    bound.flag("new-key", "Add a new key, and show it once", makes_key);
+    bound.flag("new-key", "Add a new key, and show it once", generate_key);
     bound.text("bucket", "URL", &mut backups.bucket)
         .first_of("S3 bucket")
         .help("Endpoint, bucket and folder, such as https://s3.example.org/backups/quorid. Leave it empty for none.");

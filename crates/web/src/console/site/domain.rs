@@ -1,5 +1,5 @@
-//! Web console page on which admins change the domain, and invite again those whom that has locked
-//! out.
+//! Web console page on which admins change the domain, and re-invite the users whom the change has
+//! locked out.
 
 use std::time::Duration;
 
@@ -22,45 +22,45 @@ use crate::{
 };
 
 const TITLE: &str = "Domain";
-/// Time limit for asking whether a name leads to a server.
+/// Timeout for checking that the new domain reaches a server.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum number of users that one request invites, so that it ends in time.
-const INVITED_MAX: usize = 25;
+/// Maximum number of users that one request invites, so that it does not time out.
+const INVITATIONS_MAX: usize = 25;
 
 pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     let Some(sso) = visit.web.issuer() else {
         return Ok(site::without_sso(visit, TITLE).unwrap_or_default().into());
     };
-    let present = sso.issuer.as_str();
+    let current = sso.issuer.as_str();
     let client = visit.client(visit.caller.clone());
     let page = if visit.is_form() {
         match confirmation::caller(visit) {
-            Ok(caller) => act(visit, present, &visit.client(caller)).await,
+            Ok(caller) => submit(visit, current, &visit.client(caller)).await,
             Err(error) if problem::is_session_ended(&error) => return Err(error),
-            Err(error) => Ok(again().error(problem::status(&error), problem::text(&error))),
+            Err(error) => Ok(base_page().error(problem::status(&error), problem::text(&error))),
         }
     } else if let Some(url) = visit.query.find("url") {
         preview(visit, url, &client).await
     } else {
-        overview(visit, present, &client).await
+        overview(visit, current, &client).await
     };
     Ok(Reply::Page(match page {
         Ok(page) => page,
         Err(error) => {
             let (status, text) = problem::of_plan(&error)?;
-            again().error(status, text)
+            base_page().error(status, text)
         }
     }))
 }
 
-fn again() -> Page {
+fn base_page() -> Page {
     Page::new(TITLE).link("Back", Url::Domain)
 }
 
-async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Result<Page> {
+async fn overview(visit: &Visit, current: &str, client: &Client) -> quorid_plans::Result<Page> {
     let mut page = Page::new(TITLE)
         .lead("Apps and passkeys are bound to the URL at which browsers reach the servers.");
-    let stranded = Stranded::at(present, client).await?;
+    let stranded = Stranded::at(current, client).await?;
     let mut items = Vec::new();
     if !stranded.locked_out.is_empty() {
         items.push(format!(
@@ -85,10 +85,10 @@ async fn overview(visit: &Visit, present: &str, client: &Client) -> quorid_plans
         ));
     }
     let form = PageForm::query(Url::Domain, "Preview changes")
-        .field(HtmlFormField::new("url", "New URL", present).required());
+        .field(HtmlFormField::new("url", "New URL", current).required());
     Ok(page.section(
         PageSection::new("Change the URL")
-            .fact("Current URL", present)
+            .fact("Current URL", current)
             .form(form),
     ))
 }
@@ -109,19 +109,19 @@ async fn preview(visit: &Visit, url: &str, client: &Client) -> quorid_plans::Res
     let section = PageSection::new("Impact")
         .form(form)
         .items(problem::sentences(&warnings));
-    Ok(again().lead(lead).section(section))
+    Ok(base_page().lead(lead).section(section))
 }
 
-async fn act(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Result<Page> {
+async fn submit(visit: &Visit, current: &str, client: &Client) -> quorid_plans::Result<Page> {
     let Some(url) = visit.form.find("url") else {
-        return invite(visit, present, client).await;
+        return invite(visit, current, client).await;
     };
-    if let Err(why) = probe(visit, present, url).await {
+    if let Err(why) = probe(visit, current, url).await {
         let text = format!(
             "Nothing was changed: this server cannot reach the new URL ({why}). If only browsers can reach it, run \
              quorid sso init with --replace."
         );
-        return Ok(again().error(StatusCode::UNPROCESSABLE_ENTITY, text));
+        return Ok(base_page().error(StatusCode::UNPROCESSABLE_ENTITY, text));
     }
     let change = ChangeSsoRequest {
         issuer: url.to_owned(),
@@ -129,7 +129,7 @@ async fn act(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Res
         ..ChangeSsoRequest::default()
     };
     let issuer = client.change_sso(change).await?.issuer;
-    Ok(again().with_success(&format!(
+    Ok(base_page().with_success(&format!(
         "The public URL is now {issuer}. Update it in all apps."
     )))
 }
@@ -142,17 +142,19 @@ enum ProbeError {
     Request(#[from] http_client::Error),
 }
 
-/// An admin who cannot reach the new name could not undo the change in the console.
-async fn probe(visit: &Visit, present: &str, url: &str) -> Result<(), ProbeError> {
+/// Checks that the new URL is reachable. Otherwise an admin could not undo the change in the
+/// console.
+async fn probe(visit: &Visit, current: &str, url: &str) -> Result<(), ProbeError> {
     let mut issuer = OidcIssuerUrl::normalize(url)?;
     let mut client = visit.web.apps.clone().with_timeout(PROBE_TIMEOUT);
     let certificates = visit.service().certificates().stored();
     if certificates.is_ok_and(|stored| stored.acme.is_some()) {
-        // The new name gets its certificate after the change, so ask there for the present one.
-        let present = OidcIssuerUrl::normalize(present)?;
-        let target = format!("{}:{}", issuer.host(), present.port());
+        // With ACME, the new domain gets its certificate only after the change, so connect to the
+        // new host but request the current URL.
+        let current = OidcIssuerUrl::normalize(current)?;
+        let target = format!("{}:{}", issuer.host(), current.port());
         client = client.with_tls(client_config_probe()).with_target(&target);
-        issuer = present;
+        issuer = current;
     }
     client
         .send(Request::get(issuer.url("/healthz")), Bytes::new())
@@ -160,15 +162,15 @@ async fn probe(visit: &Visit, present: &str, url: &str) -> Result<(), ProbeError
     Ok(())
 }
 
-async fn invite(visit: &Visit, present: &str, client: &Client) -> quorid_plans::Result<Page> {
-    let stranded = Stranded::at(present, client).await?;
-    let mut left = Vec::new();
+async fn invite(visit: &Visit, current: &str, client: &Client) -> quorid_plans::Result<Page> {
+    let stranded = Stranded::at(current, client).await?;
+    let mut warnings = Vec::new();
     let mut resent = 0;
     for result in stranded.resend_invitations(client).await? {
         if result.skipped.is_empty() {
             resent += 1;
         } else {
-            left.push(format!(
+            warnings.push(format!(
                 "`{}` was not invited: {}",
                 result.login_name, result.message
             ));
@@ -177,28 +179,28 @@ async fn invite(visit: &Visit, present: &str, client: &Client) -> quorid_plans::
     let mut users = stranded.locked_out;
     // The reset would end the visitor's session.
     for own in users.extract_if(.., |user| user.id == visit.visitor.account.id.to_string()) {
-        left.push(format!(
+        warnings.push(format!(
             "for yourself, run: quorid mfa reset {} --link",
             own.login_name
         ));
     }
     let mut invited = 0;
     let mut users = users.into_iter();
-    while invited < INVITED_MAX
+    while invited < INVITATIONS_MAX
         && let Some(user) = users.next()
     {
         match user.invite_again(client).await? {
             Ok(()) => invited += 1,
-            Err(why) => left.push(format!("`{}` was not invited: {why}", user.login_name)),
+            Err(why) => warnings.push(format!("`{}` was not invited: {why}", user.login_name)),
         }
     }
     if users.len() > 0 {
-        left.push(format!(
+        warnings.push(format!(
             "{} more users have not been invited yet: go back and repeat this step, or run quorid sso reinvite",
             users.len()
         ));
     }
-    Ok(again()
+    Ok(base_page()
         .with_success(&format!("Invitations being sent: {}.", invited + resent))
-        .with_warnings(&left))
+        .with_warnings(&warnings))
 }

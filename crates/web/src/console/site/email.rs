@@ -71,18 +71,18 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
         &mut invalid,
     );
     let form = PageForm::new(Url::SmtpServer, "Test and save").fields(fields);
-    let own = stored
+    let overridden = stored
         .report
         .unwrap_or_default()
         .servers_with_own_mail
         .join(", ");
-    let own = (!own.is_empty()).then(|| {
-        format!("the [mail] table in the configuration file overrides these settings on: {own}")
+    let overridden = (!overridden.is_empty()).then(|| {
+        format!("the [mail] table in the configuration file overrides these settings on: {overridden}")
     });
     let page = Page::new(TITLE)
         .lead("These settings apply to all servers. They are saved only if the SMTP server accepts the login and the sender.")
         .section(PageSection::default().form(form))
-        .with_warnings(own.as_slice());
+        .with_warnings(overridden.as_slice());
     if !visit.is_form() {
         return Ok(page.into());
     }

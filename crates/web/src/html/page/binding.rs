@@ -1,5 +1,5 @@
-//! Forms whose fields are declared once: each shows a value, and puts into it what the visitor has
-//! sent.
+//! Two-way binding of form fields: each field shows a value, and updates it when the form is
+//! submitted.
 
 use super::{FormInputType, HtmlFormField, non_empty};
 use crate::html::forms::FormValues;
@@ -57,7 +57,7 @@ impl<'a> BoundFields<'a> {
         field
     }
 
-    /// One value on each line.
+    /// One value per line.
     pub(crate) fn lines(
         &mut self,
         name: &str,

@@ -17,7 +17,7 @@ pub(crate) struct WebPageBranding {
     pub(crate) version: u32,
     /// Where users get help.
     pub(crate) help: Option<String>,
-    /// The address that `help` leads to, if it is a URL or an email address.
+    /// The link that `help` leads to, if it is a URL or an email address.
     pub(crate) help_link: Option<String>,
     pub(crate) legal_links: Vec<PageLink>,
 }

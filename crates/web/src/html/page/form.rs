@@ -68,7 +68,7 @@ pub(crate) struct PageForm {
     pub(crate) passkey: Option<(PasskeyFormAction, PasskeyPrompt)>,
 }
 
-/// Use that a form makes of a passkey.
+/// How a form uses a passkey.
 #[derive(Debug, Clone, Copy, IntoStaticStr)]
 #[strum(serialize_all = "kebab-case")]
 pub(crate) enum PasskeyFormAction {
@@ -150,12 +150,12 @@ pub(crate) enum FormInputType {
     NewPassword,
     /// Input for a file upload, which changes the encoding of the form.
     File,
-    /// Box that the visitor can tick. The browser sends its value only then.
+    /// Checkbox. The browser sends its value only if it is selected.
     Checkbox {
         is_checked: bool,
     },
-    /// Several boxes, as pairs of value and label. The field's value has those that are selected,
-    /// one on each line.
+    /// Several checkboxes, as pairs of value and label. The field's value lists the selected ones,
+    /// one per line.
     Checkboxes(Vec<(&'static str, &'static str)>),
     /// Selection from a list of choices, which are pairs of value and label.
     Choice(Vec<(String, String)>),

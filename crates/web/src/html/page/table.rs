@@ -17,7 +17,7 @@ pub(crate) struct HtmlTable {
     /// The positions of the shown rows, such as `41–80 of 297`.
     pub(crate) range: Option<String>,
     pub(crate) unfinished: Option<UnfinishedSearchNotice>,
-    /// Form for an action on the rows whose boxes are selected.
+    /// Form for an action on the rows whose checkboxes are selected.
     pub(crate) selection: Option<PageForm>,
 }
 
@@ -49,13 +49,13 @@ pub(crate) struct HtmlTableCell {
     pub(crate) is_clipped: bool,
     /// State that is shown before the lines.
     pub(crate) badge: Option<Badge>,
-    /// URL to which the text of the table cell links. `None` if the text is no link.
+    /// URL to which the text of the table cell links. `None` if the text is not a link.
     pub(crate) to: Option<String>,
     /// Button in the table cell, for an action on the object of its row.
     pub(crate) button: Option<ButtonForm>,
     /// Name of the row's object, and the links of its menu.
     pub(crate) menu: Option<(String, Vec<PageLink>)>,
-    /// Id and name of the row's object, if the cell has the box that selects it.
+    /// Id and name of the row's object, if the cell has the checkbox that selects it.
     pub(crate) checkbox: Option<(String, String)>,
 }
 

@@ -64,7 +64,7 @@ impl Avatar {
     }
 }
 
-/// Short state of something, such as `disabled`, on a coloured ground.
+/// Short state of something, such as `disabled`, on a coloured background.
 #[derive(Debug, Clone)]
 pub(crate) struct Badge {
     pub(crate) text: String,

@@ -1,13 +1,13 @@
-//! The address that a browser has requested from a reverse proxy.
+//! The URL that a browser has requested from a reverse proxy.
 //!
-//! A browser can forge each of these headers that its proxy does not set. So the address decides
-//! only where a login ends, among the app's registered hosts. The app's name in the proxy's
-//! configuration and the cookie decide who passes.
+//! A browser can forge any of these headers that the proxy does not set. So the URL only selects
+//! which of the app's registered hosts a login returns to. Access depends on the cookie and on the
+//! app name in the proxy's configuration.
 
 use http::HeaderMap;
 use quorid_directory::app::PROXY_CALLBACK as CALLBACK;
 
-/// Address of a browser's request.
+/// URL of a browser's request.
 pub(super) struct Target {
     /// Scheme, host and port, as browsers write them.
     origin: String,
@@ -18,7 +18,7 @@ pub(super) struct Target {
 }
 
 impl Target {
-    /// Reads the address from the headers of Caddy, nginx or Traefik, in this order.
+    /// Reads the URL from the headers of Caddy, nginx or Traefik, in this order.
     pub(super) fn read(headers: &HeaderMap) -> Option<Self> {
         let text = |name| Some(String::from_utf8_lossy(headers.get(name)?.as_bytes()));
         if let Some(url) = text("x-quorid-url") {
@@ -68,7 +68,8 @@ impl Target {
         }
     }
 
-    /// Selects the redirect URI on this host. Of several above the address, the topmost wins.
+    /// Selects a redirect URI on this host. Prefers one whose start page is a prefix of the
+    /// requested path, and then the shortest.
     pub(super) fn callback<'a>(&self, redirect_uris: &'a [String]) -> Option<&'a str> {
         homes(redirect_uris)
             .filter(|(home, _)| home.origin == self.origin)
@@ -90,7 +91,7 @@ impl Target {
     /// Value of a query parameter; empty if it is missing.
     pub(super) fn parameter(&self, name: &str) -> String {
         let (_, query) = self.path.split_once('?').unwrap_or_default();
-        let found = form_urlencoded::parse(query.as_bytes()).find(|(has, _)| has == name);
+        let found = form_urlencoded::parse(query.as_bytes()).find(|(key, _)| key == name);
         found.unwrap_or_default().1.into_owned()
     }
 

@@ -1,5 +1,5 @@
-//! The picture of a user's access. It has the entries of the access report, so it shows what a
-//! login would decide.
+//! Diagram of a user's access. It is built from the access report, so it matches what a login would
+//! decide.
 
 use std::{collections::BTreeMap, pin::pin};
 
@@ -20,7 +20,7 @@ use crate::{
     },
 };
 
-/// Number of entries above which the picture is incomplete.
+/// Maximum number of entries in the diagram.
 const ENTRIES_MAX: usize = 40;
 
 /// `None` for a visitor who may not read the access report, and for a service account.

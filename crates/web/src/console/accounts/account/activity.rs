@@ -1,4 +1,4 @@
-//! The sections of an account's page about its logins: the ways to log in, sessions and connected
+//! The sections of an account's page about its logins: sign-in methods, sessions and connected
 //! apps.
 
 use quorid_api::AccountName;
@@ -76,7 +76,7 @@ pub(super) async fn read(
         visit.language.text("sessions-since"),
         visit.language.text("sessions-last-use"),
     ];
-    activity.security.push(first_rows(
+    activity.security.push(table_section(
         visit.language,
         visit.language.text("sessions-title"),
         head,
@@ -101,7 +101,7 @@ pub(super) async fn read(
         visit.language.text("desk-last-login"),
     ];
     let title = visit.language.text("desk-apps");
-    activity.apps = Some(first_rows(visit.language, title, head, "", rows));
+    activity.apps = Some(table_section(visit.language, title, head, "", rows));
     Ok(activity)
 }
 
@@ -139,7 +139,7 @@ async fn former_apps(
         visit.language.text("desk-app"),
         visit.language.text("desk-access-ended"),
     ];
-    Ok(first_rows(
+    Ok(table_section(
         visit.language,
         visit.language.text("desk-apps"),
         head,
@@ -148,7 +148,7 @@ async fn former_apps(
     ))
 }
 
-fn first_rows(
+fn table_section(
     language: Language,
     title: &str,
     head: &[&'static str],
@@ -185,10 +185,10 @@ async fn credentials(
     visit: &Visit,
     account: &DirectoryObject,
 ) -> Result<PageSection, ServiceError> {
-    let named = ObjectSelector::AccountId(account.id);
+    let selector = ObjectSelector::AccountId(account.id);
     let factors = visit.service().factors();
     let listed = factors
-        .list(&visit.caller, &named, ReadConsistency::Stale)
+        .list(&visit.caller, &selector, ReadConsistency::Stale)
         .await?
         .value;
     let of_kind = |kind| {
@@ -269,13 +269,13 @@ async fn credentials(
 /// Ends all sessions of an account, and the access of all apps to it.
 pub(crate) async fn end_sessions(
     visit: &Visit,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
 ) -> Result<Reply, ServiceError> {
-    let account = Subject::read(visit, named).await?.object;
+    let account = Subject::read(visit, selector).await?.object;
     visit
         .service()
         .sessions()
         .revoke_all(&visit.caller, &account.id)
         .await?;
-    Ok(Reply::To(path_of(named).done("sessions")))
+    Ok(Reply::To(path_of(selector).done("sessions")))
 }

@@ -39,11 +39,11 @@ pub(super) async fn section(
         page.problems
             .push((language.format("desk-last-login-failed", &values), link));
     }
-    let kept = language.duration(RecentLogins::KEPT_MS);
+    let retention = language.duration(RecentLogins::KEPT_MS);
     let mut lead = language.plural(
         "desk-logins-lead",
         RecentLogins::OF_ACCOUNT_MAX as u64,
-        &[("duration", &kept)],
+        &[("duration", &retention)],
     );
     if !recent.missing_servers.is_empty() {
         lead.push(' ');
@@ -53,23 +53,26 @@ pub(super) async fn section(
         );
     }
     let has_addresses = recent.entries.iter().any(|entry| entry.address.is_some());
+    let columns = if has_addresses { 5 } else { 4 };
     let head = &[
         language.text("desk-time"),
         language.text("desk-result"),
         language.text("desk-way"),
         language.text("desk-to"),
         language.text("sessions-address"),
-    ][..4 + usize::from(has_addresses)];
-    // Both kinds get their rows, so that a guesser cannot hide the logins that succeeded.
-    let (mut succeeded, mut failed) = (0..ROWS_MAX, 0..ROWS_MAX);
-    let shown = recent.entries.iter().filter(|entry| match entry.failure {
-        None => succeeded.next().is_some(),
-        Some(_) => failed.next().is_some(),
+    ][..columns];
+    // Limit successes and failures separately, so that a brute-force attack cannot push the
+    // successful logins out of the table.
+    let mut success_slots = 0..ROWS_MAX;
+    let mut failure_slots = 0..ROWS_MAX;
+    let entries = recent.entries.iter().filter(|entry| match entry.failure {
+        None => success_slots.next().is_some(),
+        Some(_) => failure_slots.next().is_some(),
     });
     let table = HtmlTable::new(
         head,
         language.text("desk-there-are-none"),
-        shown.map(|entry| login_row(visit, language, entry)),
+        entries.map(|entry| login_row(visit, language, entry)),
     );
     Ok(PageSection::new(language.text("desk-logins"))
         .lead(lead)
@@ -103,7 +106,7 @@ pub(crate) fn login_row(
             badge: Some(badge),
             ..HtmlTableCell::lines(repeats.into_iter().collect::<Vec<_>>())
         },
-        HtmlTableCell::text(language.text(way_message(entry.way))),
+        HtmlTableCell::text(language.text(method_message(entry.way))),
         HtmlTableCell::text(entry.app.as_deref().unwrap_or(interface)),
         HtmlTableCell::text(
             entry
@@ -113,7 +116,7 @@ pub(crate) fn login_row(
     ]
 }
 
-fn way_message(way: LoginWay) -> &'static str {
+fn method_message(way: LoginWay) -> &'static str {
     match way {
         LoginWay::Password => "desk-by-password",
         LoginWay::Passkey => "desk-by-passkey",

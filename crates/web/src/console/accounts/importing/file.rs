@@ -52,7 +52,7 @@ impl UploadedImportFile {
     }
 
     /// Parses the file in the thread pool, because this can take seconds. Also returns the columns
-    /// of a CSV file, unless it has an error that no choice of columns can mend.
+    /// of a CSV file, unless it has an error that no column mapping can fix.
     pub(super) async fn read_in_pool(
         &self,
         web: &Web,
@@ -66,7 +66,7 @@ impl UploadedImportFile {
         Ok(web.threads.run_in_pool(read).await?)
     }
 
-    fn read(self, schema: &Schema, of_csv: &mut Vec<ImportColumn>) -> Parsed {
+    fn read(self, schema: &Schema, csv_columns_out: &mut Vec<ImportColumn>) -> Parsed {
         let open = || TextDecodingReader::open_as(&self.content[..], self.encoding);
         let mut text = open()?;
         let format = match AccountFileFormat::from_path(Path::new(&self.name)) {
@@ -80,8 +80,8 @@ impl UploadedImportFile {
             ImportColumnRules::new(schema, maps.collect::<Result<_, _>>()?, self.ignored, false)?;
         let columns = columns.ignoring_others(self.ignores_others);
         if format == AccountFileFormat::Csv {
-            let found = csv_columns(open()?, &columns)?;
-            *of_csv = mapping::columns(found, &columns);
+            let headers = csv_columns(open()?, &columns)?;
+            *csv_columns_out = mapping::columns(headers, &columns);
         }
         let mut state = WebConsoleImportProgress::new();
         let mut lines = AccountImportFileReader::open(text, format, columns.clone())?;
@@ -98,10 +98,11 @@ impl UploadedImportFile {
         };
         for line in lines.by_ref() {
             let line = line
-                .inspect_err(|_| of_csv.clear())
+                .inspect_err(|_| csv_columns_out.clear())
                 .map_err(|why| why.to_string())?;
             match &line.content {
-                // A file can have half a million of these. Only the groups of LDIF depend on them.
+                // Do not keep invalid lines, of which a file can have half a million. Only the
+                // groups of an LDIF file need them.
                 Err(invalid) if source.others.is_none() => {
                     let rejected = RejectedImportLine::new(
                         line.number,

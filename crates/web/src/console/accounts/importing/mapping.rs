@@ -1,4 +1,4 @@
-//! The form in which a visitor chooses the meaning of each column of a CSV file.
+//! The form in which a visitor maps each column of a CSV file to a field.
 
 use quorid_directory::Schema;
 use quorid_formats::{
@@ -19,7 +19,7 @@ use crate::{
 /// Maximum number of columns in the form, whose page must stay small.
 const COLUMNS_MAX: usize = 60;
 const EXAMPLE_CHARS_MAX: usize = 40;
-/// Choices besides the names of fields, none of which has these characters.
+/// Special choices. No field name contains these characters.
 const IGNORED: &str = "-";
 const AUTOMATIC: &str = "=";
 
@@ -41,14 +41,14 @@ pub(super) struct ImportColumn {
 /// Describes the columns of a file by their names and first values. Empty if they are too many for
 /// the form.
 pub(super) fn columns(
-    found: Vec<(String, String)>,
+    headers: Vec<(String, String)>,
     rules: &ImportColumnRules<'_>,
 ) -> Vec<ImportColumn> {
-    let plain = ImportColumnRules::new(rules.schema, Vec::new(), Vec::new(), false)
+    let default_rules = ImportColumnRules::new(rules.schema, Vec::new(), Vec::new(), false)
         .expect("no options contradict each other");
-    let named = found.into_iter().filter(|(name, _)| !name.is_empty());
+    let named = headers.into_iter().filter(|(name, _)| !name.is_empty());
     let columns = named.map(|(name, example)| {
-        let automatic = plain.fields(&name).map(|fields| {
+        let automatic = default_rules.fields(&name).map(|fields| {
             fields
                 .iter()
                 .map(|field| field.name())
@@ -59,7 +59,8 @@ pub(super) fn columns(
             (Some(field), _) => field.name(),
             _ if rules.ignores(&name) => IGNORED,
             (None, Some(_)) => AUTOMATIC,
-            // Ignoring such a column could let in users who have left, so it takes a decision.
+            // Ignoring such a column could give access to users who have left, so the visitor must
+            // decide.
             (None, None) if may_limit_logins(&name) => "",
             (None, None) => IGNORED,
         };
@@ -78,9 +79,11 @@ pub(super) fn columns(
             automatic,
         }
     });
-    Some(columns.collect::<Vec<_>>())
-        .filter(|columns| columns.len() <= COLUMNS_MAX)
-        .unwrap_or_default()
+    let columns: Vec<_> = columns.collect();
+    if columns.len() > COLUMNS_MAX {
+        return Vec::new();
+    }
+    columns
 }
 
 /// Says which choices the columns still need. The messages of the file's reader name options of the
@@ -90,7 +93,7 @@ pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
     let names: Vec<_> = undecided
         .map(|column| shortened(&column.name, EXAMPLE_CHARS_MAX))
         .collect();
-    let fills = |field: &str| {
+    let is_mapped = |field: &str| {
         columns
             .iter()
             .any(|column| match (column.chosen.as_str(), &column.automatic) {
@@ -99,8 +102,8 @@ pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
             })
     };
     if !names.is_empty() {
-        let limits = |column: &ImportColumn| column.is_undecided && may_limit_logins(&column.name);
-        let advice = if columns.iter().any(limits) {
+        let may_mark_inactive = |column: &ImportColumn| column.is_undecided && may_limit_logins(&column.name);
+        let advice = if columns.iter().any(may_mark_inactive) {
             ": one of the columns may mark users who must not log in"
         } else {
             ", or ignore them"
@@ -109,11 +112,11 @@ pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
             "Columns not recognized: {}. Choose their fields below{advice}.",
             names.join(", ")
         ))
-    } else if !fills("login_name") {
+    } else if !is_mapped("login_name") {
         Some("Choose Username for one column.".to_owned())
     } else if !["real_name", "given_name", "family_name"]
         .into_iter()
-        .any(fills)
+        .any(is_mapped)
     {
         Some("Choose Full name for one column, or Given name and Family name for two.".to_owned())
     } else {
@@ -141,7 +144,7 @@ pub(super) fn form(schema: &Schema, columns: &[ImportColumn]) -> PageForm {
         let names = AccountField::of_users(schema)
             .filter(|field| ![AccountField::Id, AccountField::TotpSeed].contains(field));
         let mut names: Vec<_> = names.map(AccountField::name).collect();
-        // The form for the upload may have named a field of services.
+        // The upload form may have mapped the column to a field of service accounts.
         if !["", AUTOMATIC, IGNORED].contains(&column.chosen.as_str())
             && !names.contains(&column.chosen.as_str())
         {

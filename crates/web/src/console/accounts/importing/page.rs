@@ -31,7 +31,7 @@ pub(super) fn page(visit: &Visit) -> Page {
         return page.error(StatusCode::FORBIDDEN, text);
     }
     match visit.web.imports.get(&visit.visitor.account.id) {
-        Some(import) => of_import(page, visit, &import),
+        Some(import) => import_page(page, visit, &import),
         None => page.section(form()),
     }
 }
@@ -74,10 +74,10 @@ fn form() -> PageSection {
     )
 }
 
-fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Page {
+fn import_page(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Page {
     let state = import.state.lock();
     let done = state.created + state.unchanged + state.rejected.count();
-    let ask = |action: Action, submit| PageForm::new(Url::Import, submit).hidden(ACTION, action);
+    let action_form = |action: Action, submit| PageForm::new(Url::Import, submit).hidden(ACTION, action);
     let mut section = PageSection::new(&import.file);
     if !state.ignored.is_empty() {
         section = section.fact("Ignored columns", state.ignored.join(", "));
@@ -114,7 +114,7 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
     };
     let mut page = match &state.phase {
         WebConsoleImportPhase::Planned if state.has_changes => {
-            let mut form = ask(Action::Bring, "Create them");
+            let mut form = action_form(Action::Bring, "Create them");
             form.fields.extend(groups_field(&state.new_groups));
             page.section(section.form(form))
         }
@@ -127,14 +127,14 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
     if let Some(upload) = state.csv().filter(|upload| upload.needs_encoding()) {
         let form = PageForm {
             is_quiet: true,
-            ..ask(Action::Encoding, "Read again")
+            ..action_form(Action::Encoding, "Read again")
         };
         page = page.section(encoding_section(upload, form));
     }
     if state.phase == WebConsoleImportPhase::Done && state.created > 0 {
         page = page.section(invitations::after_import(
             visit,
-            ask(Action::Invite, "Send invitations"),
+            action_form(Action::Invite, "Send invitations"),
         ));
     }
     for (title, lines) in [
@@ -161,14 +161,14 @@ fn of_import(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Pag
     if state.phase == WebConsoleImportPhase::Planned && state.csv().is_some() {
         let form = PageForm {
             is_quiet: true,
-            ..ask(Action::Columns, "Change the columns")
+            ..action_form(Action::Columns, "Change the columns")
         };
         page = page.section(PageSection::new("Columns").form(form));
     }
     if state.phase != WebConsoleImportPhase::Running {
         let form = PageForm {
             is_quiet: true,
-            ..ask(Action::Forget, "Choose another file")
+            ..action_form(Action::Forget, "Choose another file")
         };
         page = page.section(PageSection::new("Another file").form(form));
     }
@@ -207,7 +207,7 @@ fn encoding_field(chosen: Option<Encoding>) -> HtmlFormField {
     )
 }
 
-/// Creates the box by which the visitor has the new groups created. `None` if there are none.
+/// Creates the checkbox that allows creating missing groups. `None` if there are none.
 fn groups_field(groups: &[(String, usize)]) -> Option<HtmlFormField> {
     let count = groups.len();
     let named = groups.iter().take(SHOWN_MAX);

@@ -13,7 +13,8 @@ pub(super) struct RejectedImportLine {
 }
 
 impl RejectedImportLine {
-    /// Hides the hashes in name and message, because with shifted columns any value may be one.
+    /// Redacts password hashes in the name and the message: if columns are shifted, any value may
+    /// be a hash.
     pub(super) fn new(line: u64, name: &str, message: &str) -> Self {
         Self {
             line,
@@ -32,14 +33,14 @@ pub(super) struct RejectedImportLines {
 }
 
 impl RejectedImportLines {
-    pub(super) fn push(&mut self, refused: RejectedImportLine) {
+    pub(super) fn push(&mut self, rejected: RejectedImportLine) {
         self.count += 1;
-        let place = self
+        let index = self
             .first
-            .partition_point(|rejection| rejection.line <= refused.line);
-        if place < SHOWN_MAX {
+            .partition_point(|rejection| rejection.line <= rejected.line);
+        if index < SHOWN_MAX {
             self.first.truncate(SHOWN_MAX - 1);
-            self.first.insert(place, refused);
+            self.first.insert(index, rejected);
         }
     }
 

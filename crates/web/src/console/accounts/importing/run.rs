@@ -57,13 +57,13 @@ impl WebConsoleImportJob {
                 };
                 self.state.lock().enter(phase);
             };
-            self.until_end_of(run).await;
+            self.stop_on_panic(run).await;
         });
     }
 
     /// Waits for `run`, which creates the accounts of an import. If it panics, the import is marked
     /// as stopped, so that its page does not show it as running forever.
-    async fn until_end_of(&self, run: impl Future<Output = ()>) {
+    async fn stop_on_panic(&self, run: impl Future<Output = ()>) {
         if AssertUnwindSafe(run).catch_unwind().await.is_err() {
             let fault = Fault::new("importing accounts", "a task of this server panicked");
             let why = problem::text(&fault.into());
@@ -175,7 +175,7 @@ mod tests {
         };
         import.state.lock().enter(WebConsoleImportPhase::Running);
         let run = async { panic!("planted") };
-        import.until_end_of(run).await;
+        import.stop_on_panic(run).await;
         let phase = import.state.lock().phase.clone();
         assert!(
             matches!(&phase, WebConsoleImportPhase::Stopped(why) if why.contains("Internal error")),

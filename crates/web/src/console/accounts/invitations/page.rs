@@ -1,4 +1,4 @@
-//! The page *Invitations*: progress, and who has not answered.
+//! The page *Invitations*: progress, and pending invitations.
 
 use http::StatusCode;
 use quorid_directory::{InvitationObstacle, InvitationStage, ObjectId, ObjectKind};
@@ -33,7 +33,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     page = with_actions(page, visit, counts);
     if visit.web.email().is_none() {
         page = page.error(StatusCode::OK, no_email_text(visit.language));
-    } else if let Some(why) = deferral(visit).await? {
+    } else if let Some(why) = deferral_reason(visit).await? {
         let text = visit
             .language
             .format("desk-some-deferred", &[("why", &why)]);
@@ -64,25 +64,26 @@ async fn list(
 }
 
 /// The error of a deferred email.
-async fn deferral(visit: &Visit) -> Result<Option<String>, ServiceError> {
+async fn deferral_reason(visit: &Visit) -> Result<Option<String>, ServiceError> {
     let deferred = list(visit, &[InvitationStage::Deferred], None, 1).await?;
     Ok(deferred.page.items.first().map(ShownInvitation::reason))
 }
 
 /// Adds the links to the pages that confirm an action on all invitations.
 fn with_actions(mut page: Page, visit: &Visit, counts: InvitationCounts) -> Page {
-    let (emails, ended) = (visit.web.email().is_some(), counts.sent + counts.failed);
+    let can_email = visit.web.email().is_some();
+    let attempted = counts.sent + counts.failed;
     let to = |action: Action| url(None, &[format!("{ACTION}={action}")]);
-    if emails {
+    if can_email {
         page = page.button(visit.language.text("desk-invite-all"), to(Action::Invite));
     }
-    if emails && ended > 0 {
+    if can_email && attempted > 0 {
         page = page.link(
             visit.language.text("desk-send-all-again"),
             to(Action::InviteAgain),
         );
     }
-    if ended + counts.waiting + counts.deferred > 0 {
+    if attempted + counts.waiting + counts.deferred > 0 {
         page = page.link(visit.language.text("desk-cancel-all"), to(Action::Cancel));
     }
     page
@@ -144,20 +145,20 @@ fn table(visit: &Visit, stage: Option<InvitationStage>, list: &InvitationList) -
 
 fn row(
     visit: &Visit,
-    listed: Option<InvitationStage>,
-    shown: &ShownInvitation,
+    stage_filter: Option<InvitationStage>,
+    item: &ShownInvitation,
 ) -> Vec<HtmlTableCell> {
-    let (id, stage) = (shown.invitation.account, shown.invitation.state.stage());
+    let (id, stage) = (item.invitation.account, item.invitation.state.stage());
     let tone = match stage {
         InvitationStage::Failed => Tone::Bad,
         InvitationStage::Deferred => Tone::Warning,
-        InvitationStage::Sent if shown.is_expired => Tone::Warning,
+        InvitationStage::Sent if item.is_expired => Tone::Warning,
         InvitationStage::Sent | InvitationStage::Answered => Tone::Good,
         InvitationStage::Waiting => Tone::Plain,
     };
-    let mut details = vec![visit.translated_time(shown.time())];
-    if !shown.is_expired
-        && let Some(expires) = shown.expires()
+    let mut details = vec![visit.translated_time(item.time())];
+    if !item.is_expired
+        && let Some(expires) = item.expires()
     {
         let time = visit.translated_time(expires);
         details.push(
@@ -166,26 +167,26 @@ fn row(
                 .format("desk-valid-until", &[("time", &time)]),
         );
     }
-    details.extend(Some(shown.reason()).filter(|reason| !reason.is_empty()));
+    details.extend(Some(item.reason()).filter(|reason| !reason.is_empty()));
     let button = |name, action: Action| {
         ButtonForm::new(Url::Invitation(id), name)
-            .about(&shown.login_name)
+            .about(&item.login_name)
             .hidden(ACTION, action)
-            .hidden("state", listed.map_or("", |stage| stage.as_str()))
+            .hidden("state", stage_filter.map_or("", |stage| stage.as_str()))
     };
-    let state = if shown.is_expired {
+    let state = if item.is_expired {
         visit.language.text("desk-stage-expired")
     } else {
         stage_text(visit.language, stage)
     };
-    let may_repeat = visit.web.email().is_some() && !InvitationStage::QUEUED.contains(&stage);
+    let may_resend = visit.web.email().is_some() && !InvitationStage::QUEUED.contains(&stage);
     vec![
-        HtmlTableCell::link(&shown.login_name, path(ObjectKind::User, id).into()),
-        HtmlTableCell::text(&shown.invitation.address),
+        HtmlTableCell::link(&item.login_name, path(ObjectKind::User, id).into()),
+        HtmlTableCell::text(&item.invitation.address),
         HtmlTableCell::badge(tone.badge(state)),
         HtmlTableCell::lines(details),
         HtmlTableCell::button(
-            may_repeat.then(|| button(visit.language.text("desk-send-again"), Action::InviteAgain)),
+            may_resend.then(|| button(visit.language.text("desk-send-again"), Action::InviteAgain)),
         ),
         HtmlTableCell::button(Some(button(
             visit.language.text("desk-withdraw"),

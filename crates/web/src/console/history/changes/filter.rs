@@ -1,4 +1,4 @@
-//! The filters of the page *Changes*, as the parameters of its URL give them.
+//! The filters of the page *Activity*, parsed from its query parameters.
 
 use quorid_directory::{
     ChangeAuthor, ChangeMetadata, ChangeRecord, HistoryRecord, ObjectChangeKind, ObjectKind,
@@ -18,10 +18,10 @@ const PARAMETERS: [&str; 5] = ["object", "by", "kind", "change", "before"];
 type Choice<T> = (&'static str, &'static str, fn(&T) -> bool);
 
 const KINDS: [Choice<HistoryRecord>; 4] = [
-    ("person", "users", |record| is_of(record, ObjectKind::User)),
-    ("group", "groups", |record| is_of(record, ObjectKind::Group)),
+    ("person", "users", |record| has_kind(record, ObjectKind::User)),
+    ("group", "groups", |record| has_kind(record, ObjectKind::Group)),
     ("service", "apps and services", |record| {
-        is_of(record, ObjectKind::Service)
+        has_kind(record, ObjectKind::Service)
     }),
     ("directory", "the directory", |record| {
         record.object().is_none()
@@ -50,7 +50,7 @@ const CHANGES: [Choice<ChangeRecord>; 6] = [
     }),
 ];
 
-fn is_of(record: &HistoryRecord, kind: ObjectKind) -> bool {
+fn has_kind(record: &HistoryRecord, kind: ObjectKind) -> bool {
     record.object().is_some_and(|change| change.kind == kind)
 }
 
@@ -80,8 +80,8 @@ impl Filter {
             account: account
                 .flatten()
                 .map(|account| ChangeAuthor::Account(account.id)),
-            kind: chosen(&KINDS, text("kind")),
-            change: chosen(&CHANGES, text("change")),
+            kind: condition_for(&KINDS, text("kind")),
+            change: condition_for(&CHANGES, text("change")),
             before: visit.zone.time_of_picker(text("before")),
         })
     }
@@ -106,7 +106,7 @@ impl Filter {
     }
 }
 
-fn chosen<T>(choices: &[Choice<T>], value: &str) -> Option<fn(&T) -> bool> {
+fn condition_for<T>(choices: &[Choice<T>], value: &str) -> Option<fn(&T) -> bool> {
     let found = choices.iter().find(|(known, ..)| *known == value);
     found.map(|(.., condition)| *condition)
 }

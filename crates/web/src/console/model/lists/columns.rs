@@ -86,7 +86,7 @@ impl ListColumn {
             .find(|column| column.as_str() == text && column.is_sortable())
     }
 
-    /// The other columns need further reads for each row.
+    /// Members and apps are not sortable, because they need additional reads for each row.
     pub(super) fn is_sortable(self) -> bool {
         !matches!(self, Self::Members | Self::Apps)
     }
@@ -218,11 +218,11 @@ impl ListColumn {
         }
         let mut key = match self.lines(reading, object)?.into_iter().next() {
             Some(first) => first,
-            // No login is older than any login. Other empty cells follow all values.
+            // A missing last login sorts first, as the oldest. Other empty cells sort last.
             None if self == Self::LastLogin => String::new(),
             None => char::MAX.to_string(),
         };
-        // Two spaces precede any continuation of a value.
+        // Separate with two spaces, which sort before any longer value with the same prefix.
         key.extend(["  ", object.name()]);
         if key.is_ascii() {
             key.make_ascii_lowercase();

@@ -81,7 +81,7 @@ impl LastLoginCondition {
     }
 }
 
-/// The objects that a list shows, and their order. Empty texts are no conditions.
+/// The objects that a list shows, and their order. An empty string means no filter.
 #[derive(Debug, Clone, Default)]
 pub(super) struct ListQuery {
     pub(super) kind: ListKind,
@@ -128,8 +128,8 @@ impl ListQuery {
         self.state.is_some() || texts.iter().any(|text| !text.is_empty())
     }
 
-    /// The column by which the list is sorted. `None` for the results of a text, whose best matches
-    /// are first.
+    /// The column by which the list is sorted. `None` for a text search, which lists the best
+    /// matches first.
     pub(super) fn sorted_by(&self) -> Option<ListColumn> {
         let name = if self.is_of_groups() {
             ListColumn::GroupName
@@ -190,8 +190,8 @@ impl ListQuery {
                 if kinds != ObjectKind::USERS || reading.shows_of_users(row.number) {
                     return like;
                 }
-                // Only the visitor can match by a hidden attribute. Saying so lets the search use
-                // the index.
+                // A hidden attribute can match only the visitor's own account. Stating this lets
+                // the search use the index.
                 let own = SearchFilter::Ids(reading.own_id().into_iter().collect());
                 SearchFilter::And(vec![own, like])
             });

@@ -1,5 +1,5 @@
-//! Finds the objects on one page of a list. A list that no index helps may be unfinished in a large
-//! directory, so that its page takes little time.
+//! Finds the objects on one page of a list. In a large directory, a search without an index may
+//! stop early, so that the page loads quickly.
 
 use std::{cmp::Ordering, time::Duration};
 
@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use super::{ListKind, columns::ListColumn, query::ListQuery};
 
 /// Time after which the search for a page ends, unless the visitor wants a complete one.
-const SEARCH_TIME: Duration = Duration::from_millis(25);
+const SEARCH_TIME_MAX: Duration = Duration::from_millis(25);
 /// Number of objects that a search examines in any case, so that a small directory has only
 /// complete results.
 const EXAMINED_MIN: usize = 1_000;
@@ -25,7 +25,7 @@ pub(crate) struct FoundPage {
     pub(crate) objects: Vec<DirectoryObject>,
     /// Position after which the list continues. `None` at its end.
     pub(super) next: Option<ListPosition>,
-    /// Whether the time was over before the page was known to be complete.
+    /// Whether the time limit was reached before the page was complete.
     pub(crate) is_unfinished: bool,
 }
 
@@ -95,7 +95,7 @@ pub(super) async fn find(
         query,
         search,
         limit,
-        until: (!query.is_complete).then(|| Instant::now() + SEARCH_TIME),
+        deadline: (!query.is_complete).then(|| Instant::now() + SEARCH_TIME_MAX),
     };
     match query.sorted_by() {
         None => scan.by_relevance(after.is_none()).await,
@@ -109,12 +109,12 @@ struct ListScan<'a> {
     query: &'a ListQuery,
     search: RunningDirectorySearch,
     limit: usize,
-    until: Option<Instant>,
+    deadline: Option<Instant>,
 }
 
 impl ListScan<'_> {
-    fn goes_on(&self) -> bool {
-        let has_time = self.until.is_none_or(|until| Instant::now() < until);
+    fn should_continue(&self) -> bool {
+        let has_time = self.deadline.is_none_or(|deadline| Instant::now() < deadline);
         !self.search.has_ended() && (has_time || self.search.examined() < EXAMINED_MIN)
     }
 
@@ -141,8 +141,8 @@ impl ListScan<'_> {
             found.retain(|object| !by_prefix.contains(&object.id));
             self.add_new(&mut objects, found);
         }
-        // If the prefixes have filled the page, the scan has not begun, and the next page is its
-        // first one.
+        // If prefix matches have filled the page, the scan has not started, so the next page starts
+        // it from the first id.
         let next = (!self.search.has_ended()).then(|| ListPosition {
             key: String::new(),
             id: self.search.after().unwrap_or(FIRST_ID),
@@ -154,8 +154,8 @@ impl ListScan<'_> {
         })
     }
 
-    /// The beginnings that an index finds: of a name, of an email address, and of a family name in
-    /// the text's last word.
+    /// The prefixes to look up in the indexes: the text as a name and as an email address, and its
+    /// last word as a family name.
     fn prefixes(&self) -> Vec<(AttributeNumber, String)> {
         let text = &self.query.text;
         if self.query.is_of_groups() {
@@ -182,11 +182,9 @@ impl ListScan<'_> {
 
     /// Follows the index of usernames, and stops when the page is full.
     async fn by_username(mut self, after: Option<ListPosition>) -> Result<FoundPage, ServiceError> {
-        let (mut objects, mut name) = (
-            Vec::new(),
-            after.map(|cursor| cursor.key).unwrap_or_default(),
-        );
-        while objects.len() <= self.limit && self.goes_on() {
+        let mut objects = Vec::new();
+        let mut name = after.map(|cursor| cursor.key).unwrap_or_default();
+        while objects.len() <= self.limit && self.should_continue() {
             let found = self
                 .reading
                 .next_by_username(&mut self.search, &mut name)
@@ -214,8 +212,8 @@ impl ListScan<'_> {
         })
     }
 
-    /// Compares all matches, and keeps those that come first. An unfinished page has no successor,
-    /// because objects that were not examined could belong before its end.
+    /// Scans all matches, and keeps those that sort first. An unfinished page has no `next`,
+    /// because unscanned objects could belong on it.
     async fn by_column(
         mut self,
         column: ListColumn,
@@ -230,20 +228,20 @@ impl ListScan<'_> {
             }
         };
         let mut first: Vec<(ListPosition, DirectoryObject)> = Vec::new();
-        while self.goes_on() {
+        while self.should_continue() {
             for object in self.reading.next(&mut self.search, usize::MAX).await? {
                 let position = ListPosition {
                     key: column.key(self.reading, &object)?,
                     id: object.id,
                 };
-                let follows = after
+                let is_after_cursor = after
                     .as_ref()
                     .is_none_or(|after| compare(&position, after) == Ordering::Greater);
-                let at =
+                let index =
                     first.partition_point(|(known, _)| compare(known, &position) == Ordering::Less);
-                if follows && at <= self.limit && self.query.accepts(self.reading, &object) {
+                if is_after_cursor && index <= self.limit && self.query.accepts(self.reading, &object) {
                     first.truncate(self.limit);
-                    first.insert(at, (position, object));
+                    first.insert(index, (position, object));
                 }
             }
         }

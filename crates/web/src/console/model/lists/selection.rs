@@ -55,7 +55,7 @@ enum SelectionAction {
 }
 
 impl SelectionAction {
-    /// The message of the label, and the word for the result.
+    /// The message id of the label, and the past tense for the result message.
     fn words(self) -> (&'static str, &'static str) {
         match self {
             Self::Export => ("desk-export", "exported"),
@@ -68,7 +68,7 @@ impl SelectionAction {
     }
 }
 
-/// Creates the form below a list. The boxes in the list's rows belong to it.
+/// Creates the form below a list. The checkboxes in the list's rows belong to it.
 pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
     let can_invite = query.kind == ListKind::Users && visit.web.email().is_some();
     let actions = SelectionAction::iter()
@@ -102,13 +102,13 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
     let form = &visit.form;
     let query = ListQuery::parse(&FormValues::parse(form.get("list").as_bytes()), kind);
     let page = Page::new("Selected users").link("Back to the list", query.url(&[]));
-    let refuse = |page: Page, status, why: &str| {
+    let reject = |page: Page, status, why: &str| {
         Ok(Reply::Page(
             page.error(status, format!("Nothing was changed: {why}.")),
         ))
     };
     if !visit.has(Role::UserManager) {
-        return refuse(
+        return reject(
             page,
             StatusCode::FORBIDDEN,
             "only user managers can do this",
@@ -117,9 +117,10 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
     let action = match form.get(ACTION).parse() {
         Ok(SelectionAction::Invite) => return invite(visit, &query).await,
         Ok(action) => action,
-        Err(_) => return refuse(page, StatusCode::UNPROCESSABLE_ENTITY, "choose an action"),
+        Err(_) => return reject(page, StatusCode::UNPROCESSABLE_ENTITY, "choose an action"),
     };
-    let (reading, is_all) = (visit.reading().await?, form.get("scope") == "all");
+    let reading = visit.reading().await?;
+    let is_all = form.get("scope") == "all";
     let accounts = if is_all {
         all_matching(&reading, &query).await?
     } else {
@@ -140,7 +141,7 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
         _ => None,
     };
     if let Some(why) = obstacle {
-        return refuse(page, StatusCode::UNPROCESSABLE_ENTITY, why);
+        return reject(page, StatusCode::UNPROCESSABLE_ENTITY, why);
     }
     if action == SelectionAction::Export {
         return Ok(Reply::csv(
@@ -155,7 +156,7 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
             .into_iter()
             .partition(|account| is_skipped(visit, action, account));
         if accounts.is_empty() {
-            return refuse(
+            return reject(
                 page,
                 StatusCode::UNPROCESSABLE_ENTITY,
                 "only your own account is selected; make this change on your account's page",
@@ -166,7 +167,7 @@ pub(crate) async fn act(visit: &Visit, kind: ListKind) -> Result<Reply, ServiceE
         let drafted =
             draft_action(&client.drafting(&draft), action, group.as_ref(), &accounts).await;
         let mut effects = reports::effects(&client, &draft, drafted).await;
-        if matches!(action, SelectionAction::Disable | SelectionAction::Delete) {
+        if is_destructive {
             effects.items.extend(review::lost_owners(visit, &accounts)?);
         }
         let mut confirmation = confirmation(form, &query, action, &accounts);
@@ -363,8 +364,8 @@ async fn add_to_group(
         .map(drop)
 }
 
-/// Disables, enables or deletes each account. Returns the usernames of those that stayed, with the
-/// reasons.
+/// Disables, enables or deletes each account. Returns the usernames of those that could not be
+/// changed, with the reasons.
 async fn change_each(
     visit: &Visit,
     action: SelectionAction,
@@ -459,7 +460,7 @@ async fn export(
 ) -> Result<Vec<Vec<String>>, ServiceError> {
     let names = attributes(reading.schema()).map(|row| &*row.name);
     let mut records = vec![names.chain([KIND, "id"]).map(str::to_owned).collect()];
-    let mut since = Instant::now();
+    let mut last_yield = Instant::now();
     for account in accounts {
         let cells =
             attributes(reading.schema()).map(|row| fields::format_values(reading, row, account));
@@ -471,7 +472,7 @@ async fn export(
         };
         cells.extend([kind.to_owned(), account.id.to_string()]);
         records.push(cells);
-        reading.yield_after_long_work(&mut since).await;
+        reading.yield_after_long_work(&mut last_yield).await;
     }
     Ok(records)
 }
