@@ -1,4 +1,4 @@
-//! State of the scheduled backups, and whether they would suffice after the loss of a machine.
+//! State of the scheduled backups, and whether they would survive the loss of a host.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use crate::Frontend;
 pub const LACKS_SECRET: &str = "it is not encrypted, so it does not include the cluster secret: after a restore, \
     neither app logins nor authenticator apps work";
 
-/// Age of the latest recoverable time from which it is a problem. The alert has the same limit.
+/// Maximum lag of the archive before it is reported as a problem. The alert has the same limit.
 const ARCHIVE_LAG_MAX_MS: u64 = 5 * 60_000;
 pub(crate) const DRILL: &str = "this is a restore drill, which makes no scheduled backups";
 
@@ -69,7 +69,7 @@ pub fn archive_problem(place: &BackupPlace, now: Time) -> Option<String> {
 }
 
 impl Frontend {
-    /// Says why these backups would not suffice after the loss of a machine. `None` if they would.
+    /// Says why these backups would not suffice after the loss of a host. `None` if they would.
     #[must_use]
     pub fn backup_gap(&self, places: &[BackupPlace]) -> Option<&'static str> {
         if self.service.cluster().is_drill() {
@@ -97,10 +97,10 @@ impl Frontend {
         let mut places = self.backups.places.lock();
         places.remove(&kind);
         places.extend(place.map(|place| (kind, place)));
-        let newest = |counts: fn(&BackupPlace) -> bool| {
+        let newest = |qualifies: fn(&BackupPlace) -> bool| {
             let times = places
                 .values()
-                .filter(|place| counts(place))
+                .filter(|place| qualifies(place))
                 .map(|place| place.time_ms / 1000);
             times.max().unwrap_or_default().cast_signed()
         };

@@ -16,7 +16,7 @@ pub fn caller(remote: &Remote, interface: Interface) -> Result<Caller, ServiceEr
     if remote.is_revoked() {
         return Err(AccessDenied::CertificateRevoked.into());
     }
-    // The port tells a client on this host from `ClientAddress::server`.
+    // Keep the port: it distinguishes a client on this host from `ClientAddress::server`.
     let address = ClientAddress::parse(&remote.address.to_string())
         .map_err(|error| Fault::new("reading a connection's address", error))?;
     let admin = match &remote.holder {

@@ -136,33 +136,33 @@ impl Frontend {
         caller: &Caller,
         request: &ChangeCertificatesRequest,
     ) -> Result<(), SsoUpdateError> {
-        let edit = |all: &mut Certificates| {
+        let edit = |certificates: &mut Certificates| {
             if let Some(wanted) = &request.acme {
-                let mut acme = all.acme.take().unwrap_or_default();
+                let mut acme = certificates.acme.take().unwrap_or_default();
                 acme.configure(self.acme_settings(wanted, request, &acme.settings)?);
-                all.acme = Some(acme);
+                certificates.acme = Some(acme);
             }
             if request.renew_now {
                 let off = || invalid("acme", "ACME is off; try: quorid acme set");
-                all.acme.as_mut().ok_or_else(off)?.renew_now();
+                certificates.acme.as_mut().ok_or_else(off)?.renew_now();
             }
             if request.remove_acme {
-                all.acme = None;
+                certificates.acme = None;
             }
             if !request.ca_key.is_empty() {
-                all.ca_key = request
+                certificates.ca_key = request
                     .ca_key
                     .iter()
                     .map(sealed_key)
                     .collect::<Result<_, _>>()?;
             }
-            all.is_only_ca_key =
-                request.is_only_ca_key.unwrap_or(all.is_only_ca_key) && !all.ca_key.is_empty();
+            certificates.is_only_ca_key =
+                request.is_only_ca_key.unwrap_or(certificates.is_only_ca_key) && !certificates.ca_key.is_empty();
             if !request.ca_key.is_empty() {
-                self.check_ca_key(all)?;
+                self.check_ca_key(certificates)?;
             }
             if let Some(renewals) = &request.renewals {
-                self.add_renewals(all, renewals)?;
+                self.add_renewals(certificates, renewals)?;
             }
             Ok(())
         };
@@ -188,8 +188,8 @@ impl Frontend {
         Ok(())
     }
 
-    /// Returns this server's part of the status. Its reader adds the renewals, from a current
-    /// state.
+    /// Returns this server's part of the status. The caller fills in the renewals from an
+    /// up-to-date state.
     pub(crate) fn own_certificates(&self) -> ServerCertificates {
         let ports = self.entrance.ports.lock().clone();
         ServerCertificates {
@@ -205,18 +205,18 @@ impl Frontend {
         }
     }
 
-    /// Returns the public halves of all backup keys that the site or a server uses.
+    /// Returns the public keys of all backup keys that the site or a server uses.
     pub(crate) fn backup_recipients(
         &self,
         report: &SiteReport,
     ) -> Result<Vec<String>, ServiceError> {
-        let of_site = self.site_backup_recipients()?;
+        let site_recipients = self.site_backup_recipients()?;
         // The reports of the backup tasks follow a change of the site's keys with a delay.
-        if !of_site.is_empty() {
-            return Ok(of_site);
+        if !site_recipients.is_empty() {
+            return Ok(site_recipients);
         }
-        let of_places = report.places.iter().flat_map(|place| &place.recipients);
-        let mut all: BTreeSet<_> = of_places.cloned().collect();
+        let place_recipients = report.places.iter().flat_map(|place| &place.recipients);
+        let mut all: BTreeSet<_> = place_recipients.cloned().collect();
         if all.is_empty() {
             all.extend(self.shared.fallback.backup_recipients.iter().cloned());
         }
@@ -262,8 +262,8 @@ impl Frontend {
         }
     }
 
-    fn check_ca_key(&self, all: &Certificates) -> Result<(), SsoUpdateError> {
-        if !all
+    fn check_ca_key(&self, certificates: &Certificates) -> Result<(), SsoUpdateError> {
+        if !certificates
             .ca_key
             .iter()
             .all(|key| self.expiry.trusts(&key.ca_fingerprint))
@@ -274,7 +274,7 @@ impl Frontend {
             ));
         }
         let recipients = self.site_backup_recipients()?;
-        if all.is_only_ca_key && !recipients.is_empty() && !all.is_sealed_to(&recipients) {
+        if certificates.is_only_ca_key && !recipients.is_empty() && !certificates.is_sealed_to(&recipients) {
             return Err(invalid(
                 "ca_key",
                 "the only copy of the CA key must be encrypted to the current backup key",
@@ -285,32 +285,33 @@ impl Frontend {
 
     fn add_renewals(
         &self,
-        to: &mut Certificates,
+        stored_certificates: &mut Certificates,
         new: &proto::ServerRenewals,
     ) -> Result<(), SsoUpdateError> {
-        let wrong = || {
+        let mismatch = || {
             invalid(
                 "renewals",
                 "the certificates must all be renewals of the same server certificate",
             )
         };
-        let first = new.certificates.first().ok_or_else(wrong)?;
-        let issuance = issued(&first.as_slice().into()).ok_or_else(wrong)?;
+        let first = new.certificates.first().ok_or_else(mismatch)?;
+        let issuance = issued(&first.as_slice().into()).ok_or_else(mismatch)?;
         let (HolderName::Server(server), Some(signed)) = (issuance.holder, issuance.renewed) else {
-            return Err(wrong());
+            return Err(mismatch());
         };
         if !new
             .certificates
             .iter()
             .all(|renewal| have_same_original(first, renewal))
         {
-            return Err(wrong());
+            return Err(mismatch());
         }
-        // The server may be using the stored ones, which a replacement would revoke.
-        if self.has_renewals(to, server.as_str(), first)? {
+        // Keep the stored renewals: the server may be using them, and replacing them would revoke
+        // them.
+        if self.has_renewals(stored_certificates, server.as_str(), first)? {
             return Ok(());
         }
-        let earlier = to.renewals_of(server.as_str()).map(|stored| stored.signed);
+        let earlier = stored_certificates.renewals_of(server.as_str()).map(|stored| stored.signed);
         let revoked = self
             .service
             .certificates()
@@ -321,8 +322,8 @@ impl Frontend {
                 "this server already has more recent renewals; check the clocks",
             ));
         }
-        to.renewals.retain(|stored| stored.server != server);
-        to.renewals.push(Renewals {
+        stored_certificates.renewals.retain(|stored| stored.server != server);
+        stored_certificates.renewals.push(Renewals {
             server,
             signed,
             certificates: new.certificates.clone(),
@@ -333,11 +334,11 @@ impl Frontend {
     /// Whether there are renewals of a server's certificate that are not revoked.
     pub(crate) fn has_renewals(
         &self,
-        all: &Certificates,
+        certificates: &Certificates,
         server: &str,
         certificate: &[u8],
     ) -> Result<bool, ServiceError> {
-        let Some(renewals) = all.renewals_of(server) else {
+        let Some(renewals) = certificates.renewals_of(server) else {
             return Ok(false);
         };
         let revoked = self

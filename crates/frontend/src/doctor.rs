@@ -32,11 +32,11 @@ impl Frontend {
     ) -> Result<Vec<Check>, ServiceError> {
         let certificates = self.service.certificates();
         certificates.authorize_checks(caller).await?;
-        let all = self.all_servers_within(age_max).await?;
-        let report = all.site();
+        let cluster_report = self.all_servers_within(age_max).await?;
+        let report = cluster_report.site();
         let sso = self.issuer();
         let url = sso.as_ref().map(|sso| sso.issuer.clone());
-        let servers = all
+        let servers = cluster_report
             .members
             .iter()
             .map(|member| self.examine(member, url.as_ref()));
@@ -84,7 +84,7 @@ impl Frontend {
         let now = self.clock.now();
         Ok(findings::judge(&Facts {
             now,
-            has_leader: all.cluster.leader.is_some(),
+            has_leader: cluster_report.cluster.leader.is_some(),
             lacks_secret: matches!(
                 self.service.sso().availability(),
                 Ok(SsoAvailability::SecretMissing)
@@ -97,7 +97,7 @@ impl Frontend {
                 None => self.shared.has_load_balancer,
             },
             acme: stored.acme.clone().map(|acme| self.acme_status(acme)),
-            expiring: self.expiring(&all).await?,
+            expiring: self.expiring(&cluster_report).await?,
             unrevoked_replacements: self.service.cluster().unrevoked_replacements()?,
             has_ca_key: stored
                 .ca_key

@@ -29,8 +29,8 @@ pub struct RequestEnvelope<'a> {
     pub method: MethodLabel,
     /// Parent span for the request's trace, if the client sent a trace context.
     pub parent: Option<ParentSpanContext>,
-    /// Remote end of the connection, whose concurrent requests are limited. `None` for the calls
-    /// of a local client, which the console's own request limits.
+    /// Remote end of the connection, whose concurrent requests are limited. `None` for the calls of
+    /// a local client, which run within the limits of the console's own request.
     pub remote: Option<&'a Remote>,
     /// Time-out for the whole request.
     pub deadline: Duration,
@@ -40,7 +40,7 @@ pub struct RequestEnvelope<'a> {
 pub enum EnvelopeError {
     /// Too many requests from the client's address are still running.
     Refused,
-    /// The request would have waited long for its turn.
+    /// The request would have waited too long for its turn.
     Overloaded(Overloaded),
     /// The request exceeded its time-out.
     TimedOut,
@@ -50,12 +50,12 @@ impl RequestEnvelope<'_> {
     /// Runs a client's request with limits, metrics and tracing. Returns the response and a
     /// concurrency permit, which the caller keeps until the client has read the response.
     ///
-    /// `work` executes the request. `unanswered` creates the response if the request was refused or
-    /// timed out. `code` returns the gRPC status code that corresponds to a response.
+    /// `work` executes the request. `error_response` creates the response if the request was
+    /// refused or timed out. `code` returns the gRPC status code that corresponds to a response.
     pub async fn run<T>(
         self,
         work: impl Future<Output = T>,
-        unanswered: impl FnOnce(EnvelopeError) -> T,
+        error_response: impl FnOnce(EnvelopeError) -> T,
         code: impl FnOnce(&T) -> Code,
     ) -> (T, Option<ClientRequestPermit>) {
         let started = Instant::now();
@@ -67,7 +67,7 @@ impl RequestEnvelope<'_> {
             Remote::begin
         });
         let response = match permit {
-            Some(None) => unanswered(EnvelopeError::Refused),
+            Some(None) => error_response(EnvelopeError::Refused),
             Some(Some(_)) | None => {
                 let work = pin!(traces::within(trace.as_ref(), work));
                 let admitted = async {
@@ -76,8 +76,8 @@ impl RequestEnvelope<'_> {
                 };
                 match timeout(self.deadline, admitted).await {
                     Ok(Ok(response)) => response,
-                    Ok(Err(refusal)) => unanswered(EnvelopeError::Overloaded(refusal)),
-                    Err(_) => unanswered(EnvelopeError::TimedOut),
+                    Ok(Err(refusal)) => error_response(EnvelopeError::Overloaded(refusal)),
+                    Err(_) => error_response(EnvelopeError::TimedOut),
                 }
             }
         };

@@ -30,7 +30,7 @@ enum NotifyError {
 }
 
 impl Frontend {
-    /// Resets the second factors of an account, and tells its owner. A reset stays valid if the
+    /// Resets the second factors of an account, and notifies its owner. A reset stays valid if the
     /// email fails.
     pub async fn reset_factors(
         &self,
@@ -43,12 +43,12 @@ impl Frontend {
             .factors()
             .reset(caller, account, request)
             .await?;
-        let outcome = self.tell_owner(caller, &reset.value).await;
+        let outcome = self.notify_owner(caller, &reset.value).await;
         Ok((reset, outcome))
     }
 
-    /// Like [`Self::reset_factors`], but leaves it to the invitation to tell a user whom a new
-    /// domain has locked out.
+    /// Like [`Self::reset_factors`], but sends no email to a user who was locked out by a domain
+    /// change, because the invitation will explain it.
     pub async fn reset_factors_to_reinvite(
         &self,
         caller: &Caller,
@@ -67,12 +67,12 @@ impl Frontend {
         {
             FactorResetEmailOutcome::NotNeeded
         } else {
-            self.tell_owner(caller, &reset.value).await
+            self.notify_owner(caller, &reset.value).await
         };
         Ok((reset, outcome))
     }
 
-    async fn tell_owner(
+    async fn notify_owner(
         &self,
         caller: &Caller,
         reset: &SecondFactorReset,

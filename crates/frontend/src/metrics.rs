@@ -165,9 +165,9 @@ impl Metrics {
         revision: impl Fn() -> Revision,
     ) {
         let (mut term, mut leader) = {
-            let now = cluster.borrow_and_update();
-            self.lately.note(&now, || clock.now());
-            (now.term, now.leader)
+            let observed = cluster.borrow_and_update();
+            self.recent.note(&observed, || clock.now());
+            (observed.term, observed.leader)
         };
         let mut minutes = interval(MINUTE);
         minutes.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -175,17 +175,17 @@ impl Metrics {
             tokio::select! {
                 changed = cluster.changed() => if changed.is_err() { return },
                 _ = minutes.tick() => {
-                    self.lately.look(self.totals(revision()));
+                    self.recent.record_sample(self.totals(revision()));
                     continue;
                 }
             }
-            let now = cluster.borrow_and_update();
-            self.lately.note(&now, || clock.now());
-            self.elections.inc_by(now.term.saturating_sub(term));
-            term = term.max(now.term);
-            if now.leader.is_some() && now.leader != leader {
+            let observed = cluster.borrow_and_update();
+            self.recent.note(&observed, || clock.now());
+            self.elections.inc_by(observed.term.saturating_sub(term));
+            term = term.max(observed.term);
+            if observed.leader.is_some() && observed.leader != leader {
                 self.leader_changes.inc();
-                leader = now.leader;
+                leader = observed.leader;
             }
         }
     }

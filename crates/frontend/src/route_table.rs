@@ -26,10 +26,10 @@ impl<T: Copy> HttpRouteTable<T> {
     pub fn find<'a>(
         &self,
         method: &str,
-        steps: &[&'a str],
+        segments: &[&'a str],
     ) -> Result<(T, &'a str), HttpRouteError> {
         let found = self.0.iter().find_map(|(path, methods)| {
-            let parameter = matched(path, steps)?;
+            let parameter = match_path(path, segments)?;
             Some((methods, parameter))
         });
         let (methods, parameter) = found.ok_or(HttpRouteError::Path)?;
@@ -56,14 +56,14 @@ impl<T: Copy> HttpRouteTable<T> {
 
 /// Returns the text that the path has in place of the route's segment in braces, such as `{id}`.
 /// `None` if the path does not match the route.
-fn matched<'a>(path: &str, steps: &[&'a str]) -> Option<&'a str> {
+fn match_path<'a>(path: &str, segments: &[&'a str]) -> Option<&'a str> {
     let mut parameter = "";
-    let mut given = steps.iter();
+    let mut given = segments.iter();
     for wanted in path.split('/') {
-        let step = given.next()?;
+        let segment = given.next()?;
         if wanted.starts_with('{') {
-            parameter = step;
-        } else if wanted != *step {
+            parameter = segment;
+        } else if wanted != *segment {
             return None;
         }
     }
@@ -94,8 +94,8 @@ mod tests {
             ("GET", "accounts", Err(HttpRouteError::Path)),
             ("GET", "accounts/7/tokens/8", Err(HttpRouteError::Path)),
         ] {
-            let steps: Vec<_> = path.split('/').collect();
-            assert_eq!(TABLE.find(method, &steps), expected, "{method} {path}");
+            let segments: Vec<_> = path.split('/').collect();
+            assert_eq!(TABLE.find(method, &segments), expected, "{method} {path}");
         }
     }
 

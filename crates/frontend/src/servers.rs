@@ -52,11 +52,11 @@ pub struct ServerStatusReport {
 impl ClusterStatusReport {
     /// Highest Raft log index that any server knows to be committed.
     pub fn committed(&self) -> u64 {
-        let said = self
+        let reports = self
             .members
             .iter()
             .filter_map(|member| member.status_report.as_ref().ok());
-        said.map(|report| report.status.committed_index)
+        reports.map(|report| report.status.committed_index)
             .max()
             .unwrap_or(0)
     }
@@ -130,22 +130,22 @@ impl Frontend {
         let is_fresh = |report: &&Arc<ClusterStatusReport>| {
             report.asked.elapsed() < age_max && report.cluster == cluster
         };
-        if let Some(known) = last.as_ref().filter(is_fresh) {
-            return Ok(Arc::clone(known));
+        if let Some(cached) = last.as_ref().filter(is_fresh) {
+            return Ok(Arc::clone(cached));
         }
         let asked = Instant::now();
         let mut answers = self.service.cluster().ask_others().await;
         let members = cluster.servers.iter().map(|member| {
-            let place = answers.iter().position(|(id, _)| *id == member.id);
-            let said = match place.map(|place| answers.swap_remove(place).1) {
+            let index = answers.iter().position(|(id, _)| *id == member.id);
+            let response = match index.map(|index| answers.swap_remove(index).1) {
                 _ if member.id == cluster.this => Ok(self.own_report()?),
-                Some(said) => said.and_then(read),
+                Some(response) => response.and_then(read),
                 None => Err("it has only just joined the cluster".to_owned()),
             };
             let member = member.clone();
             Ok(ClusterMemberStatusReport {
                 member,
-                status_report: said,
+                status_report: response,
             })
         });
         let members = members.collect::<Result<_, ServiceError>>()?;
@@ -159,9 +159,9 @@ impl Frontend {
     }
 }
 
-fn read(said: ServerStatusForPeers) -> Result<ServerStatusReport, String> {
+fn read(response: ServerStatusForPeers) -> Result<ServerStatusReport, String> {
     let unreadable = |error| format!("its response cannot be read: {error}");
-    let status = ServerStatus::decode(said.status.as_slice()).map_err(unreadable)?;
-    let site = SiteReport::decode(said.site.as_slice()).map_err(unreadable)?;
+    let status = ServerStatus::decode(response.status.as_slice()).map_err(unreadable)?;
+    let site = SiteReport::decode(response.site.as_slice()).map_err(unreadable)?;
     Ok(ServerStatusReport { status, site })
 }

@@ -118,7 +118,7 @@ impl Frontend {
             .client_for(settings, &secret)
             .map_err(|why| failed(why.to_string()))?;
         if !request.skip_test {
-            let tested = in_time(Box::pin(client.test())).await;
+            let tested = with_test_timeout(Box::pin(client.test())).await;
             tested.map_err(|why| failed(why.to_string()))?;
         }
         Ok(Some(email))
@@ -179,15 +179,15 @@ impl Frontend {
         let client = bucket::Client::new(&bucket, access, &self.apps, Arc::clone(&self.clock));
         let client = client.map_err(|why| failed(why.to_string()))?;
         if !request.skip_test {
-            let tested = in_time(Box::pin(client.test())).await;
+            let tested = with_test_timeout(Box::pin(client.test())).await;
             tested.map_err(|why| failed(why.to_string()))?;
         }
         schedule.bucket = Some(bucket);
         Ok(schedule)
     }
 
-    /// Returns the given secret or else the kept one, in the clear and encrypted. An equal secret
-    /// is no change.
+    /// Returns the given secret, or the stored one if none is given, both in clear text and
+    /// encrypted. If they are equal, the stored ciphertext is kept, so that nothing changes.
     pub(crate) fn secret(
         &self,
         given: &str,
@@ -216,7 +216,7 @@ enum TestError<E> {
     Timeout,
 }
 
-async fn in_time<E>(test: impl Future<Output = Result<(), E>>) -> Result<(), TestError<E>> {
+async fn with_test_timeout<E>(test: impl Future<Output = Result<(), E>>) -> Result<(), TestError<E>> {
     match timeout(TEST_TIMEOUT, test).await {
         Ok(tested) => tested.map_err(TestError::Failed),
         Err(_) => Err(TestError::Timeout),
@@ -230,7 +230,7 @@ pub(crate) fn invalid(setting: &'static str, why: impl ToString) -> SsoUpdateErr
     }
 }
 
-/// Validates all but the bucket.
+/// Validates the backup settings, except for the bucket.
 fn schedule(wanted: &BackupSettings) -> Result<BackupSchedule, SsoUpdateError> {
     const RECIPIENTS: &str = "backups.recipients";
     let keys = wanted.recipients.iter().map(|key| key.parse());

@@ -103,7 +103,7 @@ impl Frontend {
         }))
     }
 
-    /// Removes a source. A missing one is no error, so that the call can be retried.
+    /// Removes a source. A missing one is not an error, so that the call can be retried.
     pub async fn remove_source(&self, caller: &Caller, name: &str) -> Listed {
         let (name, _) = self.find_source(caller, name).await?;
         self.service

@@ -80,7 +80,7 @@ pub(crate) struct State {
     logins: VerifiedLoginCache,
     token_uses: TokenLastUseTimes,
     login_table: Arc<Mutex<LoginTable>>,
-    asked_for_email: PasswordResetRateLimiter,
+    reset_rate_limiter: PasswordResetRateLimiter,
 }
 
 impl State {
@@ -95,7 +95,7 @@ impl State {
             logins: VerifiedLoginCache::new(entropy),
             token_uses: TokenLastUseTimes::default(),
             login_table: Arc::default(),
-            asked_for_email: PasswordResetRateLimiter::default(),
+            reset_rate_limiter: PasswordResetRateLimiter::default(),
         }
     }
 }

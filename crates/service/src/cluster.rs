@@ -197,7 +197,7 @@ impl Cluster<'_> {
             .authorize(caller, Action::Operate, what)
             .await?;
         self.service.node.wait_applied(min_revision).await?;
-        let begin = async {
+        let start_backup = async {
             Ok(self
                 .service
                 .node
@@ -208,10 +208,10 @@ impl Cluster<'_> {
             .service
             .audit()
             .cluster_line(caller, &principal, "backup", "");
-        let tell = |backup: &StateBackupReader, line: &mut AuditLine| {
+        let describe = |backup: &StateBackupReader, line: &mut AuditLine| {
             line.revision = backup.about.revision.0
         };
-        let backup = self.service.audit().execute(line, begin, tell).await?;
+        let backup = self.service.audit().execute(line, start_backup, describe).await?;
         let revision = backup.about.revision;
         info!(event = "backup_sent", %revision, "sending a backup of revision {revision}");
         Ok(backup)
@@ -239,10 +239,11 @@ impl Cluster<'_> {
     ) -> Result<Arc<ObservedCluster>, ServiceError> {
         let remove = async {
             let departure = self.service.node.begin_removal(name).await?;
-            // An unreachable namesake, left by an interrupted replacement, must not block this. Its
-            // own removal revokes the certificates of both.
-            if let Ok(kept) = departure.namesake_issued().await {
-                self.revoke_departing(caller, name, kept).await?;
+            // An interrupted replacement may have left an unreachable server with the same name.
+            // That must not block the removal: removing that server later revokes the certificates
+            // of both.
+            if let Ok(namesake_issued_at) = departure.namesake_issued().await {
+                self.revoke_departing(caller, name, namesake_issued_at).await?;
             }
             Ok::<_, ServiceError>(departure.finish().await?)
         };
@@ -266,33 +267,34 @@ impl Cluster<'_> {
                 client_address: replacement.client_address.unwrap_or(old.client_address),
             };
             let departure = self.service.node.begin_replacement(&lost, new).await?;
-            let kept = departure.namesake_issued().await?;
-            self.revoke_departing(caller, &lost, kept).await?;
+            let namesake_issued_at = departure.namesake_issued().await?;
+            self.revoke_departing(caller, &lost, namesake_issued_at).await?;
             Ok::<_, ServiceError>(departure.finish().await?)
         };
         self.change_members(caller, "replace_server", &lost, replace)
             .await
     }
 
-    /// Revokes the certificates of a server's name, and thereby their renewals: those issued before
-    /// `kept`, or else all.
+    /// Revokes the certificates issued for a server name, so that they cannot be renewed either.
+    /// With `keep_from`, revokes only those issued before that time.
     async fn revoke_departing(
         self,
         caller: &Caller,
         name: &str,
-        kept: Option<Time>,
+        keep_from: Option<Time>,
     ) -> Result<(), ServiceError> {
         let now = self.service.clock.now();
-        let until = kept.map_or(now, |issued| Time(issued.0.saturating_sub(1)));
+        let until = keep_from.map_or(now, |issued| Time(issued.0.saturating_sub(1)));
         let holder = HolderName::Server(CommonName::of_certificate(name));
         self.revoke_certificates(caller, holder, Some(until), None)
             .await?;
         Ok(())
     }
 
-    /// Returns the members that may have replaced a server whose certificates are still valid, as
-    /// versions before 0.6 left them. Names of former members are not stored, so this infers them
-    /// from gaps in the server ids. A restore leaves gaps too, so it then returns none.
+    /// Returns the members that may have replaced a server whose certificates are still valid,
+    /// because versions before 0.6 did not revoke them. Names of former members are not stored, so
+    /// this infers them from gaps in the server ids. A restore leaves gaps too, so it then returns
+    /// none.
     pub fn unrevoked_replacements(self) -> Result<Vec<String>, ServiceError> {
         let view = self.service.node.read()?;
         if !view.restores()?.is_empty() {
@@ -413,10 +415,10 @@ impl Cluster<'_> {
         let now = self.service.clock.now();
         // A revocation time far in the future would also revoke every certificate that is issued
         // until then.
-        let most = Time(now.0 + AHEAD_MAX_MS);
+        let latest_allowed = Time(now.0 + AHEAD_MAX_MS);
         let revocation = HolderRevocation {
             holder,
-            issued_until: issued_until.unwrap_or(now).min(most),
+            issued_until: issued_until.unwrap_or(now).min(latest_allowed),
         };
         let holder = revocation.holder.clone();
         let operation = Operation::Revoke(revocation);

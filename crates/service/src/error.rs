@@ -19,7 +19,7 @@ pub enum ServiceError {
         /// Revision of the directory against which the server checked the request.
         revision: Revision,
     },
-    /// The client is not authenticated or lacks the right for the request.
+    /// The client is not authenticated or does not have the permission for the request.
     #[error(transparent)]
     Denied(#[from] AccessDenied),
     /// The password was not checked, because there were too many wrong passwords before.
@@ -110,8 +110,8 @@ impl ServiceError {
     /// Whether the request failed because the scope of the client's token does not allow the
     /// action. Then the request fails even if unauthenticated clients could execute the action.
     pub(super) fn is_out_of_scope(&self) -> bool {
-        let of_scope = |rejection: &Rejection| matches!(rejection, Rejection::OutOfScope { .. });
-        matches!(self, Self::Rejected { rejection, .. } if of_scope(rejection))
+        let is_scope_error = |rejection: &Rejection| matches!(rejection, Rejection::OutOfScope { .. });
+        matches!(self, Self::Rejected { rejection, .. } if is_scope_error(rejection))
     }
 
     /// Creates the error for a request that a rule rejected. `revision` is the revision of the

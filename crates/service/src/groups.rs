@@ -27,7 +27,7 @@ pub struct GroupMember {
     pub id: ObjectId,
     /// Username of the member if it is an account, or group name if it is a group.
     pub name: String,
-    /// End of the membership; `None` if it is permanent.
+    /// Expiry of the membership; `None` if it is permanent.
     pub end: Option<Time>,
     /// Why the member is in the group; empty unless the client has a role.
     pub origins: Vec<Origin>,
@@ -151,20 +151,20 @@ impl Groups<'_> {
             Err(_) => vec![Action::Create(ObjectKind::Group, &[])],
         };
         for action in actions {
-            // The rules check the limits of an owner.
+            // For a group owner, the state machine checks what the owner may change.
             if let Action::ChangeMembers(group) = action
                 && authority(&view, self.service.clock.now(), &principal, group)?
                     == Ok(Authority::Owner)
             {
                 continue;
             }
-            let may = self
+            let permission = self
                 .service
                 .permissions()
                 .check_permission(caller, &view, &principal, action);
             self.service
                 .audit()
-                .record_refusal(caller, || refused(action, WHAT), may)?;
+                .record_refusal(caller, || refused(action, WHAT), permission)?;
         }
         Ok(principal)
     }

@@ -134,11 +134,11 @@ const PAGE_BYTES_MAX: usize = 2 * 1024 * 1024;
 
 /// Maximum number of objects that a search of the directory reads in one step. Between two steps,
 /// other tasks run on the same thread.
-const LOOKED_AT_MAX: usize = 1_000;
+const SCAN_STEP_MAX: usize = 1_000;
 
-/// Entry to the use cases. It holds what all features share, and hands out a handle for each
+/// Entry point to the use cases. It holds what all features share, and hands out a handle for each
 /// feature, such as [`sessions`](Self::sessions) or [`sso`](Self::sso). The fields of a feature's
-/// state are private to its folder.
+/// state are private to its module.
 pub struct DirectoryService {
     node: RaftNode,
     access: AccessMode,

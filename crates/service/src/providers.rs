@@ -1,4 +1,5 @@
-//! Other providers: their settings, logins by them, links to them, and their workloads.
+//! Upstream identity providers: their settings, logins via them, account links, and workload
+//! identities.
 //!
 //! `quorid_oidc::provider` makes and verifies the messages, and the rules in
 //! `quorid_directory::providers` decide which account a verified user gets. Only this module
@@ -34,10 +35,10 @@ pub use self::{
 };
 use crate::{Caller, DirectoryService, Issuer, SecondFactorError, ServiceError};
 
-/// Path at the issuer below which each provider has its redirect URI. With one for all, a provider
+/// Path at the issuer below which each provider has its redirect URI. With a shared URI, a provider
 /// could pass off another one's response as its own (RFC 9700, section 4.4).
 const CALLBACK_PATH: &str = "/login/callback";
-/// Most providers that are listed.
+/// Maximum number of providers that are listed.
 const PROVIDERS_MAX: usize = 1_000;
 /// Purpose under which the secrets of providers are encrypted.
 const SECRET: &str = "provider secret";
@@ -51,7 +52,7 @@ pub struct Providers<'a> {
 /// Reason why a request that concerns a provider has failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// No provider has the name, or it takes no logins.
+    /// No provider has the name, or it does not accept logins.
     #[error("there is no such identity provider, or it is disabled")]
     Unknown,
     /// A setting, or an answer of the provider, is refused.
@@ -63,7 +64,7 @@ pub enum Error {
     /// The rules refuse the link or the account.
     #[error(transparent)]
     Refused(Refusal),
-    /// Another account has the name or the address of a new one.
+    /// Another account has the username or email address that the new account would get.
     #[error(
         "another account has the {0}; that account's owner must log in with another method and \
          link the two accounts"
@@ -72,7 +73,7 @@ pub enum Error {
     /// The account at the provider is linked to another user.
     #[error("this external account is linked to another account")]
     LinkTaken,
-    /// The provider has not verified the address of a user who would get an account.
+    /// The provider has not verified the email address of a user who would get an account.
     #[error("the identity provider has not verified the email address, so no account was created")]
     Unverified,
     /// The MFA step of the login failed, or single sign-on is not ready. Never wraps a

@@ -1,4 +1,5 @@
-//! Deliveries to apps: what admins read and change, and what the leader's senders need.
+//! Provisioning of apps via SCIM and webhooks: the admins' operations, and those of the leader's
+//! senders.
 //!
 //! `quorid-outbound` sends the requests. Only this module decrypts the targets' secrets for it.
 
@@ -29,8 +30,8 @@ use crate::{AtRevision, Caller, DirectoryService, ServiceError, SsoAvailability}
 /// Purpose under which the secrets of targets are encrypted.
 const SECRET: &str = "receiver secret";
 const SECRET_BYTES_MAX: usize = 4_096;
-/// Headers that each webhook has, or that HTTP itself needs.
-const OWN_HEADERS: [&str; 9] = [
+/// Headers that the server or HTTP itself sets, and that admins cannot override.
+const RESERVED_HEADERS: [&str; 9] = [
     "connection",
     "content-length",
     "content-type",
@@ -82,7 +83,7 @@ pub fn webhook_key(secret: &str) -> Option<Zeroizing<Vec<u8>>> {
     Some(Zeroizing::new(key)).filter(|key| (24..=64).contains(&key.len()))
 }
 
-/// Checks the form of a target's secret. The error does not contain it.
+/// Checks the format of a target's secret. The error never contains the secret.
 pub fn check_secret(protocol: Protocol, secret: &str) -> Result<(), Error> {
     let is_token = (1..=SECRET_BYTES_MAX).contains(&secret.len())
         && secret.bytes().all(|byte| byte.is_ascii_graphic());
@@ -98,8 +99,8 @@ pub fn check_secret(protocol: Protocol, secret: &str) -> Result<(), Error> {
     Err(Error::Invalid(why.to_owned()))
 }
 
-/// Checks a header for webhooks, and returns it as `name: value`. An empty text is no header. The
-/// error does not contain it.
+/// Checks a header for webhooks, and returns it as `name: value`. An empty text means no header.
+/// The error never contains the header.
 pub fn normal_header(text: &str) -> Result<Zeroizing<String>, Error> {
     if text.is_empty() {
         return Ok(Zeroizing::default());
@@ -111,7 +112,7 @@ pub fn normal_header(text: &str) -> Result<Zeroizing<String>, Error> {
             .bytes()
             .all(|byte| byte == b' ' || byte.is_ascii_graphic());
     match name.trim().parse::<http::HeaderName>() {
-        Ok(name) if OWN_HEADERS.contains(&name.as_str()) => Err(Error::Invalid(format!(
+        Ok(name) if RESERVED_HEADERS.contains(&name.as_str()) => Err(Error::Invalid(format!(
             "the server sets the header {name} itself"
         ))),
         Ok(name) if is_value => Ok(Zeroizing::new(format!("{name}: {value}"))),
@@ -131,7 +132,8 @@ impl DirectoryService {
 }
 
 impl Deliveries<'_> {
-    /// Changes a target. [`set_secret`](Self::set_secret) makes [`Control::SetSecret`].
+    /// Applies a control command to a target. For [`Control::SetSecret`], use
+    /// [`set_secret`](Self::set_secret).
     pub async fn control(
         self,
         caller: &Caller,
@@ -186,8 +188,8 @@ impl Deliveries<'_> {
             .await
     }
 
-    /// Sets the header by which a webhook endpoint checks the sender's login. An empty one removes
-    /// it.
+    /// Sets the header with which a webhook endpoint authenticates the sender. An empty value
+    /// removes it.
     pub async fn set_header(
         self,
         caller: &Caller,
@@ -226,7 +228,7 @@ impl Deliveries<'_> {
             .wrap(SECRET, self.service.random_bytes(), secret.as_bytes()))
     }
 
-    /// Returns where and with which secrets an admin's test message goes.
+    /// Returns the target, with its URL and secrets, for an admin's test message.
     pub async fn test_target(
         self,
         caller: &Caller,
@@ -263,7 +265,8 @@ impl Deliveries<'_> {
         Ok((principal, target.ok_or_else(|| no_target(protocol))?.id))
     }
 
-    /// A cursor names a change, so that `previous` of the next webhook does too.
+    /// Rounds a revision down to the last recorded change, so that `previous` in the next webhook
+    /// refers to a real change.
     fn last_change_until(self, revision: Revision) -> Result<Revision, Error> {
         let view = self.service.node.read()?;
         let newest = view.revision()?;

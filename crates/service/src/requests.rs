@@ -108,8 +108,8 @@ impl Caller {
         }
     }
 
-    /// Returns the scope in which this client's tries share the hashing of a password for an
-    /// account.
+    /// Returns the scope within which this client's attempts for an account share one password hash
+    /// computation.
     pub(super) fn scope<'a>(&self, account: &'a [u8]) -> Scope<'a> {
         let source = self.source();
         Scope { source, account }
@@ -139,8 +139,8 @@ pub enum LoginCredentials {
         login_name: Option<Username>,
         /// Access token with its secret.
         token: PresentedToken,
-        /// Purpose that the token must have. It prevents that a browser's session token is accepted
-        /// by other interfaces.
+        /// Purpose that the token must have. This keeps other interfaces from accepting a browser's
+        /// session token.
         purpose: TokenPurpose,
     },
     /// Login whose password was verified earlier, on the same connection or in the same request. It
@@ -194,7 +194,8 @@ pub enum ReadConsistency {
     /// The read includes all changes that were acknowledged before it. The Raft leader answers, or
     /// tells a follower which revision the follower must have applied.
     Linearizable,
-    /// The same, except for logins and uses of tokens. A server with a read lease asks no other.
+    /// Like `Linearizable`, except that recent logins and token uses may be missing. A server with
+    /// a read lease answers without contacting the leader.
     Leased,
     /// The read includes this revision. Any server answers once it has applied the revision.
     AtLeast(Revision),
@@ -219,9 +220,9 @@ impl<T> AtRevision<T> {
     }
 
     /// Converts the value of an operation's result and keeps the revision.
-    pub fn map<U>(self, say: impl FnOnce(T) -> U) -> AtRevision<U> {
+    pub fn map<U>(self, convert: impl FnOnce(T) -> U) -> AtRevision<U> {
         AtRevision {
-            value: say(self.value),
+            value: convert(self.value),
             revision: self.revision,
         }
     }

@@ -3,7 +3,7 @@
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
 
-/// A short digest by which an admin tells whether the servers have this secret of a provider or a
+/// A short digest with which an admin can check which secret the servers have for a provider or a
 /// target.
 #[must_use]
 pub fn secret_fingerprint(secret: &[u8]) -> String {

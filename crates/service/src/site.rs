@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// Maximum number of attempts to store a change that conflicts with others.
-const TRIES: usize = 5;
+const ATTEMPTS_MAX: usize = 5;
 /// Purpose under which the cluster secret encrypts the keys for ACME.
 const ACME_KEY: &str = "ACME key";
 
@@ -73,7 +73,7 @@ impl<'a> ClusterCertificates<'a> {
         AtRevision::read_from(&view, view.certificates()?)
     }
 
-    /// Checks that the client is an admin. A certificate needs no quorum for that.
+    /// Checks that the client is an admin. With an admin certificate, this works without a quorum.
     pub async fn authorize_checks(self, caller: &Caller) -> Result<(), ServiceError> {
         self.service.read_barrier_if_leader_answers(caller).await?;
         let permissions = self.service.permissions();
@@ -91,7 +91,7 @@ impl<'a> ClusterCertificates<'a> {
         let principal = permissions
             .authorize_admin(caller, "changing the cluster's certificates")
             .await?;
-        for _ in 0..TRIES {
+        for _ in 0..ATTEMPTS_MAX {
             self.service.read_barrier(caller).await?;
             let stored = self.stored()?;
             let mut new = stored.clone();
@@ -111,14 +111,14 @@ impl<'a> ClusterCertificates<'a> {
         Err(SsoUpdateError::ChangedMeanwhile)
     }
 
-    /// Applies a change of this server's own, and returns the result. `edit` sees the current
+    /// Applies a change on behalf of this server, and returns the result. `edit` sees the current
     /// state, and runs again if another change came first.
     pub async fn update(
         self,
         if_not_leader: IfNotLeader,
         edit: impl Fn(&mut Certificates),
     ) -> Result<Certificates, SsoUpdateError> {
-        for _ in 0..TRIES {
+        for _ in 0..ATTEMPTS_MAX {
             self.barrier(if_not_leader).await?;
             let stored = self.stored()?;
             let mut new = stored.clone();
@@ -165,11 +165,11 @@ impl<'a> ClusterCertificates<'a> {
     }
 
     /// Adds the admin certificates that this server has seen and that have not expired.
-    pub fn add_seen_admins(self, to: &mut Certificates) {
+    pub fn add_seen_admins(self, certificates: &mut Certificates) {
         for admin in self.service.site.0.read().values() {
-            to.note_admin(admin.clone());
+            certificates.note_admin(admin.clone());
         }
-        to.forget_expired(self.service.time());
+        certificates.forget_expired(self.service.time());
     }
 
     /// Remembers the client's admin certificate, for the warning before it expires.

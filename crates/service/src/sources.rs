@@ -23,7 +23,7 @@ use crate::{AtRevision, Caller, DirectoryService, ServiceError};
 /// Maximum number of password checks that one server runs at one source at the same time.
 const BINDS_MAX: usize = 64;
 /// Number of objects that a search reads at once.
-const PAGE: usize = 256;
+const OBJECTS_PER_VIEW: usize = 256;
 
 /// A source's answer to a user's password.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -32,7 +32,8 @@ pub enum BindOutcome {
     Accepted,
     /// The password is right, but it has expired or must be changed first.
     PasswordExpired,
-    /// The password is wrong, or the source has another reason, which may not depend on it.
+    /// The password is wrong, or the source denies the login for another reason, possibly
+    /// regardless of the password.
     Denied,
 }
 
@@ -65,7 +66,8 @@ pub trait SourceClient: Send + Sync {
 #[derive(Default)]
 pub(crate) struct State {
     client: OnceLock<Box<dyn SourceClient>>,
-    /// By the name of the source, so that one that hangs blocks no other.
+    /// Limits concurrent binds for each source by name, so that a hanging source does not block the
+    /// others.
     binds: Mutex<HashMap<String, Arc<Semaphore>>>,
 }
 
@@ -140,7 +142,7 @@ impl<'a> Sources<'a> {
         while let Some(after) = next {
             turn(&SEARCHES, caller.source()).await;
             let view = self.service.node.read()?;
-            let users = view.objects_after(&after, PAGE)?;
+            let users = view.objects_after(&after, OBJECTS_PER_VIEW)?;
             next = users.last().map(|last| last.id);
             for user in users.iter().filter(|user| user.may_log_in(now)) {
                 if lacks_stored_password(&view, user, source)? {

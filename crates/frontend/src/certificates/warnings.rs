@@ -128,8 +128,8 @@ impl Frontend {
                 );
             }
             let public_ms = report.status.public_certificate_expires_ms;
-            let is_of_file = own.is_none_or(|own| own.acme_expires_ms != public_ms);
-            if report.status.public_certificate_expires_soon && is_of_file {
+            let is_from_file = own.is_none_or(|own| own.acme_expires_ms != public_ms);
+            if report.status.public_certificate_expires_soon && is_from_file {
                 add(
                     format!("the public certificate of server {name}"),
                     public_ms,

@@ -60,7 +60,7 @@ pub enum Status {
     Ok,
     /// A setup step that does not affect availability.
     Todo,
-    /// The servers cannot see it.
+    /// The servers cannot determine the answer.
     Unknown,
     /// It works now, but not after a host is lost or time passes.
     Warning,
@@ -76,7 +76,7 @@ pub(super) struct Facts {
     pub(super) lacks_secret: bool,
     /// Host name of the public URL.
     pub(super) host: Option<String>,
-    /// Its addresses.
+    /// IP addresses that the host name resolves to.
     pub(super) dns: Vec<IpAddr>,
     pub(super) servers: Vec<Server>,
     /// Whether the settings suggest a proxy or load balancer on another host.
@@ -343,13 +343,13 @@ fn failover(facts: &Facts) -> Finding {
         .map(|(_, own)| &own.floating_ip)
         .find(|address| !address.is_empty());
     if let Some(floating) = floating {
-        let has_it = |server: &Server| {
+        let has_floating_ip = |server: &Server| {
             server
                 .certificates
                 .as_ref()
                 .is_some_and(|own| own.floating_ip == *floating)
         };
-        let without = facts.names(|server| server.status.is_some() && !has_it(server));
+        let without = facts.names(|server| server.status.is_some() && !has_floating_ip(server));
         if !without.is_empty() {
             let fix = format!("on each of those hosts: quorid keepalived {floating} --install");
             return problem(
@@ -371,20 +371,20 @@ fn failover(facts: &Facts) -> Finding {
             "stop one host at a time, and check that you can still log in",
         );
     }
-    let is_named = |server: &Server| {
+    let is_in_dns = |server: &Server| {
         server
             .addresses
             .iter()
             .any(|address| facts.dns.contains(address))
     };
-    let named = facts.names(is_named);
+    let named = facts.names(is_in_dns);
     let fix = floating.map_or(set_up, |floating| {
         format!("point DNS only to the floating IP {floating}")
     });
     match facts
         .servers
         .iter()
-        .filter(|server| is_named(server))
+        .filter(|server| is_in_dns(server))
         .count()
     {
         0 => problem(
@@ -419,8 +419,8 @@ fn certificates(facts: &Facts) -> Finding {
         return problem(Status::Failed, sentence(item, facts.now), &item.fix);
     }
     if let Some(acme) = &facts.acme {
-        let has_none = Some(&acme.host) != facts.host.as_ref();
-        let status = if has_none {
+        let is_missing = Some(&acme.host) != facts.host.as_ref();
+        let status = if is_missing {
             Status::Failed
         } else {
             Status::Warning
@@ -432,7 +432,7 @@ fn certificates(facts: &Facts) -> Finding {
                 "fix the cause, then: quorid acme renew",
             );
         }
-        if has_none {
+        if is_missing {
             return problem(
                 status,
                 "the public certificate has not been issued yet",

@@ -19,7 +19,7 @@ pub(super) const MINUTE: Duration = Duration::from_secs(60);
 /// Number of completed minutes for which statistics are kept.
 pub const MINUTES: usize = 59;
 /// Maximum number of leader changes in the statistics for the web console.
-const ELECTIONS: usize = 100;
+const LEADERSHIP_PERIODS_MAX: usize = 100;
 
 /// Methods whose durations are shown as look-up times. Methods that list objects are not included,
 /// because their duration depends on the length of the list, nor are logins, because password
@@ -111,17 +111,17 @@ impl LookupLatencyHistogram {
     /// Returns the 99th percentile of the look-up durations in ms, interpolated within a bucket as
     /// Prometheus does it; none if there were no look-ups.
     fn p99_ms(&self) -> Option<f64> {
-        let wanted = as_float(self.count) * 0.99;
-        let mut below = (0.0, 0.0);
+        let rank = as_float(self.count) * 0.99;
+        let (mut lower_latency, mut lower_count) = (0.0, 0.0);
         for (latency, within) in LATENCIES.iter().zip(self.within) {
             let within = as_float(within);
-            if within >= wanted && within > 0.0 {
-                let part = (wanted - below.1) / (within - below.1);
-                return Some(1_000.0 * (below.0 + part * (latency - below.0)));
+            if within >= rank && within > 0.0 {
+                let fraction = (rank - lower_count) / (within - lower_count);
+                return Some(1_000.0 * (lower_latency + fraction * (latency - lower_latency)));
             }
-            below = (*latency, within);
+            (lower_latency, lower_count) = (*latency, within);
         }
-        (self.count > 0).then_some(1_000.0 * below.0)
+        (self.count > 0).then_some(1_000.0 * lower_latency)
     }
 }
 
@@ -143,7 +143,7 @@ impl ServerCountersSample {
 
 impl LastHourServerStatistics {
     /// Records a sample of the counters, and completes the statistics of the current minute.
-    pub(super) fn look(&self, now: ServerCountersSample) {
+    pub(super) fn record_sample(&self, now: ServerCountersSample) {
         let (minutes, last) = &mut *self.minutes.lock();
         if let Some(before) = last.replace(now.clone()) {
             minutes.push_back(now.since(&before));
@@ -173,7 +173,7 @@ impl LastHourServerStatistics {
         }) {
             return;
         }
-        if reigns.len() == ELECTIONS {
+        if reigns.len() == LEADERSHIP_PERIODS_MAX {
             reigns.pop_front();
         }
         reigns.push_back(LeadershipPeriod {
@@ -194,13 +194,13 @@ impl Metrics {
     /// which is incomplete. `revision` is the current revision of the directory.
     #[must_use]
     pub fn last_hour(&self, revision: Revision) -> Vec<OneMinuteServerStatistics> {
-        self.lately.minutes(&self.totals(revision))
+        self.recent.minutes(&self.totals(revision))
     }
 
     /// Returns the recent leaders of the cluster, the latest first.
     #[must_use]
     pub fn reigns(&self) -> Vec<LeadershipPeriod> {
-        self.lately.reigns()
+        self.recent.reigns()
     }
 
     pub(super) fn totals(&self, revision: Revision) -> ServerCountersSample {
@@ -259,16 +259,16 @@ mod tests {
 
     #[test]
     fn statistics_cover_an_hour_and_the_current_minute() {
-        let lately = LastHourServerStatistics::default();
+        let recent = LastHourServerStatistics::default();
         let begun = Instant::now();
-        assert_eq!(lately.minutes(&totals(begun, 0, 0, 0)), []);
+        assert_eq!(recent.minutes(&totals(begun, 0, 0, 0)), []);
         for minute in 0..100 {
             let at = begun + MINUTE * minute;
             let passed = u64::from(minute);
-            lately.look(totals(at, 120 * passed, 99 * passed, passed));
+            recent.record_sample(totals(at, 120 * passed, 99 * passed, passed));
         }
         let at = begun + MINUTE * 99 + Duration::from_secs(10);
-        let minutes = lately.minutes(&totals(at, 120 * 99 + 50, 99 * 99, 99));
+        let minutes = recent.minutes(&totals(at, 120 * 99 + 50, 99 * 99, 99));
         assert_eq!(minutes.len(), MINUTES + 1);
         let [.., before, last] = minutes.as_slice() else {
             panic!("{minutes:?}");
@@ -293,7 +293,7 @@ mod tests {
 
     #[test]
     fn each_leader_is_recorded_once_per_term_and_so_is_the_time_without_one() {
-        let lately = LastHourServerStatistics::default();
+        let recent = LastHourServerStatistics::default();
         let server = |id: u64| ClusterMember {
             id,
             server: NamedServer {
@@ -317,9 +317,9 @@ mod tests {
                 leader,
                 servers: vec![server(1), server(2)],
             };
-            lately.note(&cluster, || Time(time));
+            recent.note(&cluster, || Time(time));
         }
-        let seen = lately
+        let seen = recent
             .reigns()
             .into_iter()
             .map(|reign| (reign.since.0, reign.leader));

@@ -1,5 +1,5 @@
 //! Declares the metrics of a server. Those with a series for each SCIM target, webhook or source
-//! are in `deliveries` and `sources`.
+//! are in `provisioning` and `sources`.
 
 use std::sync::Arc;
 
@@ -35,7 +35,7 @@ macro_rules! metrics {
             pub audit: Arc<AuditMetrics>,
             pub(super) deliveries: Deliveries,
             pub(super) sources: Sources,
-            pub(super) lately: LastHourServerStatistics,
+            pub(super) recent: LastHourServerStatistics,
             pub(super) registry: Registry,
         }
 
@@ -49,7 +49,7 @@ macro_rules! metrics {
                     audit: Arc::new(audit_metrics(&mut registry)),
                     deliveries: Deliveries::new(&mut registry),
                     sources: Sources::new(&mut registry),
-                    lately: LastHourServerStatistics::default(),
+                    recent: LastHourServerStatistics::default(),
                     registry,
                 }
             }

@@ -81,14 +81,14 @@ impl Frontend {
             certificate_expires_soon: expires.is_soon,
             public_certificate_expires_ms: expires.public.map_or(0, |expiry| expiry.at.0),
             public_certificate_expires_soon: expires.public.is_some_and(|expiry| expiry.is_soon),
-            backup_time_ms: counted(&self.metrics.backup_time).saturating_mul(1_000),
-            backup_bytes: counted(&self.metrics.backup_bytes),
+            backup_time_ms: gauge_value(&self.metrics.backup_time).saturating_mul(1_000),
+            backup_bytes: gauge_value(&self.metrics.backup_bytes),
             backups_failed: self.metrics.backups_failed.get(),
         }
     }
 }
 
-fn counted(gauge: &IntGauge) -> u64 {
+fn gauge_value(gauge: &IntGauge) -> u64 {
     gauge.get().try_into().unwrap_or_default()
 }
 

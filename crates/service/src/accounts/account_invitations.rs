@@ -26,16 +26,16 @@ pub struct AccountInvitations<'a> {
 pub struct InvitationOutcome {
     /// Id of the account; `None` if it does not exist.
     pub account: Option<ObjectId>,
-    /// Username of the account, or what the client has named if it does not exist.
+    /// Username of the account, or the name or id that the client gave if it does not exist.
     pub login_name: String,
     /// Reason why the account was left out.
     pub obstacle: Option<InvitationObstacle>,
 }
 
-/// The invitations that a list has.
+/// Selects the invitations to list.
 #[derive(Debug, Clone, Copy)]
 pub enum InvitationQuery<'a> {
-    /// One page of those in some stages, in the order of the accounts' ids.
+    /// One page of the invitations in the given stages, sorted by account id.
     Page {
         /// Stages to list. Answered invitations are left out.
         stages: &'a [InvitationStage],
@@ -44,16 +44,16 @@ pub enum InvitationQuery<'a> {
         /// Maximum number of invitations.
         limit: usize,
     },
-    /// Those of some accounts, in any stage.
+    /// The invitations of the given accounts, in any stage.
     Accounts(&'a [ObjectSelector]),
 }
 
-/// Some invitations, and the numbers of all.
+/// The selected invitations, and the totals for each stage.
 #[derive(Debug)]
 pub struct InvitationList {
     /// The invitations that were asked for.
     pub page: ListPage<ShownInvitation, ObjectId>,
-    /// Numbers of all invitations.
+    /// Totals over all invitations, not only the selected ones.
     pub counts: InvitationCounts,
 }
 
@@ -106,7 +106,7 @@ impl AccountInvitations<'_> {
         let proposed = service.propose_any(caller, principal.clone(), request, operation);
         let accepted = proposed.await?;
         let (view, now) = (service.node.read()?, service.time());
-        // The revision in an invitation tells a retry, too, what its first attempt has queued.
+        // Comparing revisions also lets a retry see which invitations its first attempt queued.
         let outcomes = outcomes(&view, accounts, |account| {
             let obstacle = || invitation_obstacle(&view, now, &principal, account, again);
             if caller.dry_run {
@@ -121,8 +121,8 @@ impl AccountInvitations<'_> {
         Ok(accepted.answer(outcomes))
     }
 
-    /// Cancels the invitations of up to [`AccountInvitation::BATCH_MAX`] accounts, which ends their
-    /// links.
+    /// Cancels the invitations of up to [`AccountInvitation::BATCH_MAX`] accounts, which revokes
+    /// their links.
     pub async fn cancel(
         self,
         caller: &Caller,
@@ -142,7 +142,7 @@ impl AccountInvitations<'_> {
         Ok(proposed.await?.answer(outcomes))
     }
 
-    /// Whether the client could invite the account now, also if it was sent an email before.
+    /// Whether the client could invite the account now, even if it was sent an email before.
     pub async fn may_invite(
         self,
         caller: &Caller,
@@ -163,34 +163,34 @@ impl AccountInvitations<'_> {
     ) -> Result<AtRevision<InvitationList>, ServiceError> {
         let service = self.service;
         service.wait_until_fresh(caller, consistency).await?;
-        let read =
+        let authorized =
             service
                 .permissions()
                 .authorize(caller, Action::ReadInvitations, "reading invitations");
-        read.await?;
+        authorized.await?;
         let (view, now) = (service.node.read()?, service.time());
-        let (mut found, mut next) = (Vec::new(), None);
+        let (mut invitations, mut next) = (Vec::new(), None);
         match query {
             InvitationQuery::Page {
                 stages,
                 after,
                 limit,
             } => {
-                found = view.invitations(stages, after.as_ref(), limit + 1)?;
-                if found.len() > limit {
-                    found.pop();
-                    next = found.last().map(|invitation| invitation.account);
+                invitations = view.invitations(stages, after.as_ref(), limit + 1)?;
+                if invitations.len() > limit {
+                    invitations.pop();
+                    next = invitations.last().map(|invitation| invitation.account);
                 }
             }
             InvitationQuery::Accounts(accounts) => {
-                for named in accounts {
-                    if let Ok(account) = view.find(named)? {
-                        found.extend(view.invitation(&account.id)?);
+                for selector in accounts {
+                    if let Ok(account) = view.find(selector)? {
+                        invitations.extend(view.invitation(&account.id)?);
                     }
                 }
             }
         }
-        let shown = found
+        let shown = invitations
             .into_iter()
             .map(|invitation| ShownInvitation::read(&view, now, invitation));
         let items = shown.collect::<Result<_, _>>()?;

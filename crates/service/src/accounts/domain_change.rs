@@ -1,8 +1,8 @@
 //! Recognizes the users whom a change of domain has locked out.
 //!
 //! `quorid sso reinvite` removes their password, resets their passkeys and invites them. They get
-//! one email that explains the move instead of three. Nothing stores that intent, so the history
-//! tells it; in doubt, the usual emails are sent.
+//! one email that explains the move instead of three. That intent is not stored, so it is inferred
+//! from the history. If in doubt, the usual emails are sent.
 
 use std::sync::Arc;
 
@@ -28,8 +28,8 @@ pub struct DomainChange {
 }
 
 impl Accounts<'_> {
-    /// Whether an invitation to this account would explain that a new domain has cost it its
-    /// passkeys.
+    /// Whether the account has no credentials because the domain change invalidated its passkeys,
+    /// which its invitation will explain.
     pub fn awaits_reinvitation(self, id: &ObjectId) -> Result<bool, Fault> {
         let Some(sso) = self.moved_issuer() else {
             return Ok(false);
@@ -40,7 +40,7 @@ impl Accounts<'_> {
             && has_lost_passkeys(&view, &sso, id)?)
     }
 
-    /// The issuer, if it has had another host.
+    /// Returns the issuer if its host has ever changed.
     pub(super) fn moved_issuer(self) -> Option<Arc<Issuer>> {
         let Ok(SsoAvailability::Ready(sso)) = self.service.sso().availability() else {
             return None;
@@ -64,8 +64,8 @@ pub(super) fn is_locked_out(
         && former_passkey_changes(view, sso, &account.id)?.is_some())
 }
 
-/// Whether passkeys of a former host were removed from an account that has never had one of the
-/// present host.
+/// Whether passkeys for a former host were removed from the account, and it has never had a passkey
+/// for the current host.
 pub(super) fn has_lost_passkeys(
     view: &ReadView,
     sso: &Issuer,
@@ -75,8 +75,8 @@ pub(super) fn has_lost_passkeys(
     Ok(changes.is_some_and(|changes| changes.iter().any(|change| !change.created)))
 }
 
-/// The changes of an account's passkeys since the move. `None` if it may have added one at the
-/// present host.
+/// The changes of an account's passkeys since the move. `None` if it may have added a passkey at
+/// the current host.
 fn former_passkey_changes(
     view: &ReadView,
     sso: &Issuer,

@@ -12,58 +12,58 @@ use crate::{Accounts, AtRevision, Caller, IfNotLeader, ServiceError, engine::aud
 
 const HOUR_MS: u64 = 60 * 60 * 1_000;
 /// Number of objects that are read in one view.
-const PAGE: usize = 256;
+const OBJECTS_PER_VIEW: usize = 256;
 /// Maximum number of accounts in a report.
 const LISTED_MAX: usize = 10_000;
 /// Number of accounts that one round of housekeeping changes. Their emails are sent before the next
 /// round, so a new leader misses few.
-const ROUND: usize = 64;
+const ACCOUNTS_PER_ROUND: usize = 64;
 
-/// A user who has not logged in for long.
+/// A user who has not logged in for a long time.
 #[derive(Debug)]
 pub struct InactiveAccount {
     /// Id of the account.
     pub id: ObjectId,
-    /// Its username.
+    /// Username of the account.
     pub login_name: String,
     /// Day of the last login, if one is recorded.
     pub last_login: Option<Time>,
-    /// Time at which it is disabled; `None` before the warning.
+    /// Time at which the account will be disabled; `None` until the user is warned.
     pub deadline: Option<Time>,
-    /// Whether it has an address for the warning.
+    /// Whether the account has an email address for the warning.
     pub has_mail: bool,
 }
 
 /// The inactive accounts for one value of `dormant_after`.
 #[derive(Debug, Default)]
 pub struct InactivityReport {
-    /// That value.
+    /// The value of `dormant_after`, in ms.
     pub after_ms: u64,
     /// The setting `dormant_limit`.
     pub limit: u64,
     /// Number of inactive accounts.
     pub total: u64,
-    /// Up to 10,000 of them, by username.
+    /// Up to 10,000 inactive accounts, sorted by username.
     pub accounts: Vec<InactiveAccount>,
-    /// Accounts that need a step now.
-    steps: Vec<ObjectId>,
+    /// Accounts to warn or disable now, or whose warning no longer applies.
+    to_update: Vec<ObjectId>,
 }
 
 impl InactivityReport {
-    /// Whether so many accounts are inactive that none is warned or disabled.
+    /// Whether the total exceeds `dormant_limit`, in which case no account is warned or disabled.
     #[must_use]
     pub fn is_held(&self) -> bool {
         self.total > self.limit
     }
 }
 
-/// The leader's last search. It is repeated each hour, and when a setting changes.
+/// The leader's last scan for inactive accounts. It is repeated hourly and when a setting changes.
 #[derive(Default)]
 pub(crate) struct Sweep {
     hour: u64,
     after_ms: u64,
     limit: u64,
-    steps: Vec<ObjectId>,
+    to_update: Vec<ObjectId>,
 }
 
 impl Accounts<'_> {
@@ -86,7 +86,8 @@ impl Accounts<'_> {
         Ok(AtRevision { value, revision })
     }
 
-    /// Takes the next steps. The rules judge each account again.
+    /// Warns, disables or clears the warning of the next batch of accounts. The state machine
+    /// checks each account again when it applies the command.
     pub(crate) async fn follow_inactivity(self, sweep: &mut Sweep) -> Result<(), ServiceError> {
         let hour = self.service.clock.now().0 / HOUR_MS;
         let after_ms = self.service.setting(DirectorySetting::DormantAfter)?;
@@ -106,28 +107,28 @@ impl Accounts<'_> {
                 hour,
                 after_ms,
                 limit,
-                steps: report.steps,
+                to_update: report.to_update,
             };
         }
         let round = sweep
-            .steps
-            .split_off(sweep.steps.len().saturating_sub(ROUND));
-        let steps: Vec<_> = round
+            .to_update
+            .split_off(sweep.to_update.len().saturating_sub(ACCOUNTS_PER_ROUND));
+        let proposals: Vec<_> = round
             .into_iter()
             .map(|account| self.propose_inactivity(account))
             .collect();
-        join_all(steps).await.into_iter().collect()
+        join_all(proposals).await.into_iter().collect()
     }
 
     async fn propose_inactivity(self, account: ObjectId) -> Result<(), ServiceError> {
         let command = self
             .service
             .own_command(Operation::FollowInactivity { account });
-        let line = self.service.audit().command_line(&command);
-        let step = self.service.propose_command(IfNotLeader::Refuse, command);
+        let audit_line = self.service.audit().command_line(&command);
+        let proposal = self.service.propose_command(IfNotLeader::Refuse, command);
         self.service
             .audit()
-            .execute(line, step, audit::tell_proposed)
+            .execute(audit_line, proposal, audit::describe_accepted)
             .await
             .map(drop)
     }
@@ -143,6 +144,7 @@ impl Accounts<'_> {
             limit,
             ..InactivityReport::default()
         };
+        // Skip the scan if the feature is off and no warning is left to clear.
         if after_ms == 0
             && self
                 .service
@@ -154,22 +156,22 @@ impl Accounts<'_> {
             return Ok(report);
         }
         let now = self.service.clock.now();
-        let mut reprieved = Vec::new();
+        let mut warnings_to_clear = Vec::new();
         let mut next = Some(ObjectId::from_bytes([0; 16]));
         while let Some(after) = next {
             turn(&SEARCHES, caller.and_then(Caller::source)).await;
             let view = self.service.node.read()?;
-            let objects = view.objects_after(&after, PAGE)?;
+            let objects = view.objects_after(&after, OBJECTS_PER_VIEW)?;
             next = objects.last().map(|last| last.id);
             for account in objects {
                 match InactivityState::judge(&view, &account, after_ms, now)? {
                     InactivityState::Unaffected => continue,
                     InactivityState::Reprieved => {
-                        reprieved.push(account.id);
+                        warnings_to_clear.push(account.id);
                         continue;
                     }
                     InactivityState::Unwarned | InactivityState::Due => {
-                        report.steps.push(account.id)
+                        report.to_update.push(account.id)
                     }
                     InactivityState::Warned => {}
                 }
@@ -186,9 +188,9 @@ impl Accounts<'_> {
             }
         }
         if report.is_held() {
-            report.steps.clear();
+            report.to_update.clear();
         }
-        report.steps.extend(reprieved);
+        report.to_update.extend(warnings_to_clear);
         report
             .accounts
             .sort_by(|a, b| a.login_name.cmp(&b.login_name));

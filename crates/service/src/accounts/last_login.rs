@@ -1,5 +1,5 @@
-//! Records the day of a login with a password. The rules record sessions and tokens without a
-//! command of their own.
+//! Records the day of a login with a password. For sessions and tokens, the state machine records
+//! it without a separate command.
 
 use std::time::Duration;
 
@@ -9,8 +9,8 @@ use tokio::time::{Instant, timeout};
 use crate::{Accounts, Caller, IfNotLeader, ServiceError};
 
 /// Maximum time by which a login is delayed so that its day is stored.
-const STORED_WITHIN: Duration = Duration::from_secs(1);
-/// Time for which no login waits after one has waited in vain.
+const STORE_TIMEOUT: Duration = Duration::from_secs(1);
+/// After a timeout, logins are not stored for this long, so that they are not delayed too.
 const PAUSE: Duration = Duration::from_secs(10);
 
 impl Accounts<'_> {
@@ -38,7 +38,7 @@ impl Accounts<'_> {
             let command =
                 self.service
                     .command(&caller.address, Principal::Unauthenticated, None, operation);
-            if timeout(STORED_WITHIN, self.service.node.propose_anywhere(command))
+            if timeout(STORE_TIMEOUT, self.service.node.propose_anywhere(command))
                 .await
                 .is_err()
             {

@@ -1,4 +1,4 @@
-//! Finds the changes in the history about which the owner of an account is told.
+//! Finds the changes in the history that the account's owner is notified of.
 
 use quorid_directory::{
     ChangeAuthor, ChangeRecord, DORMANCY_DEADLINE, InvitationState, MAIL, ObjectChangeKind,
@@ -9,9 +9,9 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 
 use super::domain_change::is_locked_out;
-use crate::{Accounts, Issuer, LOOKED_AT_MAX, Recipient, ServerUnavailable};
+use crate::{Accounts, Issuer, SCAN_STEP_MAX, Recipient, ServerUnavailable};
 
-/// Change of something that opens an account.
+/// Security-relevant change of an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum CredentialChange {
     /// The account has a new password.
@@ -60,16 +60,16 @@ impl Accounts<'_> {
         }
         let sso = self.moved_issuer();
         let view = self.service.node.read()?;
-        let (mut next, mut left) = (view.revision()?, LOOKED_AT_MAX);
+        let (mut next, mut remaining) = (view.revision()?, SCAN_STEP_MAX);
         view.changes(seen, |revision, record| {
             if let Some(record) = record.object() {
                 notices.extend(notices_of(&view, sso.as_deref(), revision, record)?);
             }
-            left -= 1;
-            if left == 0 {
+            remaining -= 1;
+            if remaining == 0 {
                 next = revision;
             }
-            Ok(left > 0)
+            Ok(remaining > 0)
         })?;
         Ok((notices, next))
     }
@@ -82,7 +82,7 @@ fn notices_of(
     record: &ChangeRecord,
 ) -> Result<Vec<OwnerNotice>, Fault> {
     let mut change = match login_change(record) {
-        Some(_) if answers_invitation(view, revision, record)? => None,
+        Some(_) if accepts_invitation(view, revision, record)? => None,
         change => change,
     };
     // The first address of an account replaces none, so there is nobody to warn.
@@ -94,9 +94,9 @@ fn notices_of(
         .attributes
         .get(&DORMANCY_DEADLINE)
         .is_some_and(|deadline| !deadline.after.is_empty());
-    let is_told = (record.kind, record.done) == (ObjectKind::User, ObjectChangeKind::Changed)
+    let should_notify = (record.kind, record.done) == (ObjectKind::User, ObjectChangeKind::Changed)
         && (change.is_some() || email.is_some() || is_warning);
-    if !is_told {
+    if !should_notify {
         return Ok(Vec::new());
     }
     let Some(current) = view.object(&record.id)? else {
@@ -111,12 +111,12 @@ fn notices_of(
     {
         change = None;
     }
-    let former = email.map_or(&[][..], |diff| &diff.before);
-    let lost = former
+    let old_addresses = email.map_or(&[][..], |diff| &diff.before);
+    let removed = old_addresses
         .iter()
         .filter(|address| !account.has_address(address));
-    let mut addresses: Vec<_> = lost
-        .chain(former.first())
+    let mut addresses: Vec<_> = removed
+        .chain(old_addresses.first())
         .chain(account.values(MAIL).first())
         .map(ToString::to_string)
         .collect();
@@ -145,9 +145,8 @@ fn notices_of(
     Ok(notices.collect())
 }
 
-/// Whether an invited user has chosen her first password or passkey herself, which the invitation
-/// has asked for.
-fn answers_invitation(
+/// Whether this change is an invited user setting their own first password or passkey.
+fn accepts_invitation(
     view: &ReadView,
     revision: Revision,
     record: &ChangeRecord,
@@ -177,7 +176,7 @@ fn login_change(record: &ChangeRecord) -> Option<CredentialChange> {
             CredentialChange::Unlinked
         });
     }
-    // A reset by somebody else has its own email, whose outcome is a part of the response.
+    // An MFA reset by somebody else sends its own email and reports the outcome in the response.
     if record.stamp.actor != ChangeAuthor::Account(record.id) {
         return None;
     }

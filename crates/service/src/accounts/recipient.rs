@@ -16,7 +16,7 @@ pub struct Recipient {
 }
 
 impl Recipient {
-    /// The owner of an account, at its first address.
+    /// The owner of an account, with the account's first email address.
     #[must_use]
     pub fn new(account: &DirectoryObject) -> Self {
         let names = [GIVEN_NAME, REAL_NAME].map(|attribute| account.text(attribute));

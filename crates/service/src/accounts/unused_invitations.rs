@@ -1,4 +1,4 @@
-//! Deletes the accounts of links for new admins that nobody has used.
+//! Deletes the accounts that were created for admin invitation links that nobody used.
 
 use quorid_directory::{
     INVITED_USERNAME_PREFIX, LOGIN_NAME, ObjectId, ObjectView as _, Operation, is_unused_invitation,

@@ -1,10 +1,11 @@
 //! Reports about access. `directory` computes them; this module authorizes the reader, and cuts
 //! them into pages.
 //!
-//! **Invariant:** reports run in the pool, and long ones one at a time, so they hold up no login.
+//! **Invariant:** reports run in the pool, and long ones one at a time, so they do not delay
+//! logins.
 //!
-//! A page token names a revision, so a later page is a report about the past, and no server keeps a
-//! view for it.
+//! A page token names a revision, so later pages are computed from the history, and no server has
+//! to keep a view open between pages.
 
 mod counts;
 mod pages;
@@ -33,8 +34,8 @@ use crate::{
     ServiceError,
 };
 
-/// Time after which a page or a preview examines no further account.
-const WORK_TIME: Duration = Duration::from_secs(8);
+/// Time limit for computing one page or preview. No more accounts are examined after it.
+const TIME_LIMIT: Duration = Duration::from_secs(8);
 /// Maximum number of changes that a preview lists.
 const EFFECTS_MAX: usize = 1_000;
 /// Number of changes whose authors are searched for admin certificates.
@@ -44,7 +45,7 @@ const WHAT: &str = "reading access";
 /// Reason why there is no report.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The request makes no sense.
+    /// The request is invalid.
     #[error("{0}")]
     Invalid(String),
     /// The history does not have the answer.
@@ -64,7 +65,7 @@ impl From<Fault> for Error {
 /// A request for one page of a report.
 #[derive(Debug)]
 pub struct Request {
-    /// The subject.
+    /// What to report on.
     pub query: Query,
     /// The time of the report, or the end of its period; `None` for the present.
     pub time: Option<Time>,
@@ -72,7 +73,7 @@ pub struct Request {
     pub revision: Option<Revision>,
     /// The end of the previous page.
     pub cursor: Option<Cursor>,
-    /// Number of rows from which the page takes no further account.
+    /// Soft limit of rows: once it is reached, no more accounts are added to the page.
     pub rows: usize,
     /// Freshness of the first page.
     pub consistency: ReadConsistency,
@@ -83,7 +84,7 @@ pub struct Request {
 pub struct Point {
     /// The last revision that counts.
     pub revision: Revision,
-    /// The time for the ends of memberships and accounts.
+    /// The time against which the expiry of memberships and accounts is checked.
     pub time: Time,
 }
 
@@ -99,7 +100,7 @@ pub struct Cursor {
 /// The rows of some accounts, in the order of their ids.
 #[derive(Debug)]
 pub struct Page<T> {
-    /// There may be none although more follow.
+    /// The rows. May be empty even if more pages follow.
     pub rows: Vec<T>,
     /// Purged accounts and services whose rows may be missing. Only the first page has them.
     pub purged: Vec<ObjectId>,
@@ -117,7 +118,7 @@ pub enum Step {
     Create(CreateRequest),
     /// Changes attributes or members.
     Change(ChangeRequest),
-    /// Adds members for a time.
+    /// Adds temporary members.
     AddTimed(TimedMembers),
     /// Deletes an account or a group.
     Delete(ObjectSelector),
@@ -126,7 +127,7 @@ pub enum Step {
 /// The gains and losses of access that planned changes would cause.
 #[derive(Debug, Default)]
 pub struct Effects {
-    /// The first of them.
+    /// The first changes of access, up to a limit.
     pub changes: Vec<Change>,
     /// Number of accounts that would gain anything.
     pub gaining: u64,
@@ -217,8 +218,8 @@ impl Reports<'_> {
         .await
     }
 
-    /// Returns the admin certificates that have made recent changes, each with the time of its
-    /// last. No server knows the others, because any holder of the CA key can issue one.
+    /// Returns the admin certificates that have made recent changes, each with the time of its last
+    /// change. Other certificates cannot be listed, because any holder of the CA key can issue one.
     pub async fn admin_certificates(
         self,
         caller: &Caller,
@@ -257,7 +258,7 @@ impl Reports<'_> {
         service
             .wait_until_fresh(caller, request.consistency)
             .await?;
-        // A cursor can name any revision.
+        // A cursor can name any past revision, so a request with one is never short.
         let is_short = request.query.account.is_some()
             && request.time.or(since).is_none()
             && request.cursor.is_none();
@@ -299,11 +300,11 @@ impl Reports<'_> {
             .permissions()
             .authorize(caller, Action::ReadHistory(None), WHAT)
             .await?;
-        let seen = service.node.read()?.revision()?;
+        let current_revision = service.node.read()?.revision()?;
         let commands: Vec<_> = steps
             .into_iter()
             .map(|step| {
-                let request = RequestId::new(seen, u64::from_be_bytes(service.random_bytes()));
+                let request = RequestId::new(current_revision, u64::from_be_bytes(service.random_bytes()));
                 service.command(
                     &caller.address,
                     principal.clone(),
@@ -313,11 +314,11 @@ impl Reports<'_> {
             })
             .collect();
         self.run(caller, false, move |view, setup, now| {
-            let began = Instant::now();
+            let started = Instant::now();
             let revision = view.revision()?;
             let mut draft = Draft::new(view);
             for command in &commands {
-                if began.elapsed() > WORK_TIME {
+                if started.elapsed() > TIME_LIMIT {
                     return Err(Error::Invalid(
                         "there are too many changes for one preview".to_owned(),
                     ));
@@ -330,7 +331,7 @@ impl Reports<'_> {
             report::effects(&draft, setup, now, |changes| {
                 effects.add(changes);
                 let accounts = effects.gaining.max(effects.losing);
-                effects.is_partial = began.elapsed() > WORK_TIME
+                effects.is_partial = started.elapsed() > TIME_LIMIT
                     || accounts_max.is_some_and(|max| accounts > max.get().into());
                 if effects.is_partial {
                     ControlFlow::Break(())
@@ -387,7 +388,7 @@ impl Reports<'_> {
         let now = service.clock.now();
         let is_open = service.access.anonymous_can_write();
         let work = move || {
-            // The work goes on if the client gives up.
+            // Hold the turn until the work ends, even if the client cancels the request.
             let _turn = turn;
             let mut services: BTreeSet<_> = view
                 .holders_with_prefix(REDIRECT_URI, "", usize::MAX)?
@@ -406,7 +407,7 @@ impl Effects {
     fn add(&mut self, changes: Vec<Change>) {
         self.gaining += u64::from(changes.iter().any(Change::is_gain));
         self.losing += u64::from(changes.iter().any(Change::is_loss));
-        let room = EFFECTS_MAX - self.changes.len();
-        self.changes.extend(changes.into_iter().take(room));
+        let capacity_left = EFFECTS_MAX - self.changes.len();
+        self.changes.extend(changes.into_iter().take(capacity_left));
     }
 }

@@ -1,8 +1,8 @@
 //! Limits of a *bare password*: the password of a user with a second factor, given without that
 //! factor.
 //!
-//! It still logs in, because LDAP clients cannot ask for more. But it uses no role, and creates no
-//! other way in.
+//! It still logs in, because LDAP clients cannot ask for more. But it uses no role, and cannot add
+//! other credentials.
 //!
 //! The replicated rules cannot check this: the web console asks for the password within a session
 //! that had the factor, and its commands have the same principal.
@@ -27,7 +27,7 @@ pub(crate) fn usable_roles(
     principal: &Principal,
 ) -> Result<BTreeSet<Role>, Fault> {
     let mut roles = roles_in_use(view, principal)?;
-    if !roles.is_empty() && owner(caller, view, principal)?.is_some() {
+    if !roles.is_empty() && bare_password_user(caller, view, principal)?.is_some() {
         roles.clear();
     }
     Ok(roles)
@@ -40,7 +40,7 @@ pub(crate) fn check_action(
     principal: &Principal,
     action: Action<'_>,
 ) -> Result<(), ServiceError> {
-    if owner(caller, view, principal)?.is_some_and(|own| !allows(view.schema(), own, action)) {
+    if bare_password_user(caller, view, principal)?.is_some_and(|own| !allows(view.schema(), own, action)) {
         return Err(AccessDenied::BarePassword.into());
     }
     Ok(())
@@ -60,7 +60,7 @@ pub(crate) fn check_command(
         return Ok(());
     }
     let view = node.read()?;
-    let Some(own) = owner(caller, &view, &command.principal)? else {
+    let Some(own) = bare_password_user(caller, &view, &command.principal)? else {
         return Ok(());
     };
     let is_allowed = match &command.operation {
@@ -86,7 +86,7 @@ pub(crate) fn check_command(
 }
 
 /// The user whose bare password the client has given; `None` for every other login.
-fn owner(
+fn bare_password_user(
     caller: &Caller,
     view: &ReadView,
     principal: &Principal,
@@ -102,7 +102,7 @@ fn owner(
     Ok(None)
 }
 
-fn allows(schema: &Schema, own: ObjectId, action: Action<'_>) -> bool {
+fn allows(schema: &Schema, user: ObjectId, action: Action<'_>) -> bool {
     // Hosts admit users by their SSH keys, and some apps by their usernames.
     let is_harmless = |edit: &AttributeEdit| {
         schema.by_number(edit.attribute).is_some_and(|row| {
@@ -114,13 +114,13 @@ fn allows(schema: &Schema, own: ObjectId, action: Action<'_>) -> bool {
         })
     };
     match action {
-        // A new password opens no more than the old one, and `passwd` on a host must be able to set
-        // it.
+        // A new password grants no more access than the old one, and `passwd` on a host must be
+        // able to set it.
         Action::Change(target, edits, password) => {
-            target.id == own && password != PasswordAction::Remove && edits.iter().all(is_harmless)
+            target.id == user && password != PasswordAction::Remove && edits.iter().all(is_harmless)
         }
-        Action::RevokeTokens(target) => target.id == own,
-        Action::ReadHistory(of) => of == Some(own),
+        Action::RevokeTokens(target) => target.id == user,
+        Action::ReadHistory(object) => object == Some(user),
         Action::Create(..)
         | Action::Delete(_)
         | Action::Restore(_)

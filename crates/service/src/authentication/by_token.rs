@@ -199,7 +199,7 @@ impl Authenticator<'_> {
     }
 }
 
-/// Returns the id of the account that a usernames, without verifying the login.
+/// Returns the id of the account that a login names, without verifying the login.
 pub(crate) fn claimed_account(
     view: &ReadView,
     login: &LoginCredentials,

@@ -40,7 +40,7 @@ use crate::{
 /// Reason why a login with a second factor, or the enrolment of one, failed.
 #[derive(Debug, thiserror::Error)]
 pub enum SecondFactorError {
-    /// The one-time code or recovery code does not fit.
+    /// The one-time code or recovery code is wrong.
     #[error(
         "the code is wrong; enter the one that your app shows now, and check the clock on that device"
     )]
@@ -127,7 +127,7 @@ impl DirectoryService {
 }
 
 impl Factors<'_> {
-    /// Finds an account whose ways to log in the client may see: its own, or any if it has a role.
+    /// Finds an account whose sign-in methods the client may see: its own, or any if it has a role.
     pub(crate) async fn readable_account(
         self,
         caller: &Caller,
@@ -203,7 +203,7 @@ impl Factors<'_> {
         Ok(WorkingMethods::read(&view, now, &user, support)?)
     }
 
-    /// Whether a token is a remembered device that still counts. An admin may have shortened the
+    /// Whether a token is a remembered device that is still valid. An admin may have shortened the
     /// time since the token was created.
     fn is_remembered(self, token: &AccountToken, remembered_ms: u64) -> bool {
         let now = self.service.clock.now();
@@ -262,8 +262,8 @@ impl Factors<'_> {
         let proposed = self.service.propose(caller, principal, request, operation);
         let AtRevision { value, revision } = proposed.await?;
         let account = value.object;
-        // A dry run returns the revision of the state that it read, and changes the account at the
-        // next one.
+        // A dry run returns the revision that it read, so a changed account has the next revision
+        // as its version.
         let had_factors = if caller.dry_run {
             account.version > revision
         } else {

@@ -7,8 +7,8 @@
 //! | address | its logins to accounts that it is new for |
 //!
 //! So attackers cannot lock users out at the addresses from which they usually log in. Repeating
-//! the last wrong password does not count as another failure, because a program with an old
-//! password may send it for days.
+//! the last wrong password does not count as another failure, because a client with an old password
+//! may send it for days.
 
 use std::{
     collections::HashMap,
@@ -27,10 +27,10 @@ use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
 /// Number of wrong passwords for an account that cause no login delay, to allow for typing errors.
-const FREE_FOR_ACCOUNT: u32 = 2;
+const UNDELAYED_PER_ACCOUNT: u32 = 2;
 /// Number of wrong passwords from a client address that cause no login delay. Several users may
 /// share the address.
-const FREE_FROM_ADDRESS: u32 = 20;
+const UNDELAYED_PER_ADDRESS: u32 = 20;
 /// Login delay after the first wrong password beyond the number that causes no delay. Each further
 /// wrong password doubles the delay.
 const DELAY_FIRST: Duration = Duration::from_secs(1);
@@ -115,9 +115,9 @@ impl WrongPasswordDigest {
             .chain_update(target.0)
             .chain_update(password.as_typed())
             .finalize();
-        let mark = u64::from_be_bytes(std::array::from_fn(|byte| digest[byte]));
+        let truncated = u64::from_be_bytes(std::array::from_fn(|byte| digest[byte]));
         // In messages between servers, a digest of zero means that there is no digest.
-        Self(mark.max(1))
+        Self(truncated.max(1))
     }
 
     /// Creates the digest of an invalid access token.
@@ -146,10 +146,10 @@ pub(crate) enum CounterKey {
 }
 
 impl CounterKey {
-    fn free(self) -> u32 {
+    fn undelayed_failures(self) -> u32 {
         match self {
-            Self::Target(_) | Self::Familiar(..) => FREE_FOR_ACCOUNT,
-            Self::Source(_) => FREE_FROM_ADDRESS,
+            Self::Target(_) | Self::Familiar(..) => UNDELAYED_PER_ACCOUNT,
+            Self::Source(_) => UNDELAYED_PER_ADDRESS,
         }
     }
 }
@@ -204,20 +204,20 @@ impl WrongPasswordCounterTable {
         limits: WrongPasswordLimits,
         now: Instant,
     ) -> Result<PasswordHashPriority, Duration> {
-        let own = self.counter_key(origin);
-        let all = [Some(own), by_source(origin, own)];
-        let counts = all.into_iter().flatten();
-        let counts = counts.filter_map(|by| Some((by, self.count(by, limits, now)?)));
+        let target_key = self.counter_key(origin);
+        let keys = [Some(target_key), source_counter_key(origin, target_key)];
+        let counts = keys.into_iter().flatten();
+        let counts = counts.filter_map(|key| Some((key, self.count(key, limits, now)?)));
         let mut failures = 0_u32;
         let mut until = now;
-        for (by, count) in counts {
+        for (key, count) in counts {
             failures = failures.saturating_add(count.failures);
-            until = until.max(count.last + delay_after(by, count.failures, limits));
+            until = until.max(count.last + delay_after(key, count.failures, limits));
         }
         if until > now {
             return Err(until - now);
         }
-        Ok(match own {
+        Ok(match target_key {
             CounterKey::Familiar(..) if failures == 0 => PasswordHashPriority::Known,
             CounterKey::Familiar(..) | CounterKey::Target(_) | CounterKey::Source(_) => {
                 PasswordHashPriority::Unknown {
@@ -239,20 +239,20 @@ impl WrongPasswordCounterTable {
     }
 
     /// Records the revision at which the account was locked on all servers.
-    pub(crate) fn record_lock(&mut self, origin: AttemptOrigin, at: Revision) {
-        let own = self.counter_key(origin);
-        if let Some(count) = self.counts.get_mut(&own) {
-            count.locked = Some(at);
+    pub(crate) fn record_lock(&mut self, origin: AttemptOrigin, revision: Revision) {
+        let key = self.counter_key(origin);
+        if let Some(count) = self.counts.get_mut(&key) {
+            count.locked = Some(revision);
         }
     }
 
     /// Resets an account's counter of wrong passwords if somebody has unlocked the account.
     /// `version` is a version of the account in which it is not locked.
     pub(crate) fn reset_if_unlocked(&mut self, origin: AttemptOrigin, version: Revision) {
-        let own = self.counter_key(origin);
-        let locked = self.counts.get(&own).and_then(|count| count.locked);
-        if locked.is_some_and(|at| at < version) {
-            self.counts.remove(&own);
+        let key = self.counter_key(origin);
+        let locked = self.counts.get(&key).and_then(|count| count.locked);
+        if locked.is_some_and(|locked_at| locked_at < version) {
+            self.counts.remove(&key);
         }
     }
 
@@ -261,8 +261,8 @@ impl WrongPasswordCounterTable {
         // Only the counter for this pair of account and client address is reset. If a login also
         // reset the account's counter for all other addresses, attackers would get new attempts
         // each time.
-        if let own @ CounterKey::Familiar(..) = self.counter_key(origin) {
-            self.counts.remove(&own);
+        if let key @ CounterKey::Familiar(..) = self.counter_key(origin) {
+            self.counts.remove(&key);
         }
         self.record_known_address(origin, now);
     }
@@ -283,9 +283,9 @@ impl WrongPasswordCounterTable {
         limits: WrongPasswordLimits,
         now: Instant,
     ) -> UpdatedWrongPasswordCount {
-        let own = self.counter_key(origin);
+        let key = self.counter_key(origin);
         let password = self.key.hash_one(password);
-        if let Some(count) = self.count(own, limits, now)
+        if let Some(count) = self.count(key, limits, now)
             && count.password == password
         {
             return UpdatedWrongPasswordCount {
@@ -293,10 +293,10 @@ impl WrongPasswordCounterTable {
                 reached_limit: false,
             };
         }
-        if let Some(source) = by_source(origin, own) {
+        if let Some(source) = source_counter_key(origin, key) {
             self.add(source, password, limits, now);
         }
-        let failures = self.add(own, password, limits, now);
+        let failures = self.add(key, password, limits, now);
         UpdatedWrongPasswordCount {
             failures,
             reached_limit: failures == limits.failures_max,
@@ -305,13 +305,13 @@ impl WrongPasswordCounterTable {
 
     fn add(
         &mut self,
-        by: CounterKey,
+        key: CounterKey,
         password: u64,
         limits: WrongPasswordLimits,
         now: Instant,
     ) -> u32 {
         let before = self
-            .count(by, limits, now)
+            .count(key, limits, now)
             .map_or(0, |counter| counter.failures);
         make_room(&mut self.counts, |count| {
             if now < count.last + limits.lock {
@@ -326,17 +326,17 @@ impl WrongPasswordCounterTable {
             password,
             locked: None,
         };
-        self.counts.insert(by, count);
+        self.counts.insert(key, count);
         count.failures
     }
 
     fn count(
         &self,
-        by: CounterKey,
+        key: CounterKey,
         limits: WrongPasswordLimits,
         now: Instant,
     ) -> Option<&WrongPasswordCounterEntry> {
-        let count = self.counts.get(&by)?;
+        let count = self.counts.get(&key)?;
         (now < count.last + limits.lock).then_some(count)
     }
 }
@@ -344,7 +344,7 @@ impl WrongPasswordCounterTable {
 /// Returns the key of the counter for the client address. `None` if the account has logged in from
 /// this address before, so that other users at the address cannot delay the account's owner. Also
 /// `None` for addresses that many users share.
-fn by_source(origin: AttemptOrigin, own: CounterKey) -> Option<CounterKey> {
+fn source_counter_key(origin: AttemptOrigin, own: CounterKey) -> Option<CounterKey> {
     match own {
         CounterKey::Target(_) if !origin.shared => origin.source.map(CounterKey::Source),
         CounterKey::Target(_) | CounterKey::Familiar(..) | CounterKey::Source(_) => None,
@@ -352,17 +352,17 @@ fn by_source(origin: AttemptOrigin, own: CounterKey) -> Option<CounterKey> {
 }
 
 /// Returns the login delay after this number of wrong passwords.
-fn delay_after(by: CounterKey, failures: u32, limits: WrongPasswordLimits) -> Duration {
-    let counts_for_account = !matches!(by, CounterKey::Source(_));
+fn delay_after(key: CounterKey, failures: u32, limits: WrongPasswordLimits) -> Duration {
+    let counts_for_account = !matches!(key, CounterKey::Source(_));
     if counts_for_account && limits.failures_max > 0 && failures >= limits.failures_max {
         return limits.lock;
     }
-    match failures.checked_sub(by.free() + 1) {
+    match failures.checked_sub(key.undelayed_failures() + 1) {
         None => Duration::ZERO,
-        Some(doubled) => {
-            let times = 2_u32.saturating_pow(doubled);
+        Some(doublings) => {
+            let factor = 2_u32.saturating_pow(doublings);
             DELAY_FIRST
-                .saturating_mul(times)
+                .saturating_mul(factor)
                 .min(DELAY_MAX)
                 .min(limits.lock)
         }
@@ -370,14 +370,14 @@ fn delay_after(by: CounterKey, failures: u32, limits: WrongPasswordLimits) -> Du
 }
 
 /// Makes room in a full map by removing at least half of its entries, those with the lowest result
-/// of `worth`.
-fn make_room<K: Hash + Eq, V, W: Ord>(map: &mut HashMap<K, V>, worth: impl Fn(&V) -> W) {
+/// of `priority`.
+fn make_room<K: Hash + Eq, V, W: Ord>(map: &mut HashMap<K, V>, priority: impl Fn(&V) -> W) {
     if map.len() < REMEMBERED_MAX {
         return;
     }
-    let mut all: Vec<W> = map.values().map(&worth).collect();
+    let mut all: Vec<W> = map.values().map(&priority).collect();
     let (_, median, _) = all.select_nth_unstable(REMEMBERED_MAX / 2);
-    map.retain(|_, value| worth(value) > *median);
+    map.retain(|_, value| priority(value) > *median);
 }
 
 #[cfg(test)]
@@ -399,7 +399,7 @@ mod tests {
         }
     }
 
-    fn mark(origin: AttemptOrigin, typed: &str) -> WrongPasswordDigest {
+    fn digest_of(origin: AttemptOrigin, typed: &str) -> WrongPasswordDigest {
         WrongPasswordDigest::new(
             origin.target,
             &ClearTextPassword::parse(typed).expect("valid"),
@@ -426,7 +426,7 @@ mod tests {
                 guesses.check_delay(origin, LIMITS, *now).is_ok(),
                 "its time has come"
             );
-            let typed = mark(origin, &format!("guess at {now:?} {}", waits.len()));
+            let typed = digest_of(origin, &format!("guess at {now:?} {}", waits.len()));
             guesses.record_failure(origin, typed, LIMITS, *now);
         }
         waits
@@ -470,7 +470,7 @@ mod tests {
         let (mut guesses, now) = (WrongPasswordCounterTable::default(), Instant::now());
         let ana = origin(1, "10.0.0.1");
         for _ in 0..100 {
-            let missed = guesses.record_failure(ana, mark(ana, "the old one"), LIMITS, now);
+            let missed = guesses.record_failure(ana, digest_of(ana, "the old one"), LIMITS, now);
             assert_eq!((missed.failures, missed.reached_limit), (1, false));
         }
         assert!(guesses.check_delay(ana, LIMITS, now).is_ok());
@@ -520,7 +520,7 @@ mod tests {
                     guesses.check_delay(at(account), LIMITS, now).is_ok(),
                     "{account}"
                 );
-                guesses.record_failure(at(account), mark(at(account), "123456"), LIMITS, now);
+                guesses.record_failure(at(account), digest_of(at(account), "123456"), LIMITS, now);
             }
             assert_eq!(guesses.check_delay(at(22), LIMITS, now).is_err(), !shared);
         }
@@ -550,7 +550,7 @@ mod tests {
                 source,
                 shared: false,
             };
-            guesses.record_failure(other, mark(other, "123456"), LIMITS, now);
+            guesses.record_failure(other, digest_of(other, "123456"), LIMITS, now);
             guesses.record_success(other, now);
         }
         assert!(guesses.counts.len() <= REMEMBERED_MAX + 1);

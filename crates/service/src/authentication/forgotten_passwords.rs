@@ -45,21 +45,21 @@ pub(crate) struct PasswordResetRateLimiter(Mutex<HashMap<SourceAddress, Vec<Inst
 impl PasswordResetRateLimiter {
     /// Whether this client address may request another password link. Records the request if so.
     fn try_admit(&self, source: SourceAddress, now: Instant) -> bool {
-        let mut all = self.0.lock();
-        let is_recent = |asked: &Instant| now < *asked + DAY;
-        if all.len() >= SOURCES_MAX && !all.contains_key(&source) {
-            let oldest = all.iter().min_by_key(|(_, times)| times.last());
+        let mut requests = self.0.lock();
+        let is_recent = |time: &Instant| now < *time + DAY;
+        if requests.len() >= SOURCES_MAX && !requests.contains_key(&source) {
+            let oldest = requests.iter().min_by_key(|(_, times)| times.last());
             if let Some(oldest) = oldest.map(|(source, _)| *source) {
-                all.remove(&oldest);
+                requests.remove(&oldest);
             }
         }
-        let times = all.entry(source).or_default();
+        let times = requests.entry(source).or_default();
         times.retain(is_recent);
-        let may = times.len() < FROM_SOURCE_MAX;
-        if may {
+        let is_allowed = times.len() < FROM_SOURCE_MAX;
+        if is_allowed {
             times.push(now);
         }
-        may
+        is_allowed
     }
 }
 
@@ -77,7 +77,7 @@ impl Passwords<'_> {
         // account applies.
         let source = source.filter(|source| !self.state.passwords.shares(*source));
         if source
-            .is_some_and(|source| !self.state.asked_for_email.try_admit(source, Instant::now()))
+            .is_some_and(|source| !self.state.reset_rate_limiter.try_admit(source, Instant::now()))
         {
             info!(event = "link_not_mailed", address = %caller.address, "password reset link not \
                 sent: too many requests from {}", caller.address);
@@ -116,7 +116,8 @@ impl Passwords<'_> {
                 sent to account {}: {why}", account.id);
             return Ok(None);
         }
-        // An address that was replaced just before the link was stored has not ended it.
+        // If the email address changed just before the link was stored, that change did not revoke
+        // the link, so it must not be sent.
         let current = self.service.node.read()?.object(&account.id)?;
         if current.is_none_or(|current| current.text(MAIL) != address) {
             return Ok(None);

@@ -10,7 +10,7 @@
 //! no more attempts by using all servers.
 //!
 //! **Invariant:** every password passes this module before it is compared with a hash, or sent to a
-//! source. Only here wrong passwords are counted, and names without an account are counted like
+//! source. Wrong passwords are counted only here, and names without an account are counted like
 //! accounts. See docs/decisions/passwords.md.
 
 use std::{
@@ -99,7 +99,7 @@ pub(crate) struct PasswordGuessThrottle {
     guesses: Mutex<WrongPasswordCounterTable>,
     /// Lock that allows one password check at a time for each failure counter. Without it,
     /// simultaneous guesses could exceed the limit before they are counted.
-    lines: KeyedLock<CounterKey>,
+    check_locks: KeyedLock<CounterKey>,
     wrong: AtomicU64,
     throttled: AtomicU64,
     /// Counter of the binds at sources. It begins at a random number.
@@ -111,7 +111,7 @@ impl PasswordGuessThrottle {
         Self {
             passwords,
             guesses: Mutex::default(),
-            lines: KeyedLock::default(),
+            check_locks: KeyedLock::default(),
             wrong: AtomicU64::new(0),
             throttled: AtomicU64::new(0),
             binds: AtomicU64::new(random),
@@ -119,8 +119,9 @@ impl PasswordGuessThrottle {
     }
 
     /// Checks a password, unless the client must wait after earlier wrong passwords. `locked` tells
-    /// whether the account is locked. `leader` is set on a follower, because the Raft leader
-    /// also counts wrong passwords. With `source`, that decides in place of the stored hash.
+    /// whether the account is locked. `leader` is set on a follower, because the Raft leader also
+    /// counts wrong passwords. If `source` is set, it checks the password instead of the stored
+    /// hash.
     pub(crate) async fn check(
         &self,
         attempt: LoginAttempt<'_>,
@@ -130,7 +131,7 @@ impl PasswordGuessThrottle {
         source: Option<&SourceCheck<'_>>,
     ) -> Result<PasswordCheckResult, ServiceError> {
         let origin = self.origin(attempt.caller, attempt.target());
-        let by = self.guesses.lock().counter_key(origin);
+        let counter_key = self.guesses.lock().counter_key(origin);
         if !locked && let Some(account) = attempt.account {
             self.guesses
                 .lock()
@@ -139,18 +140,18 @@ impl PasswordGuessThrottle {
         // A login to a locked account from a new address is refused even if this server has not
         // counted the wrong passwords. The stored hash is withheld, so the response and its
         // duration are the same as for a wrong password.
-        let is_locked_out = locked && !attempt.proven && matches!(by, CounterKey::Target(_));
+        let is_locked_out = locked && !attempt.proven && matches!(counter_key, CounterKey::Target(_));
         let verifier = if is_locked_out {
             None
         } else {
             attempt.verifier.clone()
         };
-        let line = self.lines.entry(by);
-        let _turn = line.acquire().await;
+        let check_lock = self.check_locks.entry(counter_key);
+        let _guard = check_lock.acquire().await;
         let priority = if attempt.proven {
             PasswordHashPriority::Known
         } else {
-            self.ask(origin, limits)?
+            self.priority_or_throttle(origin, limits)?
         };
         // Other servers may have counted more wrong passwords, so the Raft leader decides whether
         // the client must wait.
@@ -160,8 +161,8 @@ impl PasswordGuessThrottle {
                 .guesses
                 .lock()
                 .has_failures(origin, limits, Instant::now());
-        let also_count_at = if asks_leader { leader } else { None };
-        if let Some(node) = also_count_at {
+        let leader_to_notify = if asks_leader { leader } else { None };
+        if let Some(node) = leader_to_notify {
             let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::NotYet);
             let counted = node.count_guess(guess).await;
             if let Some(ThrottleDecision { wait, .. }) =
@@ -173,10 +174,10 @@ impl PasswordGuessThrottle {
         let target = origin.target.bytes();
         let scope = attempt.caller.scope(&target);
         // A source counts every wrong bind towards its own lockout, so we count repetitions too.
-        let bind_mark = source.map(|_| self.bind_mark());
-        let tried = if source.is_some() { 1 } else { usize::MAX };
-        for password in attempt.passwords.iter().take(tried) {
-            // A user of a source pays for a hash too, so that the time does not single them out.
+        let unique_digest = source.map(|_| self.unique_digest());
+        let attempts_max = if source.is_some() { 1 } else { usize::MAX };
+        for password in attempt.passwords.iter().take(attempts_max) {
+            // Compute a hash for users of a source too, so that timing does not reveal them.
             let hash = if source.is_some() {
                 None
             } else {
@@ -193,7 +194,7 @@ impl PasswordGuessThrottle {
             }
             if is_right {
                 self.guesses.lock().record_success(origin, Instant::now());
-                if let Some(node) = also_count_at {
+                if let Some(node) = leader_to_notify {
                     let guess = self.attempt_report(attempt.caller, origin, AttemptOutcome::Right);
                     node.count_guess(guess).await;
                 }
@@ -203,10 +204,10 @@ impl PasswordGuessThrottle {
         let Some(password) = attempt.passwords.first() else {
             return Ok(PasswordCheckResult::Wrong { last: false });
         };
-        let mark = bind_mark.unwrap_or_else(|| WrongPasswordDigest::new(origin.target, password));
+        let digest = unique_digest.unwrap_or_else(|| WrongPasswordDigest::new(origin.target, password));
         let (caller, username) = (attempt.caller, attempt.username());
-        let missed = self.count_failed_login(caller, &username, (origin, mark), limits, leader);
-        let last = missed.await;
+        let counted = self.count_failed_login(caller, &username, (origin, digest), limits, leader);
+        let last = counted.await;
         Ok(PasswordCheckResult::Wrong { last })
     }
 
@@ -219,19 +220,19 @@ impl PasswordGuessThrottle {
         leader: Option<&RaftNode>,
     ) -> bool {
         let origin = self.origin(caller, LoginTarget::of_account(account));
-        let failure = (origin, self.bind_mark());
+        let failure = (origin, self.unique_digest());
         self.count_failed_login(caller, account.username(), failure, limits, leader)
             .await
     }
 
     /// A digest that no earlier attempt had, at this server or, almost certainly, at another.
-    fn bind_mark(&self) -> WrongPasswordDigest {
+    fn unique_digest(&self) -> WrongPasswordDigest {
         WrongPasswordDigest(self.binds.fetch_add(1, Ordering::Relaxed).max(1))
     }
 
     /// Counts an invalid access token for the client's address, unless that address must already
-    /// wait. Valid tokens never pass this check: nobody can guess them, and attackers must not be
-    /// able to delay them.
+    /// wait. Valid tokens are never subject to this check: nobody can guess them, and attackers
+    /// must not be able to delay them.
     pub(crate) async fn reject_token(
         &self,
         caller: &Caller,
@@ -240,10 +241,10 @@ impl PasswordGuessThrottle {
         leader: Option<&RaftNode>,
     ) -> Result<(), ServiceError> {
         let origin = self.origin(caller, LoginTarget::of_token(token.id));
-        self.ask(origin, limits)?;
-        let named = format!("token {}", token.id);
-        let what = (origin, WrongPasswordDigest::of_token(token));
-        self.count_failed_login(caller, &named, what, limits, leader)
+        self.priority_or_throttle(origin, limits)?;
+        let log_name = format!("token {}", token.id);
+        let failure = (origin, WrongPasswordDigest::of_token(token));
+        self.count_failed_login(caller, &log_name, failure, limits, leader)
             .await;
         Ok(())
     }
@@ -254,23 +255,23 @@ impl PasswordGuessThrottle {
         &self,
         caller: &Caller,
         username: &str,
-        (origin, mark): (AttemptOrigin, WrongPasswordDigest),
+        (origin, digest): (AttemptOrigin, WrongPasswordDigest),
         limits: WrongPasswordLimits,
         leader: Option<&RaftNode>,
     ) -> bool {
-        let missed = self
+        let local_count = self
             .guesses
             .lock()
-            .record_failure(origin, mark, limits, Instant::now());
-        self.report(caller, username, Some(missed.failures));
-        let counted = match leader {
+            .record_failure(origin, digest, limits, Instant::now());
+        self.report(caller, username, Some(local_count.failures));
+        let leader_decision = match leader {
             Some(node) => {
-                let guess = self.attempt_report(caller, origin, AttemptOutcome::Wrong(mark.0));
+                let guess = self.attempt_report(caller, origin, AttemptOutcome::Wrong(digest.0));
                 node.count_guess(guess).await
             }
             None => None,
         };
-        counted.map_or(missed.reached_limit, |decision| decision.last)
+        leader_decision.map_or(local_count.reached_limit, |decision| decision.last)
     }
 
     /// Counts a login attempt that a follower reports to this server, the Raft leader. `account`
@@ -306,9 +307,9 @@ impl PasswordGuessThrottle {
                 guesses.record_success(origin, now);
                 false
             }
-            AttemptOutcome::Wrong(mark) => {
+            AttemptOutcome::Wrong(digest) => {
                 guesses
-                    .record_failure(origin, WrongPasswordDigest(mark), limits, now)
+                    .record_failure(origin, WrongPasswordDigest(digest), limits, now)
                     .reached_limit
             }
         };
@@ -337,11 +338,11 @@ impl PasswordGuessThrottle {
         limits: WrongPasswordLimits,
     ) -> bool {
         let origin = self.origin(caller, target);
-        let asked = self
+        let delay_check = self
             .guesses
             .lock()
             .check_delay(origin, limits, Instant::now());
-        asked.is_err()
+        delay_check.is_err()
     }
 
     /// Whether this server remembers recent wrong passwords for the account.
@@ -364,7 +365,7 @@ impl PasswordGuessThrottle {
         target: LoginTarget,
         limits: WrongPasswordLimits,
     ) -> Result<(), ServiceError> {
-        self.ask(self.origin(caller, target), limits).map(drop)
+        self.priority_or_throttle(self.origin(caller, target), limits).map(drop)
     }
 
     pub(crate) fn failed(&self) -> FailedLoginCounts {
@@ -374,20 +375,20 @@ impl PasswordGuessThrottle {
         }
     }
 
-    fn ask(
+    fn priority_or_throttle(
         &self,
         origin: AttemptOrigin,
         limits: WrongPasswordLimits,
     ) -> Result<PasswordHashPriority, ServiceError> {
-        let asked = self
+        let delay_check = self
             .guesses
             .lock()
             .check_delay(origin, limits, Instant::now());
-        asked.map_err(|wait| self.refuse(wait))
+        delay_check.map_err(|wait| self.refuse(wait))
     }
 
-    /// Counts a login for the metrics whose password or code was not checked, after too many wrong
-    /// ones.
+    /// Updates the metrics for a login whose password or code was not checked because of
+    /// throttling.
     pub(crate) fn count_refusal(&self) {
         self.throttled.fetch_add(1, Ordering::Relaxed);
     }
@@ -418,8 +419,8 @@ impl PasswordGuessThrottle {
 
     fn origin(&self, caller: &Caller, target: LoginTarget) -> AttemptOrigin {
         let source = caller.source();
-        // A program with an admin's certificate may check passwords for many users, so its
-        // address counts as shared.
+        // A client with an admin's certificate may check passwords for many users, so its address
+        // counts as shared.
         let shared =
             caller.admin.is_some() || source.is_some_and(|source| self.passwords.shares(source));
         AttemptOrigin {
@@ -434,8 +435,8 @@ impl PasswordGuessThrottle {
     pub(crate) fn report(&self, caller: &Caller, username: &str, failures: Option<u32>) {
         self.wrong.fetch_add(1, Ordering::Relaxed);
         let address = caller.address.without_port();
-        // In the log message, the client address precedes the username, so that programs that
-        // read the log cannot mistake a username for the address.
+        // In the log message, the client address precedes the username, so that log parsers cannot
+        // mistake a username for the address.
         info!(
             event = "login_failed",
             %address,

@@ -17,17 +17,17 @@ impl<K> Default for KeyedLock<K> {
 
 /// Reference to the lock of one key. The lock is removed from the map with its last reference.
 pub(crate) struct KeyedLockEntry<'a, K: Hash + Eq> {
-    lines: &'a KeyedLock<K>,
+    locks: &'a KeyedLock<K>,
     key: K,
-    place: SharedPerKeyMutex,
+    mutex: SharedPerKeyMutex,
 }
 
 impl<K: Hash + Eq + Copy> KeyedLock<K> {
     pub(crate) fn entry(&self, key: K) -> KeyedLockEntry<'_, K> {
         KeyedLockEntry {
-            lines: self,
+            locks: self,
             key,
-            place: Arc::clone(self.0.lock().entry(key).or_default()),
+            mutex: Arc::clone(self.0.lock().entry(key).or_default()),
         }
     }
 }
@@ -35,17 +35,17 @@ impl<K: Hash + Eq + Copy> KeyedLock<K> {
 impl<K: Hash + Eq> KeyedLockEntry<'_, K> {
     /// Waits until no other task holds the lock of this key.
     pub(crate) async fn acquire(&self) -> tokio::sync::MutexGuard<'_, ()> {
-        self.place.lock().await
+        self.mutex.lock().await
     }
 }
 
 impl<K: Hash + Eq> Drop for KeyedLockEntry<'_, K> {
     fn drop(&mut self) {
-        let mut lines = self.lines.0.lock();
+        let mut locks = self.locks.0.lock();
         // Only two references to the lock remain, that of the map and the one being dropped, so no
         // other task needs the lock.
-        if Arc::strong_count(&self.place) <= 2 {
-            lines.remove(&self.key);
+        if Arc::strong_count(&self.mutex) <= 2 {
+            locks.remove(&self.key);
         }
     }
 }
@@ -58,18 +58,18 @@ mod tests {
 
     #[tokio::test]
     async fn the_same_key_waits_and_its_lock_is_removed_after_the_last_use() {
-        let lines = KeyedLock::default();
-        let first = lines.entry(1);
+        let locks = KeyedLock::default();
+        let first = locks.entry(1);
         let turn = first.acquire().await;
-        let second = lines.entry(1);
+        let second = locks.entry(1);
         let mut waits = second.acquire().boxed();
         assert!(poll!(&mut waits).is_pending());
-        assert!(lines.entry(2).acquire().now_or_never().is_some());
+        assert!(locks.entry(2).acquire().now_or_never().is_some());
         drop(turn);
         drop(first);
         drop(waits.await);
-        assert_eq!(lines.0.lock().len(), 1);
+        assert_eq!(locks.0.lock().len(), 1);
         drop(second);
-        assert_eq!(lines.0.lock().len(), 0);
+        assert_eq!(locks.0.lock().len(), 0);
     }
 }

@@ -38,7 +38,8 @@ pub(crate) struct SourceCheck<'a> {
 }
 
 impl SourceCheck<'_> {
-    /// Whether the password is right. An expired one is an error, so that it counts as no guess.
+    /// Whether the password is right. An expired password is an error, so that it is not counted as
+    /// a guess.
     pub(super) async fn bind(&self, password: &ClearTextPassword) -> Result<bool, ServiceError> {
         let sources = self.passwords.service.sources();
         let outcome = sources

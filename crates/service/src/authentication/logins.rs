@@ -35,11 +35,11 @@ use super::{
 };
 use crate::{Authenticator, Caller, LoginCredentials, ReadConsistency, ServiceError};
 
-const REMEMBERED_MAX: usize = 16_384;
-const REMEMBERED_FOR: Duration = Duration::from_secs(300);
+const ENTRIES_MAX: usize = 16_384;
+const CACHE_TTL: Duration = Duration::from_secs(300);
 /// Maximum number of connections that the login cache remembers for each account.
 const CONNECTIONS_MAX: usize = 16;
-/// Number of other passwords within [`REMEMBERED_FOR`] from which the cache admits no new
+/// After this many different wrong passwords within [`CACHE_TTL`], the cache admits no new
 /// connection.
 const MISSES_MAX: usize = 4;
 
@@ -227,13 +227,13 @@ impl<'a> Authenticator<'a> {
                 self.state.guard.must_wait(caller, attempt.target(), limits)
             })
         };
-        // A source may have changed the password, so only the same connection of a program skips
-        // it.
+        // The password may have changed at the source, so a cached login is valid only on the same
+        // connection, and never for a browser login.
         let has_source = PasswordSource::find(&view, account)?.is_some();
         let is_cached = || {
             let logins = &self.state.logins;
             (!has_source
-                || !caller.checks_second_factor && logins.was_verified_on(connection, id, digest))
+                || (!caller.checks_second_factor && logins.was_verified_on(connection, id, digest)))
                 && logins.contains(id, digest, connection, Instant::now(), is_throttled)
         };
         if is_cached() {
@@ -245,8 +245,8 @@ impl<'a> Authenticator<'a> {
         let verifier = view.verifier(&id)?;
         drop(view);
         // Simultaneous requests with the same login share one password check.
-        let line = self.state.logins.lines.entry(digest);
-        let _turn = line.acquire().await;
+        let check_lock = self.state.logins.check_locks.entry(digest);
+        let _guard = check_lock.acquire().await;
         if is_cached() {
             return Ok(Authenticated {
                 principal,
@@ -255,8 +255,8 @@ impl<'a> Authenticator<'a> {
         }
         let verified = self.service.passwords().verify_password(LoginAttempt {
             verifier: verifier.clone(),
-            // An outdated password must count, or its repetitions would lock the user at the
-            // source.
+            // Count a password that is outdated at the source as a guess. Otherwise its repeated
+            // use would lock the user out there.
             proven: !has_source && self.state.logins.was_verified_on(connection, id, digest),
             ..attempt
         });
@@ -300,7 +300,7 @@ pub(crate) struct VerifiedLoginCache {
     /// are useless elsewhere.
     key: Zeroizing<[u8; 32]>,
     entries: Mutex<HashMap<ObjectId, VerifiedLoginCacheEntry>>,
-    lines: KeyedLock<LoginCredentialsDigest>,
+    check_locks: KeyedLock<LoginCredentialsDigest>,
 }
 
 struct VerifiedLoginCacheEntry {
@@ -309,12 +309,12 @@ struct VerifiedLoginCacheEntry {
     /// Network addresses, with port, of the connections that used the cached login, in the order of
     /// their first use.
     connections: VecDeque<ClientAddress>,
-    /// The last other passwords that were looked up, each with the time of its first look-up.
+    /// Digests of the latest non-matching passwords, each with the time of its first look-up.
     misses: VecDeque<(LoginCredentialsDigest, Instant)>,
 }
 
 impl VerifiedLoginCacheEntry {
-    fn note_miss(&mut self, digest: LoginCredentialsDigest, now: Instant) {
+    fn record_miss(&mut self, digest: LoginCredentialsDigest, now: Instant) {
         if self.misses.iter().all(|(other, _)| *other != digest) {
             self.misses.push_front((digest, now));
             self.misses.truncate(MISSES_MAX);
@@ -323,10 +323,10 @@ impl VerifiedLoginCacheEntry {
 
     fn is_under_attack(&self, now: Instant) -> bool {
         let oldest = self.misses.get(MISSES_MAX - 1);
-        oldest.is_some_and(|(_, at)| now < *at + REMEMBERED_FOR)
+        oldest.is_some_and(|(_, at)| now < *at + CACHE_TTL)
     }
 
-    fn note(&mut self, connection: &ClientAddress) {
+    fn record_connection(&mut self, connection: &ClientAddress) {
         // A reverse proxy that does not report its client's port leaves it 0. Then the address does
         // not identify a connection, because many users may share it.
         if self.connections.contains(connection) || connection.as_str().ends_with(":0") {
@@ -355,7 +355,7 @@ impl VerifiedLoginCache {
         Self {
             key,
             entries: Mutex::default(),
-            lines: KeyedLock::default(),
+            check_locks: KeyedLock::default(),
         }
     }
 
@@ -395,14 +395,14 @@ impl VerifiedLoginCache {
         // Comparing the digests of logins in variable time is safe, because they are keyed and
         // reveal nothing about passwords.
         if known.digest != digest {
-            known.note_miss(digest, now);
+            known.record_miss(digest, now);
             return false;
         }
         if !known.connections.contains(connection) {
             if known.is_under_attack(now) || is_throttled() {
                 return false;
             }
-            known.note(connection);
+            known.record_connection(connection);
         }
         true
     }
@@ -427,15 +427,15 @@ impl VerifiedLoginCache {
         now: Instant,
     ) {
         let mut entries = self.entries.lock();
-        if entries.len() >= REMEMBERED_MAX && !entries.contains_key(&account) {
+        if entries.len() >= ENTRIES_MAX && !entries.contains_key(&account) {
             entries.retain(|_, known| now < known.until);
-            if entries.len() >= REMEMBERED_MAX {
+            if entries.len() >= ENTRIES_MAX {
                 // The login cache is full, and no entry has expired. Clearing the whole cache is
                 // cheaper than searching for the oldest entry at each login.
                 entries.clear();
             }
         }
-        let until = now + REMEMBERED_FOR;
+        let until = now + CACHE_TTL;
         let known = entries
             .entry(account)
             .or_insert_with(|| VerifiedLoginCacheEntry {
@@ -449,7 +449,7 @@ impl VerifiedLoginCache {
             known.misses.clear();
         }
         (known.digest, known.until) = (digest, until);
-        known.note(connection);
+        known.record_connection(connection);
     }
 }
 
@@ -487,7 +487,7 @@ mod tests {
         for other in others {
             assert!(!contains(other, now));
         }
-        assert!(!contains(right, now + REMEMBERED_FOR));
+        assert!(!contains(right, now + CACHE_TTL));
     }
 
     #[test]
@@ -524,20 +524,20 @@ mod tests {
 
         assert!((2..5).all(|guess| !contains(guess, 2, now)));
         assert!(!contains(0, 2, now) && contains(0, 1, now));
-        let later = now + REMEMBERED_FOR / 2;
+        let later = now + CACHE_TTL / 2;
         logins.insert(account(1), [0; 32], &connection(4), later);
         assert!(!contains(0, 2, later), "a login gives no new guesses");
-        assert!(contains(0, 2, now + REMEMBERED_FOR));
+        assert!(contains(0, 2, now + CACHE_TTL));
     }
 
     #[test]
     fn the_memory_is_bounded() {
         let now = Instant::now();
         let logins = VerifiedLoginCache::new(&ThreadRandom);
-        let last = u32::try_from(REMEMBERED_MAX).expect("small") + 10;
+        let last = u32::try_from(ENTRIES_MAX).expect("small") + 10;
         for n in 0..=last {
             logins.insert(account(n), [0; 32], &connection(1), now);
-            assert!(logins.entries.lock().len() <= REMEMBERED_MAX);
+            assert!(logins.entries.lock().len() <= ENTRIES_MAX);
         }
         for port in 0..100 {
             assert!(logins.contains(account(last), [0; 32], &connection(port), now, || false));

@@ -30,7 +30,7 @@ pub struct PasswordResetLinkAccount {
     pub may_rename_itself: bool,
     /// Whether the account has made the link itself, for which its password is enough.
     pub is_self_made: bool,
-    /// Whether the account has no way to log in yet.
+    /// Whether the account has no sign-in method yet.
     pub is_newcomer: bool,
     /// Whether the link only confirms MFA methods, because an LDAP source checks the password.
     pub only_confirms: bool,
@@ -65,7 +65,7 @@ impl Passwords<'_> {
     /// valid.
     ///
     /// This call does not use up the password link, and an invalid link does not count as a wrong
-    /// password: email programs open links before users do, and browsers open old links again.
+    /// password: email clients open links before users do, and browsers open old links again.
     pub async fn link_holder(
         self,
         caller: &Caller,

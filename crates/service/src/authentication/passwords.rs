@@ -145,20 +145,20 @@ impl Passwords<'_> {
     }
 
     /// Checks that a new password is hard to guess, and hashes it. In a dry run, returns a
-    /// placeholder for the hash. The password is compared with the account's present names, and
+    /// placeholder for the hash. The password is compared with the account's current names, and
     /// with those that `edits` give it.
     pub(crate) async fn hash_new_password(
         self,
         caller: &Caller,
         password: ClearTextPassword,
-        present: Option<&DirectoryObject>,
+        current: Option<&DirectoryObject>,
         edits: &[AttributeEdit],
     ) -> Result<StoredHash, ServiceError> {
         let names = |attribute| -> Vec<&str> {
             let edits = edits.iter().filter(|edit| edit.attribute == attribute);
             let new = edits.flat_map(|edit| edit.action.values());
-            let present = present.iter().flat_map(|account| account.values(attribute));
-            new.chain(present)
+            let current = current.iter().flat_map(|account| account.values(attribute));
+            new.chain(current)
                 .filter_map(AttributeValue::as_text)
                 .collect()
         };
@@ -171,7 +171,7 @@ impl Passwords<'_> {
             site_name: &site_name,
         };
         password
-            .check_strength(self.length_min(present), &context)
+            .check_strength(self.length_min(current), &context)
             .map_err(PasswordHashingError::Weak)?;
         if caller.dry_run {
             return Ok(self.state.passwords.placeholder());

@@ -19,7 +19,7 @@ use quorid_state::ReadView;
 pub use self::everybody::AllLogins;
 pub use self::kinds::{Interface, LoginFailure, LoginWay};
 pub(crate) use self::table::LoginTable;
-use self::table::{Attempt, HOUR_MS, HOURS, Repeats};
+use self::table::{Attempt, HOUR_MS, HOURS, MergedAttempts};
 use crate::{
     AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError, apps::sso::to_sso_app,
     authentication::bare_password::usable_roles,
@@ -45,7 +45,7 @@ impl RecentLogins {
     pub const OF_SERVER_MAX: usize = 50_000;
 }
 
-/// Equal logins of an account on one day (UTC).
+/// Identical logins of an account on one day (UTC), merged into one entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LoginEntry {
     /// Time of the last of these logins.
@@ -56,7 +56,7 @@ pub struct LoginEntry {
     pub count: u64,
     /// Address of the client. `None` unless the reader is an admin or the account itself.
     pub address: Option<IpAddr>,
-    /// Proof that the client gave.
+    /// Sign-in method that the client used.
     pub way: LoginWay,
     /// Interface that the client used.
     pub interface: Interface,
@@ -69,7 +69,7 @@ pub struct LoginEntry {
 /// Numbers of logins in the last hours, at all servers.
 #[derive(Debug)]
 pub struct HourlyLogins {
-    /// The hours, the oldest first. The last one is still running.
+    /// The hours, the oldest first. The last one is the current, incomplete hour.
     pub hours: Vec<LoginCounts>,
     /// Names of the servers whose logins are missing.
     pub missing_servers: Vec<String>,
@@ -80,7 +80,7 @@ pub struct HourlyLogins {
 pub struct LoginCounts {
     /// Beginning of the hour.
     pub start: Time,
-    /// Successful logins. Opening an app in a session is none.
+    /// Successful logins. Opening an app in an existing session is not counted.
     pub succeeded: u64,
     /// Failed logins, including those with an unknown name.
     pub failed: u64,
@@ -138,10 +138,11 @@ impl<'a> Logins<'a> {
             }
         }
         let view = service.node.read()?;
-        let (mut entries, mut counts) = (Vec::new(), [0; 2]);
+        let mut entries = Vec::new();
+        let (mut successes, mut failures) = (0, 0);
         for repeats in merged {
-            let Repeats { attempt, .. } = repeats;
-            let count = &mut counts[usize::from(attempt.failure.is_some())];
+            let MergedAttempts { attempt, .. } = repeats;
+            let count = if attempt.failure.is_some() { &mut failures } else { &mut successes };
             *count += 1;
             if *count > RecentLogins::OF_ACCOUNT_MAX {
                 continue;
@@ -172,14 +173,14 @@ impl<'a> Logins<'a> {
         let (others, missing_servers) = self.ask_others(None).await;
         let mut all = self.table().hours();
         all.extend(others.iter().flat_map(peers::hours));
-        let running = service.clock.now().0 / HOUR_MS;
+        let current_hour = service.clock.now().0 / HOUR_MS;
         let hours = (0..hours.min(HOURS)).rev().map(|ago| {
-            let start = Time(running.saturating_sub(ago) * HOUR_MS);
-            let parts = all.iter().filter(|hour| hour.start == start);
+            let start = Time(current_hour.saturating_sub(ago) * HOUR_MS);
+            let per_server = all.iter().filter(|hour| hour.start == start);
             LoginCounts {
                 start,
-                succeeded: parts.clone().map(|hour| hour.succeeded).sum(),
-                failed: parts.map(|hour| hour.failed).sum(),
+                succeeded: per_server.clone().map(|hour| hour.succeeded).sum(),
+                failed: per_server.map(|hour| hour.failed).sum(),
             }
         });
         let hourly = HourlyLogins {
@@ -233,7 +234,7 @@ impl<'a> Logins<'a> {
     }
 }
 
-fn entry(view: &ReadView, repeats: Repeats) -> Result<LoginEntry, ServiceError> {
+fn entry(view: &ReadView, repeats: MergedAttempts) -> Result<LoginEntry, ServiceError> {
     let attempt = repeats.attempt;
     let app = attempt.app.map(|id| {
         let name = view
@@ -269,6 +270,6 @@ fn is_admin(caller: &Caller, view: &ReadView, principal: &Principal) -> Result<b
 pub(crate) struct LoginReader {
     account: ObjectId,
     login_name: String,
-    /// Whether the client may see network addresses. The rule is that of the history.
+    /// Whether the client may see network addresses. The same rule applies as in the audit log.
     pub(crate) sees_addresses: bool,
 }

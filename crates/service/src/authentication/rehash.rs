@@ -1,4 +1,4 @@
-//! Replacement of password hashes that other programs computed or that have outdated parameters.
+//! Replacement of password hashes that other software computed or that have outdated parameters.
 //! The server can replace a hash only at a login, when the password is known.
 //!
 //! The server proposes the new hash as a change by the account itself, which names the version of
@@ -23,21 +23,21 @@ impl Passwords<'_> {
         caller: &Caller,
         account: &DirectoryObject,
         password: ClearTextPassword,
-        checked: Option<StoredHash>,
+        stored_hash: Option<StoredHash>,
     ) -> Option<AtRevision<VisibleObject>> {
-        let foreign = match self.service.sources().password_source(account).ok()? {
+        let is_outdated = match self.service.sources().password_source(account).ok()? {
             Some(source) if source.ldap.stores_passwords => {
                 let scope = caller.scope(account.id.as_bytes());
                 let pool = &self.state.passwords;
-                let known = PasswordHashPriority::Known;
-                !Box::pin(pool.verify(password.clone(), checked, known, scope))
+                let priority = PasswordHashPriority::Known;
+                !Box::pin(pool.verify(password.clone(), stored_hash, priority, scope))
                     .await
                     .ok()?
             }
             Some(_) => false,
-            None => checked.is_some_and(|checked| !self.state.passwords.is_up_to_date(&checked)),
+            None => stored_hash.is_some_and(|stored_hash| !self.state.passwords.is_up_to_date(&stored_hash)),
         };
-        if !foreign || caller.dry_run || !self.service.node.knows_leader(caller.if_not_leader) {
+        if !is_outdated || caller.dry_run || !self.service.node.knows_leader(caller.if_not_leader) {
             return None;
         }
         // The future that replaces the password hash is boxed, because it rarely runs but would
@@ -99,13 +99,13 @@ impl Passwords<'_> {
         caller: &Caller,
         principal: &Principal,
     ) -> Result<(), ServiceError> {
-        let may = self.service.permissions().check_permission(
+        let permission = self.service.permissions().check_permission(
             caller,
             &self.service.node.read()?,
             principal,
             Action::Operate,
         );
         let line = || refused(Action::Operate, "giving a password hash");
-        self.service.audit().record_refusal(caller, line, may)
+        self.service.audit().record_refusal(caller, line, permission)
     }
 }

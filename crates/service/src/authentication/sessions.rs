@@ -86,7 +86,7 @@ impl Sessions<'_> {
             self.service
                 .authenticator()
                 .accept_token(caller, &token, &visitor.account)?;
-        let known = Caller {
+        let authenticated = Caller {
             login: Some(LoginCredentials::Token {
                 login_name: None,
                 token: session,
@@ -97,7 +97,7 @@ impl Sessions<'_> {
             checks_second_factor: token.login.is_multi_factor(),
             ..caller.clone()
         };
-        Ok(Some((known, visitor)))
+        Ok(Some((authenticated, visitor)))
     }
 
     /// Returns the user of a web console session by this server's own state, without counting a use
@@ -141,14 +141,14 @@ impl Sessions<'_> {
         Ok(Some((token, visitor)))
     }
 
-    /// Finds a session by this server's own state, also if it has timed out.
+    /// Finds a session by this server's own state, even if it has timed out.
     pub fn stored_session(self, id: &TokenId) -> Result<Option<AccountToken>, ServiceError> {
         let stored = self.service.node.read()?.token(id)?;
         Ok(stored.filter(|token| token.purpose == TokenPurpose::Session))
     }
 
-    /// Finds the session of a cookie like [`stored_session`](Self::stored_session). That proves no
-    /// login.
+    /// Finds the session of a cookie like [`stored_session`](Self::stored_session). Finding one
+    /// does not authenticate the client.
     pub fn cookie_session(
         self,
         cookie: &PresentedToken,
@@ -159,7 +159,8 @@ impl Sessions<'_> {
     }
 
     /// Returns the id of the browser's session if a new login of this account continues it. An idle
-    /// session is continued too, so that a later logout reaches its apps; the rules end its grants.
+    /// session is continued too, so that a later logout reaches its apps; the state machine revokes
+    /// its grants.
     pub(crate) fn continued_session(
         self,
         account: &ObjectId,
@@ -226,8 +227,8 @@ impl Sessions<'_> {
 
     /// Ends a web console session of the user. Succeeds if it has ended already.
     pub async fn revoke(self, caller: &Caller, session: TokenId) -> Result<(), ServiceError> {
-        let which = TokenSelector::Id(session);
-        match self.service.tokens().revoke(caller, which, None).await {
+        let selector = TokenSelector::Id(session);
+        match self.service.tokens().revoke(caller, selector, None).await {
             Ok(_) => Ok(()),
             Err(ServiceError::Rejected {
                 rejection: Rejection::TokenNotFound { .. },

@@ -1,4 +1,4 @@
-//! Access tokens for programs, and client secrets: creating, listing and revoking them.
+//! API tokens and client secrets: creating, listing and revoking them.
 
 use quorid_directory::{
     AccountToken, Action, Effect, LOGIN_NAME, NewTokenSpec, ObjectKind, ObjectSelector,
@@ -11,12 +11,11 @@ use tracing::info;
 use zeroize::Zeroizing;
 
 use crate::{
-    AtRevision, Caller, DirectoryService, LOOKED_AT_MAX, ListPage, LoginCredentials,
+    AtRevision, Caller, DirectoryService, SCAN_STEP_MAX, ListPage, LoginCredentials,
     ReadConsistency, ServiceError,
 };
 
-/// Request to create an access token for a program, a client secret, or the token of a password
-/// link.
+/// Request to create an API token, a client secret, or the token of a password link.
 #[derive(Debug)]
 pub struct TokenCreationRequest {
     /// Account to which the token will belong.
@@ -62,7 +61,7 @@ impl TokenCreationRequest {
 pub struct NewTokenWithSecret {
     /// Access token as it is stored, without its secret.
     pub shown: TokenWithUsername,
-    /// Text of the access token, for the program that will use it. The text contains the secret and
+    /// Text of the access token, for the client that will use it. The text contains the secret and
     /// cannot be read again later.
     pub text: Zeroizing<String>,
     /// Whether an LDAP source checks the account's password, so that a link only confirms MFA
@@ -180,13 +179,13 @@ impl Tokens<'_> {
         self,
         caller: &Caller,
         purpose: TokenPurpose,
-        of: Option<&ObjectSelector>,
+        owner: Option<&ObjectSelector>,
         after: Option<ApiTokenCursor>,
         limit: usize,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ListPage<TokenWithUsername, ApiTokenCursor>>, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
-        let found = match of {
+        let found = match owner {
             Some(named) => Some(self.service.node.read()?.find(named)?),
             None => None,
         };
@@ -208,7 +207,7 @@ impl Tokens<'_> {
                 tokens.retain(is_wanted);
                 (tokens, None)
             }
-            None => view.tokens(after, limit, LOOKED_AT_MAX, is_wanted)?,
+            None => view.tokens(after, limit, SCAN_STEP_MAX, is_wanted)?,
         };
         let shown = tokens
             .into_iter()

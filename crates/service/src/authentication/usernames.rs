@@ -21,8 +21,8 @@ impl Authenticator<'_> {
         typed: &str,
     ) -> Result<Option<Username>, ServiceError> {
         let name = Username::parse(typed).ok();
-        let normal = name.as_ref().map_or(typed, Username::as_str);
-        if !is_qualified(normal) {
+        let normalized = name.as_ref().map_or(typed, Username::as_str);
+        if !is_qualified(normalized) {
             return Ok(name);
         }
         self.service.read_barrier(caller).await?;
@@ -38,7 +38,7 @@ impl Authenticator<'_> {
     }
 }
 
-/// Whether this username leads to the account.
+/// Whether this username or alias resolves to the account.
 pub(crate) fn is_name_of(
     view: &ReadView,
     name: &Username,
@@ -111,20 +111,20 @@ fn placeholder_name(address: &str) -> Option<Username> {
 }
 
 /// Finds an account by its username, or else by its email address. Other spellings of either count
-/// only if the exact ones lead to nobody, and login aliases come last.
+/// only if the exact spellings match no account, and login aliases come last.
 pub(crate) fn find_by_any_name(
     view: &ReadView,
-    named: &str,
+    typed: &str,
 ) -> Result<Option<DirectoryObject>, ServiceError> {
-    let name = Username::parse(named).ok();
-    let normal = name.as_ref().map_or(named, Username::as_str);
+    let name = Username::parse(typed).ok();
+    let normalized = name.as_ref().map_or(typed, Username::as_str);
     let by_name = name
         .clone()
         .map(|name| view.find(&ObjectSelector::Username(name)));
     let by_name = by_name.transpose()?.and_then(Result::ok);
     if by_name
         .as_ref()
-        .is_some_and(|found| found.username() == normal)
+        .is_some_and(|found| found.username() == normalized)
     {
         return Ok(by_name);
     }
@@ -134,7 +134,7 @@ pub(crate) fn find_by_any_name(
     };
     // Addresses are never reserved: a row of the index leads to an account that has the address, or
     // to a deleted one.
-    for text in [named, normal] {
+    for text in [typed, normalized] {
         if let Some(owner) = view.unique_value_owner(&key(text))? {
             return Ok(view.object(&owner)?);
         }
@@ -142,14 +142,15 @@ pub(crate) fn find_by_any_name(
     if by_name.is_some() {
         return Ok(by_name);
     }
-    // Spellings that share a count as an unknown name must also share one as a known address.
-    for key in [key(named), key(&fold(named))] {
+    // Spellings that share a failure counter while the name is unknown must resolve to the same
+    // account when it is known. Otherwise throttling would reveal that the account exists.
+    for key in [key(typed), key(&fold(typed))] {
         let alias = aliases(view, &key)?.pop().map(|(_, owner)| owner);
         if let Some(owner) = view.unique_value_owner(&key)?.or(alias) {
             return Ok(view.object(&owner)?);
         }
     }
-    match alias_owner(view, named)? {
+    match alias_owner(view, typed)? {
         Some(owner) => Ok(view.object(&owner)?),
         None => Ok(None),
     }

@@ -1,4 +1,4 @@
-//! Stores the flows that apps use, before feature level 16 narrows the default.
+//! Stores the flows that each app uses, before feature level 16 restricts the default flows.
 
 use quorid_directory::{
     AttributeEdit, AttributeValue, CLIENT_FLOW, EditAction, FeatureLevel, HashChange,

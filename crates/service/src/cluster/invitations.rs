@@ -18,7 +18,7 @@ use crate::{Caller, DirectoryService, ServiceError};
 
 /// Time after which an invitation is closed if the inviting command has not renewed it. Until then,
 /// the invited machine can fetch a lost answer again.
-const HELD_FOR: Duration = Duration::from_secs(15);
+const INVITATION_TTL: Duration = Duration::from_secs(15);
 
 /// Identifier of an invitation. It is derived from the invitation's secret without revealing it.
 pub type InvitationId = [u8; 32];
@@ -85,25 +85,25 @@ struct InvitationStatus {
 
 impl OpenClusterInvitations {
     /// Opens or renews an invitation, and stores the answer to the invited machine if there is one.
-    fn hold(&self, id: InvitationId, said: InviteCommandMessage) -> InvitationStatus {
-        let mut all = self.0.lock();
+    fn hold(&self, id: InvitationId, message: InviteCommandMessage) -> InvitationStatus {
+        let mut invitations = self.0.lock();
         let now = Instant::now();
-        all.retain(|_, held| held.until > now);
-        let is_new = !all.contains_key(&id);
-        let held = all.entry(id).or_insert(OpenClusterInvitation {
+        invitations.retain(|_, invitation| invitation.until > now);
+        let is_new = !invitations.contains_key(&id);
+        let invitation = invitations.entry(id).or_insert(OpenClusterInvitation {
             until: now,
             is_open: true,
             waiting: None,
             answered: None,
         });
-        held.until = now + HELD_FOR;
-        held.is_open = !said.last;
-        let is_answered = said.answer.is_some() && said.answer != held.answered;
-        held.answered = said.answer.or(held.answered.take());
+        invitation.until = now + INVITATION_TTL;
+        invitation.is_open = !message.last;
+        let is_answered = message.answer.is_some() && message.answer != invitation.answered;
+        invitation.answered = message.answer.or(invitation.answered.take());
         InvitationStatus {
             is_new,
             is_answered,
-            waiting: held.waiting.clone(),
+            waiting: invitation.waiting.clone(),
         }
     }
 
@@ -120,8 +120,8 @@ impl OpenClusterInvitations {
             return InvitationStatusForInvitee::default();
         };
         let answered = held.answered.as_ref();
-        let answer = answered.filter(|letter| letter.request == waiting.request);
-        let answer = answer.map(|letter| letter.answer.clone());
+        let answer = answered.filter(|exchange| exchange.request == waiting.request);
+        let answer = answer.map(|exchange| exchange.answer.clone());
         held.waiting = Some(waiting);
         InvitationStatusForInvitee {
             held: held.is_open,
@@ -152,7 +152,7 @@ impl Invitations<'_> {
         caller: &Caller,
         id: InvitationId,
         invited: &str,
-        said: InviteCommandMessage,
+        message: InviteCommandMessage,
     ) -> Result<Option<PendingInviteeRequest>, ServiceError> {
         let principal = self
             .service
@@ -160,7 +160,7 @@ impl Invitations<'_> {
             .authorize_cluster_change(caller)
             .await?;
         let by = principal.actor();
-        let held = self.service.invitations.hold(id, said);
+        let status = self.service.invitations.hold(id, message);
         let line = |action, added: Vec<String>| {
             let line = self
                 .service
@@ -173,7 +173,7 @@ impl Invitations<'_> {
             })
         };
         let done = async || Ok(());
-        if held.is_new {
+        if status.is_new {
             info!(event = "invited", invited, %by, "{by} invites {invited}");
             let line = line("invite", Vec::new());
             self.service
@@ -181,7 +181,7 @@ impl Invitations<'_> {
                 .execute(line, done(), |(), _| {})
                 .await?;
         }
-        if let (true, Some(PendingInviteeRequest { from, .. })) = (held.is_answered, &held.waiting)
+        if status.is_answered && let Some(PendingInviteeRequest { from, .. }) = &status.waiting
         {
             info!(event = "invitation_answered", invited, %from, %by, "{by} answered the request \
                 from {invited} at {from}");
@@ -191,7 +191,7 @@ impl Invitations<'_> {
                 .execute(line, done(), |(), _| {})
                 .await?;
         }
-        Ok(held.waiting)
+        Ok(status.waiting)
     }
 
     /// Stores a request of the invited machine. Returns the answer if the inviting command has
@@ -269,7 +269,7 @@ mod tests {
         let two = Some(waiting(b"two"));
         assert_eq!(all.hold(id, nothing.clone()), holding(false, false, two));
 
-        tokio::time::advance(HELD_FOR).await;
+        tokio::time::advance(INVITATION_TTL).await;
         assert_eq!(all.take(&id, waiting(b"one")), taken(false, None));
         assert_eq!(all.hold(id, nothing), holding(true, false, None));
     }

@@ -1,4 +1,5 @@
-//! Raises the feature level: at an admin's request, at once for old data, and after an upgrade.
+//! Raises the feature level: at an admin's request, immediately if the data is older than this
+//! version serves, and automatically after an upgrade.
 
 use std::{sync::Arc, time::Duration};
 
@@ -12,7 +13,7 @@ use super::Cluster;
 use crate::{AtRevision, Caller, DirectoryService, IfNotLeader, ServiceError};
 
 /// Name of the admin that the history and the audit log show for an automatic raise.
-const AUTOMATIC: &str = "system:upgrade";
+const AUTOMATIC_ACTOR: &str = "system:upgrade";
 /// Interval at which the leader checks whether the next level is due.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Pause after a failed raise.
@@ -102,14 +103,14 @@ impl Cluster<'_> {
         }
     }
 
-    /// Returns the level afterward.
+    /// Raises the level if that is due, and returns the resulting level.
     async fn raise_if_due(self) -> Result<FeatureLevel, ServiceError> {
         let node = &self.service.node;
         if node.applied_level()? != Some(node.supported_level()) {
             node.wait_log_applied().await?;
         }
         let level = node.read()?.level()?;
-        let name = CommonName::of_certificate(AUTOMATIC);
+        let name = CommonName::of_certificate(AUTOMATIC_ACTOR);
         let caller = Caller {
             admin: Some(name.clone()),
             if_not_leader: IfNotLeader::Refuse,

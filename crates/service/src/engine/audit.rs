@@ -43,7 +43,7 @@ const REFUSALS_MAX: u32 = 20;
 #[derive(Debug, Default)]
 pub(crate) struct RefusalAuditRateLimiter {
     second: u64,
-    noted: u32,
+    logged: u32,
     left_out: u64,
 }
 
@@ -52,13 +52,13 @@ impl RefusalAuditRateLimiter {
     /// none if the current request must not be logged either.
     fn next(&mut self, second: u64) -> Option<u64> {
         if self.second != second {
-            (self.second, self.noted) = (second, 0);
+            (self.second, self.logged) = (second, 0);
         }
-        if self.noted == REFUSALS_MAX {
+        if self.logged == REFUSALS_MAX {
             self.left_out += 1;
             return None;
         }
-        self.noted += 1;
+        self.logged += 1;
         Some(std::mem::take(&mut self.left_out))
     }
 }
@@ -118,27 +118,27 @@ impl Audit<'_> {
     }
 
     /// Executes `work` and writes its outcome to the audit log, even if the client disconnects
-    /// before the end. `tell` adds details of a successful result to the audit line.
+    /// before the end. `describe` adds details of a successful result to the audit line.
     pub(crate) async fn execute<T>(
         self,
         line: Option<AuditLine>,
         work: impl Future<Output = Result<T, ServiceError>>,
-        tell: impl FnOnce(&T, &mut AuditLine),
+        describe: impl FnOnce(&T, &mut AuditLine),
     ) -> Result<T, ServiceError> {
         let (Some(audit), Some(_)) = (&self.state.queue, &line) else {
             return work.await;
         };
-        let mut unfinished = InFlightRequestAuditLine { audit, line };
-        let done = work.await;
-        if let Some(mut line) = unfinished.line.take() {
-            match &done {
+        let mut in_flight = InFlightRequestAuditLine { audit, line };
+        let result = work.await;
+        if let Some(mut line) = in_flight.line.take() {
+            match &result {
                 Ok(value) => {
                     line.outcome = AuditedRequestOutcome::Done;
-                    tell(value, &mut line);
+                    describe(value, &mut line);
                 }
                 // The request gets no audit line here, because only another server can execute it.
                 // The client repeats the request at that server, which logs it.
-                Err(error) if is_elsewhere(error) => return done,
+                Err(error) if is_not_leader(error) => return result,
                 Err(error) => {
                     line.outcome = outcome(error);
                     line.set_reason(&error.to_string());
@@ -149,7 +149,7 @@ impl Audit<'_> {
             }
             audit.add(line);
         }
-        done
+        result
     }
 
     /// Writes a request that was refused for lack of permissions to the audit log. `line` creates
@@ -158,16 +158,16 @@ impl Audit<'_> {
         self,
         caller: &Caller,
         line: impl FnOnce() -> AuditLine,
-        answer: Result<T, ServiceError>,
+        result: Result<T, ServiceError>,
     ) -> Result<T, ServiceError> {
         let Some(audit) = &self.state.queue else {
-            return answer;
+            return result;
         };
-        let Err(error) = &answer else {
-            return answer;
+        let Err(error) = &result else {
+            return result;
         };
-        if !is_by_permissions(error) {
-            return answer;
+        if !is_permission_denied(error) {
+            return result;
         }
         if let Some(left_out) = self.admit_refusal() {
             let mut line = line();
@@ -195,7 +195,7 @@ impl Audit<'_> {
                                 id: *account,
                                 password: *password_version,
                             };
-                            line = made_by(line, self.line_by(&principal, ""));
+                            line = with_actor(line, self.actor_line(&principal, ""));
                         }
                         LoginCredentials::Password { .. } => {}
                     }
@@ -204,7 +204,7 @@ impl Audit<'_> {
             }
             audit.add(line);
         }
-        answer
+        result
     }
 
     /// Whether an account has this username. Any other text may be a mistyped password.
@@ -214,8 +214,8 @@ impl Audit<'_> {
         view.is_ok_and(|view| matches!(selector.find_in(&view, |id| view.object(id)), Ok(Ok(_))))
     }
 
-    /// Counts a line that anybody can cause. Returns none if there were too many in this second,
-    /// and otherwise the number of those that were left out before it.
+    /// Rate-limits the lines that any client can cause. Returns `None` if this second's limit is
+    /// reached, and otherwise the number of lines dropped since the last one.
     fn admit_refusal(self) -> Option<u64> {
         self.state
             .refusals
@@ -233,7 +233,7 @@ impl Audit<'_> {
         server: &str,
     ) -> Option<AuditLine> {
         self.state.queue.as_ref()?;
-        let mut line = self.line_by(principal, action);
+        let mut line = self.actor_line(principal, action);
         line.address = caller.address.to_string();
         if !server.is_empty() {
             (line.kind, line.display_name) = ("server".to_owned(), server.to_owned());
@@ -244,7 +244,7 @@ impl Audit<'_> {
     /// Creates the audit line for a replicated command. Returns none if the audit log is disabled.
     pub(crate) fn command_line(self, command: &Command) -> Option<AuditLine> {
         self.state.queue.as_ref()?;
-        let by = self.line_by(&command.principal, "");
+        let by = self.actor_line(&command.principal, "");
         let stamp = ChangeMetadata {
             time: command.time,
             actor: command.principal.actor(),
@@ -265,10 +265,10 @@ impl Audit<'_> {
         principal: &Principal,
         claim: &AccountChangeToAuthorize<'_>,
     ) -> AuditLine {
-        made_by(claim_line(claim), self.line_by(principal, ""))
+        with_actor(claim_line(claim), self.actor_line(principal, ""))
     }
 
-    fn line_by(self, principal: &Principal, action: &'static str) -> AuditLine {
+    fn actor_line(self, principal: &Principal, action: &'static str) -> AuditLine {
         let mut line = AuditLine {
             action,
             actor: principal.actor().to_string(),
@@ -294,7 +294,7 @@ impl Audit<'_> {
 }
 
 /// Adds the revision and the changed object of an accepted command to its audit line.
-pub(crate) fn tell_proposed(accepted: &AcceptedCommand, line: &mut AuditLine) {
+pub(crate) fn describe_accepted(accepted: &AcceptedCommand, line: &mut AuditLine) {
     line.revision = accepted.revision.0;
     if let Effect::Object(change) = &accepted.effect {
         (line.kind, line.id) = (change.kind.to_string(), change.id.to_string());
@@ -348,7 +348,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
     let attributes = |edits: &[AttributeEdit]| {
         // A request may contain the same attribute several times, so a set removes the duplicates.
         let edited: BTreeSet<_> = edits.iter().map(|edit| edit.attribute).collect();
-        named_first(edited.iter().map(|attribute| schema.name(*attribute).name))
+        truncate_names(edited.iter().map(|attribute| schema.name(*attribute).name))
     };
     let (action, line) = match operation {
         Operation::Create {
@@ -360,7 +360,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         } => {
             let mut line = created(*kind, edits);
             line.attributes = attributes(edits);
-            line.added = named_first(members.iter());
+            line.added = truncate_names(members.iter());
             line.password = verifier.as_ref().map_or("", |_| "set");
             ("create", line)
         }
@@ -374,7 +374,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             let mut line = selector_line(target);
             line.attributes = attributes(edits);
             if let Some(GroupMemberEdits { add, remove }) = members {
-                (line.added, line.removed) = (named_first(add.iter()), named_first(remove.iter()));
+                (line.added, line.removed) = (truncate_names(add.iter()), truncate_names(remove.iter()));
             }
             line.password = match verifier {
                 HashChange::Keep => "",
@@ -389,22 +389,22 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             (action, line)
         }
         Operation::AddTimedMembers(timed) => {
-            let members = named_first(timed.members.iter());
+            let members = truncate_names(timed.members.iter());
             let line = adding(members, selector_line(&timed.group));
-            let line = for_time(line, timed.duration_ms, &timed.reason);
+            let line = with_duration(line, timed.duration_ms, &timed.reason);
             ("change_members", line)
         }
         Operation::ChangeSourceMembers(request) => {
             let mut line = selector_line(&request.group);
-            line.added = named_first(request.members.add.iter());
-            line.removed = named_first(request.members.remove.iter());
+            line.added = truncate_names(request.members.add.iter());
+            line.removed = truncate_names(request.members.remove.iter());
             ("change_members", line)
         }
         Operation::Join(joining) => {
             let line = selector_line(&ObjectSelector::GroupId(joining.group));
             match joining.duration_ms {
                 0 => ("leave_group", line),
-                ms => ("join_group", for_time(line, Some(ms), &joining.reason)),
+                ms => ("join_group", with_duration(line, Some(ms), &joining.reason)),
             }
         }
         Operation::Delegation(step) => delegation::line(step),
@@ -428,7 +428,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         Operation::AskTargets(question) => ("ask_receivers", account_id_line(question.account)),
         Operation::MarkDone(tick) => {
             let mut line = account_id_line(tick.account);
-            let app = named_first([&ObjectSelector::AccountId(tick.app)].into_iter());
+            let app = truncate_names([&ObjectSelector::AccountId(tick.app)].into_iter());
             if tick.is_done {
                 line.added = app;
             } else {
@@ -438,8 +438,8 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         }
         Operation::StageMembers { step, members } => {
             let mut line = selector_line(&ObjectSelector::GroupId(step.group));
-            line.added = named_first(members.add.iter());
-            line.removed = named_first(members.remove.iter());
+            line.added = truncate_names(members.add.iter());
+            line.removed = truncate_names(members.remove.iter());
             ("stage_members", line)
         }
         Operation::CommitStaged(commit) => return operation_line(&commit.operation(), schema, by),
@@ -516,7 +516,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             let added = factors
                 .iter()
                 .map(|factor| format!("{} {}", factor.kind.as_str(), factor.id));
-            let line = adding(named_first(added), AuditLine::default());
+            let line = adding(truncate_names(added), AuditLine::default());
             ("add_factors", line)
         }
         Operation::AddFirstPasskey(first) => {
@@ -545,7 +545,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             let added: Vec<_> = factors
                 .chain(links.iter().map(|link| format!("link {link}")))
                 .collect();
-            let added = named_first(added.iter());
+            let added = truncate_names(added.iter());
             match &import.account {
                 ImportedAccount::New {
                     edits, verifier, ..
@@ -563,7 +563,7 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
         Operation::Provider(step) => providers::line(step),
         Operation::RaiseLevel { to } => ("raise_level", named(&format!("level {}", to.0))),
     };
-    made_by(AuditLine { action, ..line }, by)
+    with_actor(AuditLine { action, ..line }, by)
 }
 
 fn named(display_name: &str) -> AuditLine {
@@ -585,7 +585,7 @@ fn removing(name: String, line: AuditLine) -> AuditLine {
 }
 
 /// Adds the length of a membership and its reason to a line.
-fn for_time(mut line: AuditLine, duration_ms: Option<u64>, reason: &str) -> AuditLine {
+fn with_duration(mut line: AuditLine, duration_ms: Option<u64>, reason: &str) -> AuditLine {
     let length = duration_ms.map_or("permanent".to_owned(), |ms| format!("for {} s", ms / 1_000));
     line.set_reason(format!("{length}: {reason}").trim_end_matches([':', ' ']));
     line
@@ -606,7 +606,7 @@ fn created_token(purpose: TokenPurpose) -> &'static str {
 }
 
 /// Copies the identity of the client from one audit line to another.
-fn made_by(line: AuditLine, by: AuditLine) -> AuditLine {
+fn with_actor(line: AuditLine, by: AuditLine) -> AuditLine {
     AuditLine {
         actor: by.actor,
         actor_login_name: by.actor_login_name,
@@ -618,7 +618,7 @@ fn made_by(line: AuditLine, by: AuditLine) -> AuditLine {
 
 /// Shortens a list of names for an audit line. If names are omitted, the last element is their
 /// number.
-fn named_first(mut all: impl ExactSizeIterator<Item = impl ToString>) -> Vec<String> {
+fn truncate_names(mut all: impl ExactSizeIterator<Item = impl ToString>) -> Vec<String> {
     let first = all.by_ref().take(NAMES_MAX);
     let mut names: Vec<_> = first.map(|name| name.to_string()).collect();
     if all.len() > 0 {
@@ -677,7 +677,7 @@ fn outcome(error: &ServiceError) -> AuditedRequestOutcome {
         ServiceError::Denied(_) | ServiceError::TooManyFailures { .. } => {
             AuditedRequestOutcome::Refused
         }
-        ServiceError::Rejected { .. } if is_by_permissions(error) => AuditedRequestOutcome::Refused,
+        ServiceError::Rejected { .. } if is_permission_denied(error) => AuditedRequestOutcome::Refused,
         ServiceError::Unavailable(_)
         | ServiceError::Membership(MembershipError::Unavailable(_))
         | ServiceError::Fault(_) => AuditedRequestOutcome::Unknown,
@@ -695,8 +695,8 @@ fn outcome(error: &ServiceError) -> AuditedRequestOutcome {
     }
 }
 
-/// Whether the request failed because an authenticated client lacks a right.
-fn is_by_permissions(error: &ServiceError) -> bool {
+/// Whether the request failed because an authenticated client does not have a permission.
+fn is_permission_denied(error: &ServiceError) -> bool {
     matches!(
         error,
         ServiceError::Denied(
@@ -710,7 +710,7 @@ fn is_by_permissions(error: &ServiceError) -> bool {
     )
 }
 
-fn is_elsewhere(error: &ServiceError) -> bool {
+fn is_not_leader(error: &ServiceError) -> bool {
     matches!(
         error,
         ServiceError::Unavailable(ServerUnavailable::NotLeader { .. })
@@ -727,8 +727,8 @@ mod tests {
     #[test]
     fn refusals_beyond_the_limit_per_second_are_counted() {
         let mut refusals = RefusalAuditRateLimiter::default();
-        let noted = (0..50).filter(|_| refusals.next(1) == Some(0)).count();
-        assert_eq!(noted, 20);
+        let logged = (0..50).filter(|_| refusals.next(1) == Some(0)).count();
+        assert_eq!(logged, 20);
         assert_eq!(refusals.next(2), Some(30));
         assert_eq!(refusals.next(2), Some(0));
     }

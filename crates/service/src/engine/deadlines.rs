@@ -1,5 +1,5 @@
-//! The leader's task that ends memberships and sessions, and records the validity of accounts, when
-//! their time has come.
+//! The leader's task that processes deadlines: it expires memberships and sessions, and records
+//! when accounts become valid or expire.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -11,10 +11,10 @@ use tracing::debug;
 use super::audit;
 use crate::{DirectoryService, ServiceError};
 
-/// Longest time between two looks at the first deadline.
-const LOOK: Duration = Duration::from_millis(400);
+/// Maximum time between two checks of the earliest deadline.
+const POLL_INTERVAL: Duration = Duration::from_millis(400);
 /// Number of deadlines that are read at once. The commands for them are proposed together.
-const AT_ONCE: usize = 32;
+const BATCH_SIZE: usize = 32;
 
 impl DirectoryService {
     /// Passes due deadlines, the earliest first, whenever this server is the leader. Returns when
@@ -25,7 +25,7 @@ impl DirectoryService {
             while let Some(service) = service.upgrade() {
                 let pause = service.pass_due_deadlines().await.unwrap_or_else(|error| {
                     debug!("deadlines are passed later: {error}");
-                    LOOK
+                    POLL_INTERVAL
                 });
                 drop(service);
                 sleep(pause).await;
@@ -33,25 +33,24 @@ impl DirectoryService {
         }
     }
 
-    /// Returns the time until the next look.
+    /// Processes the deadlines that are due, and returns the time until the next check.
     async fn pass_due_deadlines(&self) -> Result<Duration, ServiceError> {
         if self.node.check_leader().is_err() {
-            return Ok(LOOK);
+            return Ok(POLL_INTERVAL);
         }
-        let (deadlines, now) = (self.node.read()?.deadlines(AT_ONCE)?, self.clock.now());
-        let wait = deadlines.first().map_or(LOOK, |deadline| {
+        let (deadlines, now) = (self.node.read()?.deadlines(BATCH_SIZE)?, self.clock.now());
+        let wait = deadlines.first().map_or(POLL_INTERVAL, |deadline| {
             Duration::from_millis(deadline.time.0.saturating_sub(now.0))
         });
-        let (mut groups, due) = (
-            BTreeSet::new(),
-            deadlines.iter().filter(|deadline| deadline.time <= now),
-        );
+        let due = deadlines.iter().filter(|deadline| deadline.time <= now);
+        // Propose at most one task for each group in a batch.
+        let mut groups = BTreeSet::new();
         let tasks = due
             .map(|deadline| deadline.task)
             .filter(|task| task.group().is_none_or(|group| groups.insert(group)));
         let commands: Vec<_> = tasks.map(|task| self.pass_deadline(task)).collect();
         try_join_all(commands).await?;
-        Ok(wait.min(LOOK))
+        Ok(wait.min(POLL_INTERVAL))
     }
 
     async fn pass_deadline(&self, task: DueTask) -> Result<(), ServiceError> {
@@ -67,7 +66,7 @@ impl DirectoryService {
         };
         let pass = self.propose_command(quorid_node::IfNotLeader::Refuse, command);
         self.audit()
-            .execute(line, pass, audit::tell_proposed)
+            .execute(line, pass, audit::describe_accepted)
             .await
             .map(drop)
     }

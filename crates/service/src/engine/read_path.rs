@@ -50,7 +50,8 @@ impl DirectoryService {
             let visibility = Visibility::without_roles(view.schema(), caller.admin.is_some());
             (view, visibility)
         };
-        // The client may find that what it wants to change has just been changed, and rely on that.
+        // The client may see that its intended change is already made, and take that as an
+        // acknowledgement. So wait until the change is visible at all servers.
         if consistency == ReadConsistency::Linearizable && caller.freshness == Freshness::Settled {
             self.await_settled().await;
         }
@@ -69,9 +70,9 @@ impl DirectoryService {
         Ok(self.node.read()?)
     }
 
-    /// Waits until no read lease lacks a change that this server has shown. A request that succeeds
-    /// if it finds nothing to do calls this before its answer, which acknowledges the change of
-    /// another request.
+    /// Waits until every server with a read lease has all changes that this server has exposed. A
+    /// request that succeeds because there is nothing left to do calls this before it answers,
+    /// since its answer acknowledges another request's change.
     pub async fn await_settled(&self) {
         self.node.await_settled().await;
     }
@@ -84,8 +85,8 @@ impl DirectoryService {
     ) -> Result<(), ServiceError> {
         match consistency {
             ReadConsistency::Linearizable => part("read_barrier", self.read_barrier(caller)).await,
-            // The client has chosen this server, so one without a lease asks the leader in its
-            // place.
+            // The client has chosen this server, so without a lease, ask the leader instead of
+            // redirecting the client.
             ReadConsistency::Leased => {
                 part(
                     "read_barrier",
@@ -133,8 +134,8 @@ impl DirectoryService {
         }
     }
 
-    /// Looks for a session or a grant. A read lease does not cover new ones, so a refusal is never
-    /// local: the server passes a barrier, and looks again.
+    /// Looks up a session or a grant. A read lease does not cover new ones, so a local miss is not
+    /// final: the server then passes a read barrier and looks again.
     pub(crate) async fn find_login<T>(
         &self,
         find: impl Fn() -> Result<T, ServiceError>,
@@ -166,12 +167,13 @@ impl DirectoryService {
     }
 
     /// Waits like [`read_barrier`](Self::read_barrier) if a leader answers. Without one, the client
-    /// reads this server's own state, which may lack acknowledged changes.
+    /// reads this server's own state, which may be missing acknowledged changes.
     pub async fn read_barrier_if_leader_answers(
         &self,
         caller: &Caller,
     ) -> Result<(), ServiceError> {
-        // The barrier would wait for an election, for seconds in each request of a long outage.
+        // Without a leader, the barrier would wait for an election, which would delay every request
+        // by seconds during an outage.
         if !self.node.knows_leader(caller.if_not_leader) {
             return Ok(());
         }
@@ -181,7 +183,7 @@ impl DirectoryService {
                 | ServerUnavailable::NotLeader { .. }
                 | ServerUnavailable::OutcomeUnknown,
             )) => Ok(()),
-            passed => passed,
+            result => result,
         }
     }
 }

@@ -140,29 +140,29 @@ impl DirectoryService {
             self.propose_command(caller.if_not_leader, command).await
         });
         self.audit()
-            .execute(line, propose, audit::tell_proposed)
+            .execute(line, propose, audit::describe_accepted)
             .await
     }
 
-    /// Waits for the turn of a change that programs send in bulk. Logins and users in a browser do
-    /// not wait.
+    /// Applies admission control to the object changes that API clients send in bulk. Logins and
+    /// browser requests do not wait.
     async fn admit(
         &self,
         caller: &Caller,
         operation: &Operation,
     ) -> Result<Option<Permit>, Overloaded> {
-        let is_of_object = matches!(
+        let changes_object = matches!(
             operation,
             Operation::Create { .. } | Operation::Change { .. } | Operation::Delete { .. }
         );
-        let is_of_login = matches!(
+        let is_rehash = matches!(
             operation,
             Operation::Change {
                 verifier: HashChange::Rehash(_),
                 ..
             }
         );
-        if !is_of_object || is_of_login || caller.interface == Interface::Web {
+        if !changes_object || is_rehash || caller.interface == Interface::Web {
             return Ok(None);
         }
         // The delay comes before the permit, so that revocations do not queue behind it.
@@ -233,13 +233,13 @@ impl DirectoryService {
     ) -> Result<(), ServiceError> {
         self.node.wait_for_leader(caller.if_not_leader).await?;
         let applied = self.node.applied();
-        let judged = match request.map(|request| request.made_at()) {
+        let id_check = match request.map(|request| request.made_at()) {
             Some(RequestEpoch::Revision(seen)) => Retention::STANDARD.check_revision(seen, applied),
             // The expiry of a request id that contains a time cannot be checked without reading the
             // state. The state machine checks it when it applies the command.
             Some(RequestEpoch::Time(_)) | None => Ok(()),
         };
-        match judged {
+        match id_check {
             Err(rejection @ Rejection::RequestExpired { .. }) => {
                 Err(ServiceError::rejected(rejection, applied))
             }

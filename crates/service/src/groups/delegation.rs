@@ -21,7 +21,7 @@ use crate::{
     apps::sso::to_sso_app, model::objects::find_existing,
 };
 
-/// Maximum number of members on a page, besides as many that are up for review.
+/// Maximum number of members on a page. The first page may add as many that are due for review.
 const MEMBERS_MAX: usize = 250;
 
 /// A request with the names of its user and its group.
@@ -40,7 +40,7 @@ pub struct ShownRequest {
     pub may_answer: bool,
 }
 
-/// A group as people see it who own it or can ask for it.
+/// A group as shown to its owners and to users who can request it.
 #[derive(Debug)]
 pub struct GroupSummary {
     /// Id of the group.
@@ -54,7 +54,7 @@ pub struct GroupSummary {
 /// What an approved request for a group gives.
 #[derive(Debug)]
 pub struct Offer {
-    /// The apps that the group opens, by name.
+    /// The apps that the group gives access to, sorted by name.
     pub apps: Vec<SsoApp>,
     /// Length of the membership; `None` if it does not expire.
     pub duration_ms: Option<u64>,
@@ -134,7 +134,7 @@ impl Delegation<'_> {
             .await
     }
 
-    /// Takes back the client's open request for a group.
+    /// Withdraws the client's open request for a group.
     pub async fn withdraw_request(
         self,
         caller: &Caller,
@@ -145,7 +145,7 @@ impl Delegation<'_> {
             .await
     }
 
-    /// Approves or refuses a user's open request.
+    /// Approves or denies a user's open request.
     pub async fn answer_request(
         self,
         caller: &Caller,
@@ -193,7 +193,7 @@ impl Delegation<'_> {
     }
 
     /// The client's own requests, then the open ones for the groups that it owns, the oldest first.
-    /// Whoever reads all changes gets all open ones.
+    /// A client that may read the audit log gets all open requests.
     pub async fn membership_requests(
         self,
         caller: &Caller,
@@ -263,15 +263,15 @@ impl Delegation<'_> {
         if !delegation::may_ask(&view, now, user)? {
             return Ok(Vec::new());
         }
-        let own = view.groups_of(&user.id)?;
+        let own_groups = view.groups_of(&user.id)?;
         let mut ids = delegation::requestable_groups(&view)?;
-        ids.retain(|id| own.binary_search(id).is_err());
+        ids.retain(|id| own_groups.binary_search(id).is_err());
         if let Some(app) = app {
-            let opening = view.indexed(&SearchKey::new(
+            let app_groups = view.indexed(&SearchKey::new(
                 OPENS_APP,
                 &AttributeValue::Text(app.to_string()),
             ))?;
-            ids.retain(|id| opening.binary_search(id).is_ok());
+            ids.retain(|id| app_groups.binary_search(id).is_ok());
         }
         Ok(summaries(&view, ids)?)
     }
@@ -292,8 +292,8 @@ impl Delegation<'_> {
         }))
     }
 
-    /// A page of a group's members in this server's state. The first page also has those that end
-    /// next.
+    /// A page of a group's members in this server's state. The first page also has the members that
+    /// are due for review.
     pub async fn roster(
         self,
         caller: &Caller,
@@ -359,7 +359,7 @@ impl Delegation<'_> {
     }
 }
 
-/// The members that are up for review, with their ends, the earliest first.
+/// The members that are up for review, with their expiry times, the earliest first.
 fn due_members(
     view: &ReadView,
     now: Time,
@@ -378,7 +378,7 @@ fn due_members(
     Ok(due)
 }
 
-/// `None` if the group is deleted.
+/// Adds the names to a request. `None` if its group or its user was deleted.
 fn show(
     view: &ReadView,
     request: Request,

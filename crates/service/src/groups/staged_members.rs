@@ -1,8 +1,8 @@
 //! Changes of more members than one command should write. They are staged by several commands, and
 //! committed at once.
 //!
-//! A few bytes of SCIM or LDAP can replace all members of a group. As one command, that would hold
-//! up all others, and would crash a server with little memory at every start.
+//! A few bytes of SCIM or LDAP can replace all members of a group. As one command, that would block
+//! all other commands, and would crash a server with little memory at every start.
 
 use quorid_directory::{
     DirectoryLimit, GroupMemberEdits, ObjectSelector, ObjectView as _, Operation, Principal,
@@ -20,12 +20,12 @@ use crate::{AtRevision, Caller, Groups, ServiceError, VisibleObject};
 const UNSTAGED_MEMBERS_MAX: usize = DirectoryLimit::SubgroupsChangedAtOnce.max();
 /// Maximum number of members that one command stages.
 const STEP_MEMBERS: usize = 1_000;
-/// Number of present memberships of its new members above which a change is staged.
+/// A change is staged if its new members already have more than this many memberships in total.
 const UNSTAGED_WORK_MAX: usize = DirectoryLimit::MembershipsLookedAt.max();
-/// Number of such memberships that one command should check when it stages members.
+/// Number of existing memberships that one staging command should check.
 const STEP_WORK: usize = UNSTAGED_WORK_MAX / 4;
-/// Number of new members from which that work is estimated.
-const SAMPLE: usize = 16;
+/// Number of new members that are sampled to estimate their existing memberships.
+const SAMPLE_SIZE: usize = 16;
 /// Time without a step after which the leader treats an open change as interrupted, in ms.
 const OPEN_IDLE_MAX_MS: u64 = 60_000;
 
@@ -44,23 +44,23 @@ impl Groups<'_> {
             && (is_long || added.len() * self.groups_per_member(added)? > UNSTAGED_WORK_MAX))
     }
 
-    /// Estimates in how many groups each of these new members is already. Returns 0 for so few that
-    /// it cannot matter.
+    /// Estimates in how many groups each of these new members is already. Returns 0 if there are
+    /// too few members to exceed the limit.
     fn groups_per_member(self, added: &[ObjectSelector]) -> Result<usize, ServiceError> {
         if added.len() * DirectoryLimit::GroupsOfOne.max() <= UNSTAGED_WORK_MAX {
             return Ok(0);
         }
         let view = self.service.node.read()?;
         let mut groups = 0;
-        for named in added.iter().step_by(added.len() / SAMPLE).take(SAMPLE) {
+        for selector in added.iter().step_by(added.len() / SAMPLE_SIZE).take(SAMPLE_SIZE) {
             // Only accounts are staged.
-            if named.kind().is_account()
-                && let Ok(member) = view.find(named)?
+            if selector.kind().is_account()
+                && let Ok(member) = view.find(selector)?
             {
                 groups += view.all_groups_of(&member.id)?.len();
             }
         }
-        Ok(groups / SAMPLE)
+        Ok(groups / SAMPLE_SIZE)
     }
 
     /// Stages `members`, commits them with the creation or change of their group, and settles them.
@@ -129,7 +129,9 @@ impl Groups<'_> {
                 .execute(caller, principal.clone(), None, stage)
                 .await?;
             // A dry run stores nothing, so each of its steps is the first.
-            commit.step.earlier_steps += u32::from(!caller.dry_run);
+            if !caller.dry_run {
+                commit.step.earlier_steps += 1;
+            }
         }
         let operation = if caller.dry_run {
             commit.operation()

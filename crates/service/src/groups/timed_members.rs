@@ -1,4 +1,4 @@
-//! Memberships that end: those that managers give, and those that users take for a while.
+//! Expiring memberships: those that managers assign, and those that users take temporarily.
 
 use std::collections::BTreeSet;
 
@@ -18,14 +18,14 @@ pub struct JoinableGroup {
     pub name: String,
     /// Longest membership that the user can get now, in ms.
     pub longest_ms: u64,
-    /// End of the user's present membership, if they have one.
+    /// Expiry of the user's current membership, if they have one.
     pub end: Option<Time>,
 }
 
 /// Reason why a session may not join a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JoinObstacle {
-    /// The user has no second factor that a thief of the password cannot have added.
+    /// The user has no confirmed second factor.
     NoConfirmedFactor,
     /// The login is too old, or used no second factor.
     StaleLogin,
@@ -44,7 +44,7 @@ impl Groups<'_> {
             .await
     }
 
-    /// Adds the user of a session to a group for a while, or ends that early.
+    /// Adds the user of a session to a group temporarily, or ends such a membership early.
     pub async fn join(self, caller: &Caller, joining: Joining) -> Result<(), ServiceError> {
         let principal = self.service.authenticator().authenticate(caller).await?;
         self.service
@@ -53,29 +53,27 @@ impl Groups<'_> {
             .map(drop)
     }
 
-    /// The groups that a user may join and is no permanent member of, in the order of their names.
+    /// The groups that a user may join and is not a permanent member of, sorted by name.
     pub fn joinable_groups(self, user: &SessionUser) -> Result<Vec<JoinableGroup>, ServiceError> {
-        let (view, now, user_id) = (
-            self.service.node.read()?,
-            self.service.clock.now(),
-            &user.account.id,
-        );
-        let (mut ids, mut found) = (BTreeSet::new(), Vec::new());
+        let view = self.service.node.read()?;
+        let now = self.service.clock.now();
+        let user_id = &user.account.id;
+        let (mut ids, mut joinable) = (BTreeSet::new(), Vec::new());
         for group in view.all_groups_of(user_id)? {
             ids.extend(view.indexed(&SearchKey::new(
                 MAY_JOIN,
                 &AttributeValue::Text(group.to_string()),
             ))?);
         }
-        let own = view.groups_of(user_id)?;
+        let own_groups = view.groups_of(user_id)?;
         for id in ids {
             let end = view.membership_end(&id, user_id)?;
             if let Some(group) = view.object(&id)?
-                && (end.is_some() || !own.contains(&id))
+                && (end.is_some() || !own_groups.contains(&id))
                 && let Some(latest) = latest_end(&view, &group, user_id, now)?
             {
                 let (name, longest_ms) = (group.group_name().to_owned(), latest.0 - now.0);
-                found.push(JoinableGroup {
+                joinable.push(JoinableGroup {
                     id,
                     name,
                     longest_ms,
@@ -83,8 +81,8 @@ impl Groups<'_> {
                 });
             }
         }
-        found.sort_by_cached_key(|group| group.name.to_lowercase());
-        Ok(found)
+        joinable.sort_by_cached_key(|group| group.name.to_lowercase());
+        Ok(joinable)
     }
 
     /// The reason why a session cannot join groups now, if there is one.

@@ -45,8 +45,7 @@ const PAGE_BYTES_MAX: u64 = 512 * 1024;
 /// before it is read.
 const MEMBERS_AT_ONCE_MAX: usize = 64;
 
-/// Number of changed members, in all changes of a list together, up to which their reversal is
-/// tried.
+/// Maximum total number of changed members in a list of changes for which a revert is tested.
 const TRIED_MEMBERS_MAX: usize = 500;
 
 /// Maximum number of clients that subscribe to changes of the directory at one server. Each of
@@ -67,7 +66,7 @@ pub struct VisibleChange {
     /// Usernames or group names for the ids in `record.members`, in the same order. The name of a
     /// deleted object is empty. [`ChangePageLimits::member_names`] may shorten the list.
     pub members: Vec<String>,
-    /// Names for the ids in `record.ends`, likewise.
+    /// Like `members`, for the ids in `record.ends`.
     pub ends: Vec<String>,
     /// Username of the account that made the change. Empty if the change was not made by an
     /// account.
@@ -140,7 +139,7 @@ pub enum ChangeSubscriptionStart {
 struct ChangeHistoryVisibility {
     /// Whether the client may see the network addresses from which changes were made.
     addresses: bool,
-    /// Whether the client may see path and query of the addresses of webhooks.
+    /// Whether the client may see the path and query of webhook URLs.
     secret_paths: bool,
     /// The client's own account, if the client may read only the history of this account. Details
     /// of other objects are hidden then. `None` if the client may read all changes.
@@ -210,7 +209,7 @@ impl History<'_> {
         consistency: ReadConsistency,
     ) -> Result<AtRevision<VisibleChange>, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
-        let (record, principal) = self.readable(caller, revision).await?;
+        let (record, principal) = self.authorized_record(caller, revision).await?;
         let view = self.service.node.read()?;
         let visibility = self.change_visibility(caller, &view, &principal)?;
         let floor = view.changes_floor()?;
@@ -227,7 +226,7 @@ impl History<'_> {
 
     /// Returns the change that was made at this revision, if there is one, after checking that the
     /// client may read the change.
-    async fn readable(
+    async fn authorized_record(
         self,
         caller: &Caller,
         revision: Revision,
@@ -239,8 +238,8 @@ impl History<'_> {
         let own = match &caller.login {
             Some(login) if caller.admin.is_none() => by_token::claimed_account(&view, login)?
                 .filter(|id| {
-                    let of_object = record.as_ref().and_then(HistoryRecord::object);
-                    of_object.is_some_and(|change| concerns(change, id))
+                    let object_change = record.as_ref().and_then(HistoryRecord::object);
+                    object_change.is_some_and(|change| concerns(change, id))
                 }),
             Some(_) | None => None,
         };
@@ -258,9 +257,9 @@ impl History<'_> {
         request: Option<RequestId>,
     ) -> Result<AtRevision<VisibleChange>, ServiceError> {
         self.service.refresh_permissions(caller).await?;
-        let (record, principal) = self.readable(caller, revision).await?;
+        let (record, principal) = self.authorized_record(caller, revision).await?;
         if let Some(record) = record.as_ref().and_then(HistoryRecord::object)
-            && self.is_forbidden_renaming(&self.service.node.read()?, &principal, record)?
+            && self.is_forbidden_rename(&self.service.node.read()?, &principal, record)?
         {
             let what = "changing your own username";
             return Err(AccessDenied::AdminNeeded { what }.into());
@@ -271,17 +270,18 @@ impl History<'_> {
             .propose_any(caller, principal.clone(), request, operation)
             .await?;
         let view = self.service.node.read()?;
-        let made = proposed.revision;
-        let Some(record) = view.recorded(made)? else {
+        let new_revision = proposed.revision;
+        let Some(record) = view.recorded(new_revision)? else {
             let floor = view.changes_floor()?;
-            return Err(ServiceError::ChangesGone { since: made, floor });
+            return Err(ServiceError::ChangesGone { since: new_revision, floor });
         };
         let visibility = self.change_visibility(caller, &view, &principal)?;
-        Ok(proposed.answer(client_view(&view, visibility, made, record)?))
+        Ok(proposed.answer(client_view(&view, visibility, new_revision, record)?))
     }
 
-    /// Returns the revisions of those changes that the client could undo now. Of many large changes
-    /// of members, only the first ones are tried, because each try costs as much as the change.
+    /// Returns the revisions of those changes that the client could undo now. Large membership
+    /// changes are checked only up to a total size, because each check costs as much as the change
+    /// itself.
     pub async fn revertible(
         self,
         caller: &Caller,
@@ -313,7 +313,7 @@ impl History<'_> {
             let command =
                 self.service
                     .command(&caller.address, principal.clone(), Some(request), operation);
-            if !self.is_forbidden_renaming(&view, &principal, record)?
+            if !self.is_forbidden_rename(&view, &principal, record)?
                 && view.dry_run(&command)?.outcome.result.is_ok()
             {
                 revertible.insert(*revision);
@@ -324,7 +324,7 @@ impl History<'_> {
 
     /// Whether undoing a change would give the client's own account another username, which it may
     /// not choose.
-    fn is_forbidden_renaming(
+    fn is_forbidden_rename(
         self,
         view: &ReadView,
         principal: &Principal,
@@ -344,26 +344,26 @@ impl History<'_> {
     pub async fn of_object(
         self,
         caller: &Caller,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
         from: Option<ObjectHistoryCursor>,
         limits: ChangePageLimits,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ObjectChangesPage>, ServiceError> {
         self.service.wait_until_fresh(caller, consistency).await?;
-        let id = self.resolve_id(named)?;
+        let id = self.resolve_id(selector)?;
         let principal = self
             .authorize_changes(caller, id.as_ref().ok().copied())
             .await?;
         let view = self.service.node.read()?;
         let revision = view.revision()?;
         let id = id.map_err(|missing| ServiceError::rejected(missing, revision))?;
-        let stretch = view.history(&id, from, limits.changes, PAGE_BYTES_MAX)?;
+        let history = view.history(&id, from, limits.changes, PAGE_BYTES_MAX)?;
         let visibility = ChangeHistoryVisibility {
             member_names: limits.member_names,
             ..self.change_visibility(caller, &view, &principal)?
         };
         let mut changes = Vec::new();
-        for (revision, record) in stretch.changes {
+        for (revision, record) in history.changes {
             let record = HistoryRecord::Object(record);
             yield_if_large(&record, caller.source()).await;
             changes.push(client_view(&view, visibility, revision, record)?);
@@ -371,8 +371,8 @@ impl History<'_> {
         Ok(AtRevision {
             value: ObjectChangesPage {
                 changes,
-                next: stretch.next,
-                older_are_gone: stretch.is_truncated,
+                next: history.next,
+                older_are_gone: history.is_truncated,
             },
             revision,
         })
@@ -432,8 +432,8 @@ impl History<'_> {
             let why = "the applied change is missing from the state";
             return Err(Fault::new("reading the changes", why).into());
         }
-        // The client's right is checked for each message, so that the subscription ends when the
-        // client loses the right.
+        // Check the permission for each message, so that the subscription ends when the client
+        // loses it.
         self.service.permissions().check_permission(
             &watch.caller,
             &view,
@@ -483,7 +483,9 @@ impl History<'_> {
         let floor = view.changes_floor()?;
         check_since(view, since, floor)?;
         let visibility = self.change_visibility(caller, view, principal)?;
-        let (mut records, mut bytes, mut more) = (Vec::new(), 0, false);
+        let mut records = Vec::new();
+        let mut bytes = 0;
+        let mut more = false;
         view.changes(since, |revision, record| {
             if is_planted(PlantedBug::ChangeMissing) && revision.0.is_multiple_of(16) {
                 return Ok(true);
@@ -496,9 +498,9 @@ impl History<'_> {
             Ok(!more)
         })?;
         for restore in view.restores()? {
-            let place = records.partition_point(|(revision, _)| *revision < restore.revision);
-            if restore.revision > since && (place < records.len() || !more) {
-                records.insert(place, (restore.revision, restore.record()));
+            let index = records.partition_point(|(revision, _)| *revision < restore.revision);
+            if restore.revision > since && (index < records.len() || !more) {
+                records.insert(index, (restore.revision, restore.record()));
             }
         }
         more |= records.len() > limit;
@@ -537,8 +539,8 @@ impl History<'_> {
             return Ok(Err(missing));
         };
         let last = last_record_of_deleted(&view, id)?;
-        let was_there = last.is_some_and(|(_, record)| record.kind == named.kind());
-        Ok(was_there.then_some(*id).ok_or(missing))
+        let existed = last.is_some_and(|(_, record)| record.kind == named.kind());
+        Ok(existed.then_some(*id).ok_or(missing))
     }
 
     fn change_visibility(
@@ -575,11 +577,11 @@ pub(crate) fn check_since(
     since: Revision,
     floor: Revision,
 ) -> Result<(), ServiceError> {
-    let gone = match view.first_after_skipped(since)? {
+    let oldest_available = match view.first_after_skipped(since)? {
         Some(before) => Some(before),
         None => (since < floor).then_some(floor),
     };
-    match gone {
+    match oldest_available {
         Some(floor) => Err(ServiceError::ChangesGone { since, floor }),
         None => Ok(()),
     }
@@ -623,13 +625,13 @@ fn client_view(
         let object = view.object(id)?;
         Ok(object.map_or_else(String::new, |object| object.name().to_owned()))
     };
-    let of_object = record.object();
-    let members = of_object.iter().flat_map(|record| &record.members);
+    let object_change = record.object();
+    let members = object_change.iter().flat_map(|record| &record.members);
     let members = members
         .take(visibility.member_names)
         .map(|change| name(&change.member));
     let members = members.collect::<Result<_, _>>()?;
-    let ends = of_object.iter().flat_map(|record| &record.ends);
+    let ends = object_change.iter().flat_map(|record| &record.ends);
     let ends = ends
         .take(visibility.member_names)
         .map(|change| name(&change.member));
@@ -638,10 +640,10 @@ fn client_view(
         ChangeAuthor::Account(id) => name(id)?,
         ChangeAuthor::Unauthenticated | ChangeAuthor::Admin(_) => String::new(),
     };
-    let of = of_object.map(|record| record.id);
+    let object_id = object_change.map(|record| record.id);
     let address = visibility.addresses
         && !record.stamp().is_by_server()
-        && visibility.own.is_none_or(|own| Some(own) == of);
+        && visibility.own.is_none_or(|own| Some(own) == object_id);
     Ok(VisibleChange {
         revision,
         record,

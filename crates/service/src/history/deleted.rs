@@ -50,7 +50,7 @@ impl History<'_> {
         limit: usize,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ListPage<VisibleTombstone, ObjectId>>, ServiceError> {
-        let principal = self.who_reads_deleted(caller, consistency).await?;
+        let principal = self.authorize_read(caller, consistency).await?;
         let view = self.service.node.read()?;
         let visibility = self
             .service
@@ -84,16 +84,15 @@ impl History<'_> {
         let found = self.service.node.read()?.find_deleted(&target)?;
         let action = match &found {
             Ok(tombstone) => Action::Restore(&tombstone.object),
-            // The error that a deleted object does not exist is shown only to clients that would
-            // have the right to restore it.
+            // Only clients that may read the history learn that there is no such deleted object.
             Err(_) => Action::ReadHistory(None),
         };
-        let is_open = self.service.access.anonymous_can_write();
+        let allows_anonymous = self.service.access.anonymous_can_write();
         let what = "restoring a deleted object";
         let authorized = self
             .service
             .permissions()
-            .authorize_or_anonymous(caller, action, what, is_open);
+            .authorize_or_anonymous(caller, action, what, allows_anonymous);
         let principal = authorized.await?;
         let by = principal.actor();
         let operation = Operation::Restore { target };
@@ -136,7 +135,7 @@ impl History<'_> {
         limit: usize,
         consistency: ReadConsistency,
     ) -> Result<AtRevision<ListPage<ReservedUsername, UsernameReservation>>, ServiceError> {
-        self.who_reads_deleted(caller, consistency).await?;
+        self.authorize_read(caller, consistency).await?;
         let view = self.service.node.read()?;
         let (reserved, more) = view.reserved(after.as_ref(), limit)?;
         let mut names = Vec::with_capacity(reserved.len());
@@ -171,7 +170,7 @@ impl History<'_> {
         Ok(freed.answer(()))
     }
 
-    async fn who_reads_deleted(
+    async fn authorize_read(
         self,
         caller: &Caller,
         consistency: ReadConsistency,

@@ -103,15 +103,15 @@ impl<'a> Objects<'a> {
                 change: &change.password,
                 request: change.request,
             };
-            let proven = self
+            let authorization = self
                 .service
                 .permissions()
                 .authorize_account_change(caller, &claim)
                 .await?;
             let renames = change.edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
             if renames
-                && proven.is_itself
-                && let Some(id) = proven.principal.account()
+                && authorization.is_itself
+                && let Some(id) = authorization.principal.account()
                 && !self
                     .service
                     .permissions()
@@ -119,13 +119,13 @@ impl<'a> Objects<'a> {
             {
                 let what = "changing your own username";
                 let refused = Err(AccessDenied::AdminNeeded { what }.into());
-                let line = || self.service.audit().account_line(&proven.principal, &claim);
+                let line = || self.service.audit().account_line(&authorization.principal, &claim);
                 return self.service.audit().record_refusal(caller, line, refused);
             }
             if matches!(change.password, PasswordChange::SetVerifier(_)) {
                 self.service
                     .passwords()
-                    .check_may_supply_hashes(caller, &proven.principal)?;
+                    .check_may_supply_hashes(caller, &authorization.principal)?;
             }
             // The password is hashed only after the client's right to change the account was
             // checked, because hashing is expensive.
@@ -134,11 +134,11 @@ impl<'a> Objects<'a> {
                 PasswordChange::Remove => HashChange::Remove,
                 PasswordChange::SetVerifier(verifier) => HashChange::Set(verifier.clone()),
                 PasswordChange::Set(password) => {
-                    let present = self.present_account(caller, &change.target).await?;
+                    let current = self.current_account(caller, &change.target).await?;
                     let hash = self.service.passwords().hash_new_password(
                         caller,
                         password.clone(),
-                        present.as_ref(),
+                        current.as_ref(),
                         &change.edits,
                     );
                     HashChange::Set(hash.await?)
@@ -152,12 +152,12 @@ impl<'a> Objects<'a> {
                 members: None,
             };
             if edits_app_option(&change.edits) {
-                self.check_app_options(caller, &proven.principal, operation())
+                self.check_app_options(caller, &authorization.principal, operation())
                     .await?;
             }
             self.service
                 .permissions()
-                .propose_account_change(caller, &claim, proven.principal, operation)
+                .propose_account_change(caller, &claim, authorization.principal, operation)
                 .await
         })
     }
@@ -174,7 +174,7 @@ impl<'a> Objects<'a> {
         let command = self
             .service
             .command(&caller.address, principal.clone(), None, change);
-        // The proposal meets any other rejection again.
+        // Ignore other rejections here: the actual proposal reports them.
         let Some(after) = view.dry_run(&command)?.object.filter(is_oauth_client) else {
             return Ok(());
         };
@@ -214,14 +214,14 @@ impl<'a> Objects<'a> {
                 change: &PasswordChange::Keep,
                 request: removal.request,
             };
-            let proven = self
+            let authorization = self
                 .service
                 .permissions()
                 .authorize_account_change(caller, &claim)
                 .await?;
             self.service
                 .permissions()
-                .propose_account_change(caller, &claim, proven.principal, || Operation::Delete {
+                .propose_account_change(caller, &claim, authorization.principal, || Operation::Delete {
                     target: removal.target.clone(),
                     expected_version: removal.expected_version,
                 })
@@ -263,7 +263,7 @@ impl<'a> Objects<'a> {
     }
 
     /// Returns the account whose password is changed; `None` if there is no such account.
-    async fn present_account(
+    async fn current_account(
         self,
         caller: &Caller,
         account: &ObjectSelector,
@@ -273,8 +273,8 @@ impl<'a> Objects<'a> {
         Ok(self.service.node.read()?.find(account)?.ok())
     }
 
-    /// Returns a UUID of version 7. Those of one millisecond ascend too (RFC 9562, section 6.2,
-    /// method 1), because only a row that follows all others leaves a full page behind.
+    /// Returns a version 7 UUID. Ids of the same millisecond also ascend (RFC 9562, section 6.2,
+    /// method 1), because the storage keeps its pages full only if rows are appended in order.
     pub(crate) fn new_object_id(self) -> ObjectId {
         let mut random = self.service.random_bytes();
         let now = self.service.clock.now().0;

@@ -24,7 +24,7 @@ pub use self::members::GroupMemberCursor;
 use self::slow_searches::MISSES_MAX;
 pub(crate) use self::{list_positions::RecentListPositions, slow_searches::SlowSearches};
 use crate::{
-    AtRevision, Caller, LOOKED_AT_MAX, ListPage, Objects, ReadConsistency, ServiceError,
+    AtRevision, Caller, SCAN_STEP_MAX, ListPage, Objects, ReadConsistency, ServiceError,
     VisibleObject, permissions::visibility::Visibility,
 };
 
@@ -36,17 +36,17 @@ const FOUND_BYTES_MAX: usize = 32 * 1024;
 const FOUND_MAX: usize = 32;
 /// Number of objects that a search reads in its first step. If the search can use an index, this
 /// step does not wait for other searches.
-const FEW: usize = 16;
+const FIRST_STEP_OBJECTS: usize = 16;
 /// Number of accounts that a search in the order of usernames reads in one step.
 const NAMES_AT_ONCE: usize = 64;
 /// Target duration of one step of a search. A concurrent look-up of a single object may be delayed
 /// by two such steps: one when its request arrives, and one after its read barrier.
-const STEP: Duration = Duration::from_micros(250);
+const STEP_DURATION: Duration = Duration::from_micros(250);
 /// Maximum duration of processing search results before the thread is yielded to other tasks.
-const REST_AFTER: Duration = Duration::from_micros(100);
+const YIELD_AFTER: Duration = Duration::from_micros(100);
 
 /// Maximum size of the objects that a search reads in one step, in bytes as stored.
-const LOOKED_AT_BYTES_MAX: usize = 512 * 1024;
+const SCAN_BYTES_MAX: usize = 512 * 1024;
 /// Maximum number of search steps for one page of accounts. Together they return at most 1 MiB as
 /// stored, which fits into one message.
 const PAGE_STEPS_MAX: usize = 32;
@@ -97,8 +97,8 @@ pub struct RunningDirectorySearch {
     source: SearchCandidateSource,
     after: Option<ObjectId>,
     /// Number of objects that the search reads in the next step. The number is adjusted so that a
-    /// step takes about [`STEP`], however expensive the filter is.
-    pace: usize,
+    /// step takes about [`STEP_DURATION`], however expensive the filter is.
+    step_size: usize,
     examined: usize,
     /// Number of examined objects that did not match.
     misses: usize,
@@ -132,7 +132,7 @@ impl Objects<'_> {
     /// Returns a page of accounts that follow `cursor`, with at most `limit` accounts.
     ///
     /// The page has only accounts of the given kinds that match the filter. It may have fewer
-    /// accounts than `limit` although more follow. `write` converts each account for the client,
+    /// accounts than `limit` although more follow. `convert` converts each account for the client,
     /// while other searches wait.
     ///
     /// A search that needs a hidden attribute fails on its last page if no page had an account.
@@ -143,26 +143,26 @@ impl Objects<'_> {
         kinds: &'static [ObjectKind],
         filter: Option<SearchFilter>,
         consistency: ReadConsistency,
-        write: impl Fn(&VisibleObject) -> A,
+        convert: impl Fn(&VisibleObject) -> A,
     ) -> Result<AtRevision<ListPage<A, AccountCursor>>, ServiceError> {
-        let reading = self.reading(caller, consistency).await?;
+        let reader = self.reading(caller, consistency).await?;
         let filter = SearchFilter::And(
             [SearchFilter::Kinds(kinds)]
                 .into_iter()
                 .chain(filter)
                 .collect(),
         );
-        let denial = reading.visibility.denial(&reading.view, &filter)?;
+        let denial = reader.visibility.denial(&reader.view, &filter)?;
         let after = cursor.map(|cursor| cursor.after);
-        let mut search = reading.search(filter, after).await?;
+        let mut search = reader.search(filter, after).await?;
         let pages = PAGES.with(Arc::clone);
         let mut turn = None;
         if search.is_long() && caller.admin.is_none() {
             // While this request waits for the searches of other clients, it does not hold the
             // object ids of its own search, to save memory.
             let filter = search.into_filter();
-            turn = Some(pages.turn(reading.from).await);
-            search = reading.search(filter, after).await?;
+            turn = Some(pages.turn(reader.from).await);
+            search = reader.search(filter, after).await?;
         }
         let mut accounts = Vec::new();
         for step in 0..PAGE_STEPS_MAX {
@@ -171,28 +171,28 @@ impl Objects<'_> {
             }
             // Requests for long pages of accounts are queued. Admins, and clients that want only
             // a few accounts, skip this queue.
-            if step == 1 && limit > FEW && turn.is_none() && caller.admin.is_none() {
-                turn = Some(pages.turn(reading.from).await);
+            if step == 1 && limit > FIRST_STEP_OBJECTS && turn.is_none() && caller.admin.is_none() {
+                turn = Some(pages.turn(reader.from).await);
             }
-            let found = reading.next(&mut search, limit - accounts.len()).await?;
+            let found = reader.next(&mut search, limit - accounts.len()).await?;
             let mut since = Instant::now();
             for account in found {
-                accounts.push(write(
-                    &reading
+                accounts.push(convert(
+                    &reader
                         .visibility
                         .show(account)
-                        .with_references(&reading.view)?,
+                        .with_references(&reader.view)?,
                 ));
-                reading.yield_after_long_work(&mut since).await;
+                reader.yield_after_long_work(&mut since).await;
             }
         }
         if cursor.is_none() && accounts.len() < limit {
-            reading.report_if_pages_are_slow(&search)?;
+            reader.report_if_pages_are_slow(&search)?;
         }
-        if accounts.len() > FEW {
+        if accounts.len() > FIRST_STEP_OBJECTS {
             // Encoding a page of accounts takes about as long as a search step, so the request
             // waits in the queue of searches again.
-            reading.wait_for_turn().await;
+            reader.wait_for_turn().await;
         }
         let is_blind =
             denial.is_some() && accounts.is_empty() && cursor.is_none_or(|cursor| cursor.is_blind);
@@ -211,7 +211,7 @@ impl Objects<'_> {
                 items: accounts,
                 next,
             },
-            revision: reading.revision,
+            revision: reader.revision,
         })
     }
 }
@@ -309,7 +309,7 @@ impl Reader {
         filter: SearchFilter,
         after: Option<ObjectId>,
     ) -> Result<RunningDirectorySearch, ServiceError> {
-        if asks_for_members(&filter) {
+        if has_member_condition(&filter) {
             self.wait_for_turn().await;
         }
         let mut filter = self
@@ -321,7 +321,7 @@ impl Reader {
             source: self.view.plan_search(&mut filter, &is_visible)?,
             filter,
             after,
-            pace: FEW,
+            step_size: FIRST_STEP_OBJECTS,
             examined: 0,
             misses: 0,
             has_begun: false,
@@ -343,36 +343,38 @@ impl Reader {
             self.wait_for_turn().await;
         }
         search.has_begun = true;
-        let began = Instant::now();
-        let stretch = SearchPageLimits {
+        let started = Instant::now();
+        let limits = SearchPageLimits {
             objects: limit.min(FOUND_MAX),
             bytes: FOUND_BYTES_MAX,
-            objects_read: search.pace,
-            bytes_read: LOOKED_AT_BYTES_MAX,
+            objects_read: search.step_size,
+            bytes_read: SCAN_BYTES_MAX,
         };
         let was_slow = search.misses >= MISSES_MAX;
-        let fits = |object: &DirectoryObject| {
+        let count_and_match = |object: &DirectoryObject| {
             search.examined += 1;
-            let fits = self.matches(&search.filter, object)?;
-            search.misses += usize::from(!fits);
-            Ok(fits)
+            let is_match = self.matches(&search.filter, object)?;
+            if !is_match {
+                search.misses += 1;
+            }
+            Ok(is_match)
         };
         let found = self
             .view
-            .objects(&search.source, search.after, stretch, fits);
+            .objects(&search.source, search.after, limits, count_and_match);
         let (mut found, next) = found?;
         (search.has_ended, search.after) = (next.is_none(), next);
         if !was_slow && search.misses >= MISSES_MAX {
             self.report_slow(&search.filter)?;
         }
-        search.pace = match began.elapsed() {
-            elapsed if elapsed > STEP => (search.pace / 2).max(1),
-            elapsed if elapsed < STEP / 2 => (search.pace * 2).min(LOOKED_AT_MAX),
-            _ => search.pace,
+        search.step_size = match started.elapsed() {
+            elapsed if elapsed > STEP_DURATION => (search.step_size / 2).max(1),
+            elapsed if elapsed < STEP_DURATION / 2 => (search.step_size * 2).min(SCAN_STEP_MAX),
+            _ => search.step_size,
         };
         for object in &mut found {
-            if let Cow::Owned(seen) = self.visibility.redact(object) {
-                *object = seen;
+            if let Cow::Owned(redacted) = self.visibility.redact(object) {
+                *object = redacted;
             }
         }
         Ok(found)
@@ -412,7 +414,7 @@ impl Reader {
     /// which the processing started or was last resumed, and is updated. Returns true if other
     /// tasks could run.
     pub async fn yield_after_long_work(&self, since: &mut Instant) -> bool {
-        let is_long = since.elapsed() > REST_AFTER;
+        let is_long = since.elapsed() > YIELD_AFTER;
         if is_long {
             self.wait_for_turn().await;
             *since = Instant::now();
@@ -433,7 +435,7 @@ impl Reader {
         &self,
         search: &RunningDirectorySearch,
         attribute: AttributeNumber,
-        begins: &str,
+        prefix: &str,
         limit: usize,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
         let mut found = Vec::new();
@@ -442,7 +444,7 @@ impl Reader {
         }
         for id in self
             .view
-            .holders_with_prefix(attribute, begins, PREFIX_CANDIDATES_MAX)?
+            .holders_with_prefix(attribute, prefix, PREFIX_CANDIDATES_MAX)?
         {
             if found.len() == limit {
                 break;
@@ -464,7 +466,8 @@ impl Reader {
         Ok(found)
     }
 
-    /// Returns the end of a direct membership that the client has read; `None` if it is permanent.
+    /// Returns the expiry of a direct membership that the client has read; `None` if it is
+    /// permanent.
     pub fn membership_end(
         &self,
         group: &ObjectId,
@@ -493,11 +496,11 @@ impl Reader {
 
     /// Returns the username of an account, or the group name of a group.
     pub fn name_of(&self, kind: ObjectKind, id: &ObjectId) -> Result<Option<String>, ServiceError> {
-        let by = match kind {
+        let attribute = match kind {
             ObjectKind::User | ObjectKind::Service => LOGIN_NAME,
             ObjectKind::Group => GROUP_NAME,
         };
-        Ok(self.view.text_of(id, by)?)
+        Ok(self.view.text_of(id, attribute)?)
     }
 
     /// Returns the kind and username of the account that made a change, if the account still
@@ -543,12 +546,12 @@ impl Reader {
     }
 }
 
-fn asks_for_members(filter: &SearchFilter) -> bool {
+fn has_member_condition(filter: &SearchFilter) -> bool {
     if let SearchFilter::And(all) | SearchFilter::Or(all) = filter {
-        return all.iter().any(asks_for_members);
+        return all.iter().any(has_member_condition);
     }
-    if let SearchFilter::Not(but) = filter {
-        return asks_for_members(but);
+    if let SearchFilter::Not(inner) = filter {
+        return has_member_condition(inner);
     }
     matches!(filter, SearchFilter::MemberOf { .. })
 }

@@ -104,9 +104,9 @@ impl Permissions<'_> {
         else {
             return first;
         };
-        let proven = self.authorize_account_change(caller, claim).await?;
+        let authorization = self.authorize_account_change(caller, claim).await?;
         self.service
-            .propose(caller, proven.principal, claim.request, operation())
+            .propose(caller, authorization.principal, claim.request, operation())
             .await
     }
 
@@ -116,10 +116,10 @@ impl Permissions<'_> {
         caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
     ) -> Result<Authorization, ServiceError> {
-        let proven = self.find_change_principal(caller, claim).await;
+        let authorization = self.find_change_principal(caller, claim).await;
         self.service
             .audit()
-            .record_refusal(caller, || claim_line(claim), proven)
+            .record_refusal(caller, || claim_line(claim), authorization)
     }
 
     async fn find_change_principal(
@@ -130,21 +130,21 @@ impl Permissions<'_> {
         if let Some(name) = &caller.admin {
             return Ok(Authorization::other(Principal::Admin(name.clone())));
         }
-        let strangers_write = self.service.access.anonymous_can_write();
-        if !strangers_write && claim.current_password.is_none() && caller.login.is_none() {
+        let anonymous_writes = self.service.access.anonymous_can_write();
+        if !anonymous_writes && claim.current_password.is_none() && caller.login.is_none() {
             return Err(AccessDenied::PasswordNeeded.into());
         }
         self.service.read_barrier(caller).await?;
-        let (account, verifier, known) = match self.load_change_target(claim)? {
+        let (account, verifier, is_retry) = match self.load_change_target(claim)? {
             Target::Exists(account, verifier) => (account, verifier, false),
             Target::AlreadyExecuted(account, verifier) => (account, verifier, true),
             Target::Missing(why, revision) => {
-                let missing = self.missing(caller, claim, why, revision).await;
-                return missing.map(Authorization::other);
+                let principal = self.authorize_missing_account(caller, claim, why, revision).await;
+                return principal.map(Authorization::other);
             }
         };
         if let Some(principal) = self
-            .authorize_by_role(caller, claim, &account, known)
+            .authorize_by_role(caller, claim, &account, is_retry)
             .await?
         {
             return Ok(Authorization {
@@ -152,27 +152,27 @@ impl Permissions<'_> {
                 principal,
             });
         }
-        let guarded = verifier.is_some();
+        let has_password = verifier.is_some();
         if let Some(verifier) = verifier {
             // If the account is disabled, expired or not valid yet, the response and its duration
             // are the same as for a wrong password.
-            let usable = known || account.may_log_in(self.service.clock.now());
+            let usable = is_retry || account.may_log_in(self.service.clock.now());
             let verifier = usable.then_some(verifier);
-            self.check(caller, claim, &account, verifier, known).await?;
+            self.check_current_password(caller, claim, &account, verifier, is_retry).await?;
         }
-        if guarded || known {
+        if has_password || is_retry {
             // The command of a retried request must only return the stored outcome. No password has
             // version 0, so with this version the state machine would refuse to execute the command
             // again.
             let password = match account.password_version {
-                Some(version) if !known => version,
+                Some(version) if !is_retry => version,
                 _ => Revision(0),
             };
             let principal = Principal::Account {
                 id: account.id,
                 password,
             };
-            if !known {
+            if !is_retry {
                 self.service
                     .factors()
                     .check_password_is_enough(caller, &principal)?;
@@ -182,7 +182,7 @@ impl Permissions<'_> {
                 is_itself: true,
             });
         }
-        if strangers_write {
+        if anonymous_writes {
             return Ok(Authorization::other(Principal::Unauthenticated));
         }
         self.authenticate_reader(caller, claim, Some(&account))
@@ -195,13 +195,13 @@ impl Permissions<'_> {
 
     /// Authorizes a client that logs in as another account with a role, or with a token. Returns
     /// none if the client must give the password of the account instead. A client that has a role
-    /// but lacks the needed right gets an error that names the right.
+    /// but not the required permission gets an error that names it.
     async fn authorize_by_role(
         self,
         caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
         account: &DirectoryObject,
-        known: bool,
+        is_retry: bool,
     ) -> Result<Option<Principal>, ServiceError> {
         let password = claim
             .current_password
@@ -225,11 +225,11 @@ impl Permissions<'_> {
         };
         match self.check_permission(caller, &view, &principal, action) {
             Ok(()) => Ok(Some(principal)),
-            Err(refused) if refused.is_out_of_scope() && !known => Err(refused),
+            Err(refused) if refused.is_out_of_scope() && !is_retry => Err(refused),
             Err(ServiceError::Rejected { .. }) if !is_privileged(&view, &id)? => Ok(None),
             // The command of a repeated request is not executed again. It only returns the first
             // answer.
-            Err(ServiceError::Rejected { .. }) if known => Ok(Some(principal)),
+            Err(ServiceError::Rejected { .. }) if is_retry => Ok(Some(principal)),
             Err(refused) => Err(refused),
         }
     }
@@ -281,18 +281,18 @@ impl Permissions<'_> {
     }
 
     /// Checks that the client knows the password of the account that it wants to change.
-    async fn check(
+    async fn check_current_password(
         self,
         caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,
         account: &DirectoryObject,
         verifier: Option<StoredHash>,
-        known: bool,
+        is_retry: bool,
     ) -> Result<(), ServiceError> {
         let own = self.own_password(caller, account)?;
         let current = claim.current_password.or(own);
         let new = match claim.change {
-            PasswordChange::Set(password) if known => Some(password),
+            PasswordChange::Set(password) if is_retry => Some(password),
             PasswordChange::Set(_)
             | PasswordChange::SetVerifier(_)
             | PasswordChange::Keep
@@ -326,7 +326,7 @@ impl Permissions<'_> {
     /// directory get an error that says so. Other clients get the same error as for a wrong
     /// password, after the same time. Returns a principal for the case that the account is created
     /// before the command is applied.
-    async fn missing(
+    async fn authorize_missing_account(
         self,
         caller: &Caller,
         claim: &AccountChangeToAuthorize<'_>,

@@ -48,26 +48,26 @@ impl Permissions<'_> {
         let now = self.service.clock.now();
         let may = |action: Action<'_>| authorize(&view, now, &principal, action);
         let is_itself = principal.account() == Some(object.id);
-        let renames = !is_itself || self.may_rename_itself(&view, &object.id)?;
-        let itself = match principal.account() {
+        let may_rename = !is_itself || self.may_rename_itself(&view, &object.id)?;
+        let own_account = match principal.account() {
             Some(id) => view.object(&id)?,
             None => None,
         };
         // A user without a password confirms by a new login instead, so the session is judged as if
         // it had just begun.
-        let began = match &principal {
+        let session_start = match &principal {
             Principal::Token { id, .. } => view.token(id)?.map(|token| token.created.time),
             Principal::Unauthenticated | Principal::Admin(_) | Principal::Account { .. } => None,
         };
-        let confirmed = itself.map(|itself| match itself.password_version {
+        let confirmed = own_account.map(|own_account| match own_account.password_version {
             Some(password) => (
                 Principal::Account {
-                    id: itself.id,
+                    id: own_account.id,
                     password,
                 },
                 now,
             ),
-            None => (principal.clone(), began.unwrap_or(now)),
+            None => (principal.clone(), session_start.unwrap_or(now)),
         });
         let create = Action::CreateToken(object, TokenPurpose::Program);
         let history = may(Action::ReadHistory(Some(object.id)))?.is_ok();
@@ -87,19 +87,19 @@ impl Permissions<'_> {
             delete: (!is_itself || self.service.access.anonymous_can_write())
                 && may(Action::Delete(object))?.is_ok(),
             history,
-            logins: sessions || history && object.kind.is_account(),
+            logins: sessions || (history && object.kind.is_account()),
             sessions,
         };
         // Whether a user may change an attribute depends only on the roles that may change it, and
         // on whether it is the username. So one check for each combination is enough.
-        let mut answers: Vec<((WriteAccess, bool), bool)> = Vec::new();
+        let mut decisions: Vec<((WriteAccess, bool), bool)> = Vec::new();
         for row in view.schema().rows() {
-            if !row.kinds.contains(&object.kind) || row.number == LOGIN_NAME && !renames {
+            if !row.kinds.contains(&object.kind) || (row.number == LOGIN_NAME && !may_rename) {
                 continue;
             }
-            let asked = (row.changed_by, row.number == LOGIN_NAME);
-            let known = answers.iter().find(|(known, _)| *known == asked);
-            let is_allowed = match known {
+            let rule = (row.changed_by, row.number == LOGIN_NAME);
+            let cached = decisions.iter().find(|(checked, _)| *checked == rule);
+            let is_allowed = match cached {
                 Some((_, is_allowed)) => *is_allowed,
                 None => {
                     let edit = AttributeEdit {
@@ -108,7 +108,7 @@ impl Permissions<'_> {
                     };
                     let change = Action::Change(object, &[edit], PasswordAction::Keep);
                     let is_allowed = may(change)?.is_ok();
-                    answers.push((asked, is_allowed));
+                    decisions.push((rule, is_allowed));
                     is_allowed
                 }
             };

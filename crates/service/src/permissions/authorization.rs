@@ -49,19 +49,19 @@ impl Permissions<'_> {
             .await
     }
 
-    /// Like [`authorize`](Self::authorize). If `is_open`, unauthenticated clients may execute the
-    /// action too, and an account without the right is treated like one of them.
+    /// Like [`authorize`](Self::authorize). If `allows_anonymous`, unauthenticated clients may
+    /// execute the action too, and an account without the permission is treated like one of them.
     pub(crate) async fn authorize_or_anonymous(
         self,
         caller: &Caller,
         action: Action<'_>,
         what: &'static str,
-        is_open: bool,
+        allows_anonymous: bool,
     ) -> Result<Principal, ServiceError> {
         self.service.certificates().note_caller(caller);
         let principal = match (&caller.admin, &caller.login) {
             (Some(name), _) => Ok(Principal::Admin(name.clone())),
-            (None, None) if is_open => Ok(Principal::Unauthenticated),
+            (None, None) if allows_anonymous => Ok(Principal::Unauthenticated),
             (None, None) => Err(AccessDenied::AdminNeeded { what }.into()),
             (None, Some(_)) => self
                 .service
@@ -77,7 +77,7 @@ impl Permissions<'_> {
                     ) {
                         Ok(()) => Ok(principal),
                         Err(refused) if refused.is_out_of_scope() => Err(refused),
-                        Err(ServiceError::Rejected { .. }) if is_open => {
+                        Err(ServiceError::Rejected { .. }) if allows_anonymous => {
                             Ok(Principal::Unauthenticated)
                         }
                         Err(refused) => Err(refused),
@@ -118,10 +118,10 @@ impl Permissions<'_> {
             let found = self.service.node.read()?.find(target)?;
             found.ok().map(|object| object.id)
         } else if let Operation::Revert { revision } = command.operation {
-            let began = [ObjectChangeKind::Created, ObjectChangeKind::Restored];
+            let creations = [ObjectChangeKind::Created, ObjectChangeKind::Restored];
             let record = self.service.node.read()?.change(revision)?;
             record
-                .filter(|record| began.contains(&record.done))
+                .filter(|record| creations.contains(&record.done))
                 .map(|record| record.id)
         } else {
             None

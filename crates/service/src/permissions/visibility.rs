@@ -23,7 +23,7 @@ pub(crate) struct Visibility {
     is_staff: bool,
     /// Whether the client may see the network addresses from which objects were changed.
     addresses: bool,
-    /// Whether the client may see path and query of the addresses of webhooks.
+    /// Whether the client may see path and query of webhook URLs.
     secret_paths: bool,
     /// Attributes of other users that the client may see.
     of_users: VisibleAttributes,
@@ -46,7 +46,7 @@ impl Visibility {
         }
     }
 
-    /// The visibility of a client whose roles need no look: it has an admin's certificate, or the
+    /// The visibility of a client whose roles do not matter: it has an admin's certificate, or the
     /// directory is open.
     pub(crate) fn without_roles(schema: &Schema, has_certificate: bool) -> Self {
         Self {
@@ -138,19 +138,19 @@ impl Visibility {
         if !hides_path && object.attributes.keys().all(is_shown) {
             return Cow::Borrowed(object);
         }
-        let mut seen = object.clone();
-        seen.attributes.retain(|number, _| is_shown(number));
+        let mut redacted = object.clone();
+        redacted.attributes.retain(|number, _| is_shown(number));
         if hides_path {
-            seen.hide_secret_path();
+            redacted.hide_secret_path();
         }
-        Cow::Owned(seen)
+        Cow::Owned(redacted)
     }
 
     pub(crate) fn show(&self, object: DirectoryObject) -> VisibleObject {
         let addresses = self.addresses || self.own == Some(object.id);
         let object = match self.redact(&object) {
             Cow::Borrowed(_) => object,
-            Cow::Owned(seen) => seen,
+            Cow::Owned(redacted) => redacted,
         };
         VisibleObject {
             object,
@@ -202,8 +202,8 @@ impl Visibility {
         }
     }
 
-    /// Rewrites a search filter so that it decides as if hidden groups did not exist, and decides
-    /// nothing about hidden data.
+    /// Rewrites a search filter so that it matches as if hidden groups did not exist, and its
+    /// conditions on hidden data are undefined.
     pub(crate) fn restrict(
         &self,
         view: &ReadView,

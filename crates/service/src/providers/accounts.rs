@@ -29,8 +29,8 @@ const SYSTEM_NAMES: [&str; 8] = [
 ];
 
 impl Providers<'_> {
-    /// Refuses a guest, and a user who lacks a claim of `provider_admits`. One with a link loses
-    /// the access that they have.
+    /// Denies guests, unless they are allowed, and users who do not have a claim of
+    /// `provider_admits`. A linked user who is excluded also loses their existing access.
     pub(super) async fn admit(
         self,
         caller: &Caller,
@@ -64,7 +64,7 @@ impl Providers<'_> {
     }
 
     /// Returns the active account with this link. Links or creates one if there is none, and the
-    /// provider may.
+    /// provider is allowed to.
     pub(super) async fn account(
         self,
         caller: &Caller,
@@ -139,7 +139,8 @@ impl Providers<'_> {
         }
     }
 
-    /// Proposes a step that makes a link. The error does not say who has a taken value.
+    /// Proposes a step that makes a link. The error does not say which account already has a
+    /// conflicting value.
     pub(super) async fn propose_link(
         self,
         caller: &Caller,
@@ -162,8 +163,8 @@ impl Providers<'_> {
         }
     }
 
-    /// Makes the changes of groups before the session begins. The history has each as a change by
-    /// the provider.
+    /// Updates the user's groups from the claims before the session begins. The history records the
+    /// provider as the author of each change.
     pub(super) async fn follow_claims(
         self,
         caller: &Caller,
@@ -228,8 +229,8 @@ fn membership_changes(
     identity: &Identity,
     user: &ObjectId,
 ) -> Result<BTreeMap<ObjectId, bool>, Fault> {
-    let present: BTreeSet<_> = view.groups_of(user)?.into_iter().collect();
-    let mut candidates = present.clone();
+    let current_groups: BTreeSet<_> = view.groups_of(user)?.into_iter().collect();
+    let mut candidates = current_groups.clone();
     for (claim, value) in identity.pairs() {
         let followed = AttributeValue::Text(format!("{}:{claim}={value}", provider.username()));
         if AttributeSyntax::Oauth(OauthSyntax::ProviderClaim).accepts(&followed) {
@@ -242,26 +243,31 @@ fn membership_changes(
             continue;
         };
         let followed: Vec<_> = followed_claims(&group, provider).collect();
-        let belongs = followed
+        let should_be_member = followed
             .iter()
             .any(|(claim, value)| identity.has(claim, value));
-        let is_known = belongs
-            || !followed.is_empty() && followed.iter().all(|(claim, _)| !identity.withholds(claim));
-        if is_known && belongs != present.contains(&id) && !(belongs && is_privileged(view, &id)?) {
-            changes.insert(id, belongs);
+        let is_certain = should_be_member
+            || (!followed.is_empty() && followed.iter().all(|(claim, _)| !identity.withholds(claim)));
+        if !is_certain || should_be_member == current_groups.contains(&id) {
+            continue;
+        }
+        // A provider can remove users from a privileged group, but never add them.
+        if !should_be_member || !is_privileged(view, &id)? {
+            changes.insert(id, should_be_member);
         }
     }
     Ok(changes)
 }
 
-/// The attributes of a new account. Invalid values are left out, so that they keep nobody out.
+/// The attributes of a new account. Invalid values are left out, so that they do not block the
+/// login.
 fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdit>, Error> {
     if identity.has_unverified_email {
         return Err(Error::Unverified);
     }
     let email = identity.mail.as_deref().unwrap_or_default();
-    // An organisation gives out the addresses of its domain, but users often choose their user
-    // names.
+    // Prefer the email address if the provider is restricted to a domain: the organization assigns
+    // those addresses, while users often choose their own usernames.
     let has_domain = settings
         .admits
         .iter()
@@ -273,19 +279,19 @@ fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdi
         email,
     ];
     let names = names.map(|name| name.split('@').next().unwrap_or_default());
-    let first = |attribute, texts: &[&str]| {
+    let first_valid = |attribute, texts: &[&str]| {
         let syntax = Schema::builtin().by_number(attribute)?.syntax;
         Some(AttributeEdit::set(
             attribute,
             texts.iter().find_map(|text| syntax.parse(text).ok())?,
         ))
     };
-    let is_free = |name: &&str| {
+    let is_not_system_name = |name: &&str| {
         !Username::parse(name).is_ok_and(|name| SYSTEM_NAMES.contains(&name.as_str()))
     };
-    let Some(username) = first(
+    let Some(username) = first_valid(
         LOGIN_NAME,
-        &names.into_iter().filter(is_free).collect::<Vec<_>>(),
+        &names.into_iter().filter(is_not_system_name).collect::<Vec<_>>(),
     ) else {
         return invalid(
             "the identity provider sent neither a preferred_username nor a verified email address \
@@ -293,15 +299,15 @@ fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdi
         );
     };
     let (given, family) = (identity.text("given_name"), identity.text("family_name"));
-    let whole = format!("{given} {family}");
+    let full_name = format!("{given} {family}");
     let others = [
-        first(
+        first_valid(
             REAL_NAME,
-            &[&[identity.text("name"), &whole][..], &names].concat(),
+            &[&[identity.text("name"), &full_name][..], &names].concat(),
         ),
-        first(GIVEN_NAME, &[given]),
-        first(FAMILY_NAME, &[family]),
-        first(MAIL, &[email]),
+        first_valid(GIVEN_NAME, &[given]),
+        first_valid(FAMILY_NAME, &[family]),
+        first_valid(MAIL, &[email]),
     ];
     Ok([username]
         .into_iter()

@@ -24,8 +24,8 @@ pub struct ShownLink {
 }
 
 impl Providers<'_> {
-    /// The provider that is the only way into an account: the account is bound to it, and has no
-    /// password.
+    /// The provider that is the account's only sign-in method: the account is bound to it, and has
+    /// no password.
     pub fn sole_login_provider(
         self,
         account: &DirectoryObject,

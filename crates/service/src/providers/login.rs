@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// Purpose under which attempts are encrypted.
-const ATTEMPT: &str = "provider login";
+const ATTEMPT_LABEL: &str = "provider login";
 /// Longest URL path within an attempt. Encryption would add a third to a longer one, and proxies
 /// limit cookies.
 const NEXT_BYTES_MAX: usize = 1_900;
@@ -27,8 +27,8 @@ const NEXT_BYTES_MAX: usize = 1_900;
 /// The reason why a user goes to a provider.
 #[derive(Clone, Copy)]
 pub enum Intent<'a> {
-    /// A login. If it must be fresh, the provider is told to ask again, and no earlier second
-    /// factor counts.
+    /// A login. For a re-authentication, the provider must prompt the user again, and no earlier
+    /// second factor counts.
     LogIn {
         /// Whether an earlier login must not count.
         is_fresh: bool,
@@ -41,7 +41,7 @@ pub enum Intent<'a> {
     Accept(&'a PasswordResetLinkAccount),
 }
 
-/// A login that has gone to a provider.
+/// State of a login while the browser is at the provider.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Attempt {
     provider: [u8; 16],
@@ -89,12 +89,12 @@ pub struct Departure {
 
 /// The result of a provider's callback.
 pub enum Outcome {
-    /// The code is spent, perhaps by a server that then lost the leader. The browser goes to the
-    /// provider once more.
+    /// The provider rejected the code, perhaps because a server redeemed it and then lost the
+    /// leader. The browser is sent to the provider once more.
     Repeat(Departure),
-    /// The account of the browser's session has the link.
+    /// The external account is now linked to the account of the browser's session.
     Linked,
-    /// The provider has replaced the password.
+    /// The provider has verified the user, in place of a password.
     Verified(PasswordLoginOutcome),
 }
 
@@ -135,8 +135,8 @@ impl Providers<'_> {
         self.depart(&provider, attempt).await
     }
 
-    /// Decrypts the attempt with this `state`; `None` if the text is another one, or too old, or if
-    /// `long_next` is not its own.
+    /// Decrypts an attempt. Returns `None` if it has expired, or if `state` or `long_next` does not
+    /// belong to it.
     #[must_use]
     pub fn attempt(
         self,
@@ -146,7 +146,7 @@ impl Providers<'_> {
         state: &str,
     ) -> Option<Attempt> {
         let mut attempt: Attempt =
-            serde_json::from_slice(&sso.secret.open(ATTEMPT, sealed)?).ok()?;
+            serde_json::from_slice(&sso.secret.open(ATTEMPT_LABEL, sealed)?).ok()?;
         if let Some(expected) = attempt.next_digest.take() {
             if digest(&long_next) != expected {
                 return None;
@@ -237,8 +237,8 @@ impl Providers<'_> {
         Ok(Outcome::Verified(outcome.await?))
     }
 
-    /// Finds a provider that takes logins, in the newest state. So a code is not spent while there
-    /// is no leader.
+    /// Finds an active provider after a read barrier, so that no code is redeemed while there is no
+    /// leader.
     async fn active(self, caller: &Caller, name: &str) -> Result<Provider, Error> {
         self.service.read_barrier(caller).await?;
         let view = self.service.node.read()?;
@@ -277,11 +277,11 @@ impl Providers<'_> {
             attempt: self
                 .issuer()?
                 .secret
-                .seal(ATTEMPT, self.service.random_bytes(), &json),
+                .seal(ATTEMPT_LABEL, self.service.random_bytes(), &json),
         })
     }
 
-    /// Redeems the code in a callback, and verifies whose it is.
+    /// Redeems the code in a callback, and returns the verified identity.
     async fn identify(
         self,
         provider: &Provider,
@@ -328,7 +328,7 @@ impl Providers<'_> {
             .await?
         };
         if let Some(request) = tokens.userinfo_request(metadata) {
-            // Going on without these claims could take the user out of groups.
+            // Continuing without these claims could remove the user from groups.
             let answer = remote.get(request).await.map_err(|why| {
                 Error::Unreachable(format!(
                     "{why}; if the ID token has all claims, an admin can set the no_userinfo quirk"

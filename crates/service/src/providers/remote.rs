@@ -18,13 +18,13 @@ use crate::authentication::keyed_lock::KeyedLock;
 
 /// Time limit of each request. A user waits for it.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// Age from which documents are fetched again, so that a withdrawn key stops working, in ms.
+/// Age after which documents are fetched again, so that a withdrawn key stops working, in ms.
 const REFRESH_MS: u64 = 60 * 60 * 1_000;
 /// Age up to which documents are used while the provider does not answer, in ms.
 const STALE_MAX_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Pause between two fetches for unknown keys, and between two attempts to refresh, in ms.
 const REFETCH_PAUSE_MS: u64 = 60 * 1_000;
-/// Time for which a failure is the answer while there are no documents, in ms.
+/// Time for which a failed fetch is cached if there are no usable documents, in ms.
 const FAILURE_MS: u64 = 5 * 1_000;
 
 /// The HTTP client, and the documents that it has fetched.
@@ -42,8 +42,8 @@ pub(super) enum Source<'a> {
     Client(&'a DirectoryObject),
 }
 
-/// A service account, and whether it is meant as a client. One from below feature level 14 can be
-/// both.
+/// Id of a service account, and whether it is used as a client rather than as a provider. An
+/// account from before feature level 14 can be both.
 type CacheKey = (ObjectId, bool);
 
 impl Source<'_> {
@@ -73,8 +73,8 @@ pub(super) struct Documents {
     pub(super) keys: KeySet,
 }
 
-/// All that decides which documents are fetched: the version of a provider's settings, or the
-/// address of a client's keys.
+/// What the cached documents depend on: the version of a provider's settings, or the URL of a
+/// client's keys.
 #[derive(Clone, PartialEq, Eq)]
 enum Origin {
     Settings(Revision),
@@ -87,7 +87,7 @@ struct Cached {
     origin: Option<Origin>,
     documents: Option<(Arc<Documents>, Time)>,
     failure: Option<(String, Time)>,
-    /// Whether the failure is an answer that shows no keys any more.
+    /// Whether the last fetch showed that the client no longer publishes any keys.
     is_withdrawn: bool,
     /// Time of the last fetch for an unknown key.
     refetched: Option<Time>,
@@ -148,8 +148,7 @@ impl Remote {
         Ok(Documents { metadata, keys })
     }
 
-    /// Fetches the keys that a client publishes. An error of the protocol means that there are
-    /// none.
+    /// Fetches the keys that a client publishes. [`Error::Protocol`] means that it publishes none.
     async fn fetch_keys(&self, url: &str) -> Result<Documents, Error> {
         let answer = self.answer(&Request::keys(url)).await?;
         match (answer.status.as_u16(), answer.body) {
@@ -223,19 +222,20 @@ impl Providers<'_> {
     /// Returns the documents, and fetches them if that is due.
     pub(super) async fn documents(self, source: Source<'_>) -> Result<Arc<Documents>, Error> {
         let remote = &self.service.providers;
-        let known = || remote.cached(source).result(self.service.clock.now());
-        if let Some(result) = known() {
+        let from_cache = || remote.cached(source).result(self.service.clock.now());
+        if let Some(result) = from_cache() {
             return result;
         }
         let entry = remote.fetching.entry(source.key());
-        let _turn = entry.acquire().await;
-        match known() {
+        let _guard = entry.acquire().await;
+        match from_cache() {
             Some(result) => result,
             None => self.refresh(source, remote.cached(source)).await,
         }
     }
 
-    /// Verifies a token with the keys, and again with the newest ones if none of them fits.
+    /// Verifies a token with the cached keys. If its key is unknown, fetches the keys again and
+    /// retries.
     pub(super) async fn with_keys<T>(
         self,
         source: Source<'_>,
@@ -247,7 +247,7 @@ impl Providers<'_> {
         }
         let (remote, id) = (&self.service.providers, source.key());
         let entry = remote.fetching.entry(id);
-        let _turn = entry.acquire().await;
+        let _guard = entry.acquire().await;
         let (mut cached, now) = (remote.cached(source), self.service.clock.now());
         let documents = if cached
             .refetched
@@ -255,7 +255,8 @@ impl Providers<'_> {
         {
             cached.documents.ok_or(ProtocolError::UnknownKey)?.0
         } else {
-            // This is stored first, because the client can end the request during the fetch.
+            // Record the attempt before fetching, because the client can cancel the request during
+            // the fetch.
             cached.refetched = Some(now);
             remote.cache.lock().insert(id, cached.clone());
             self.refresh(source, cached).await?

@@ -96,7 +96,7 @@ impl Providers<'_> {
 
     /// Adds a provider, or replaces all settings of the one with this name. An empty `secret` keeps
     /// the stored one. A new issuer must answer before anything is stored. Without `permissions`,
-    /// the stored ones stay, and so do the stored quirks.
+    /// the stored permissions and quirks are kept.
     pub async fn save(
         self,
         caller: &Caller,
@@ -121,7 +121,8 @@ impl Providers<'_> {
             settings.quirks.retain(|quirk| !stored.settings.has(*quirk));
             settings.quirks.splice(..0, stored.settings.quirks.clone());
         }
-        // Even clearing the attribute needs its feature level.
+        // Edit the quirks only if they change, because even clearing the attribute requires its
+        // feature level.
         if settings.quirks
             != stored
                 .as_ref()
@@ -139,7 +140,8 @@ impl Providers<'_> {
             stored.secret.is_some() && stored.settings.issuer == settings.issuer
         });
         check_secret(&settings, secret, has_secret)?;
-        let place = |settings: &Settings| {
+        // Contact the provider only if a setting changes that decides what is fetched.
+        let endpoint_settings = |settings: &Settings| {
             (
                 settings.issuer.clone(),
                 settings.preset,
@@ -149,7 +151,7 @@ impl Providers<'_> {
         };
         if stored
             .as_ref()
-            .is_none_or(|stored| place(&stored.settings) != place(&settings))
+            .is_none_or(|stored| endpoint_settings(&stored.settings) != endpoint_settings(&settings))
         {
             service.providers.fetch(&settings).await?;
         }
@@ -240,7 +242,8 @@ impl Providers<'_> {
     }
 }
 
-/// The reason why the test of a provider with this preset and these stored keys sends no request.
+/// Explains why testing a provider with this preset and these stored keys sends no request. `None`
+/// if it does send one.
 #[must_use]
 pub fn why_not_fetched(preset: Preset, keys: &str) -> Option<&'static str> {
     if preset == Preset::Github {
@@ -255,13 +258,13 @@ pub fn why_not_fetched(preset: Preset, keys: &str) -> Option<&'static str> {
     }
 }
 
-/// Checks completed settings as far as that needs neither the directory nor the provider.
+/// Runs the checks of completed settings that need neither the directory nor the provider.
 pub fn check_settings(settings: &Settings) -> Result<(), Error> {
     edits(settings)?;
     Ok(settings.check()?)
 }
 
-/// The error does not contain the secret.
+/// Validates a client secret. The error never contains the secret.
 fn check_secret(settings: &Settings, secret: &str, is_stored: bool) -> Result<(), Error> {
     match (settings.client_id.is_empty(), secret.is_empty()) {
         (false, true) if !is_stored => invalid("the client secret is missing"),
@@ -302,7 +305,8 @@ pub(super) fn from_account(account: &DirectoryObject) -> Settings {
     settings
 }
 
-/// The edits of the permissions that change. Others would need their feature level without cause.
+/// The edits for only those permissions that change, because any edit requires the attribute's
+/// feature level.
 fn permission_edits(
     stored: Option<&Provider>,
     wanted: &[Permission],

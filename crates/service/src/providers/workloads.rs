@@ -1,4 +1,4 @@
-//! Workloads: machines that present a provider's token instead of a client secret.
+//! Workloads: M2M applications that present a provider's token instead of a client secret.
 
 use data_encoding::HEXLOWER;
 use quorid_directory::{DirectoryObject, Time, WORKLOAD};
@@ -18,7 +18,7 @@ struct Workload<'a> {
 
 impl Workload<'_> {
     /// Id by which access tokens name this credential. It changes with the provider's issuer, which
-    /// ends them.
+    /// invalidates those tokens.
     fn id(&self) -> String {
         let named = format!(
             "{} {} {}",
@@ -41,7 +41,7 @@ impl Providers<'_> {
             "The client has no workload with the iss and sub of this token, or its identity provider is disabled.",
         );
         let workloads = self.workloads(&self.service.node.read()?, service)?;
-        // Clusters of Kubernetes can have the same issuer and different keys.
+        // Try every match, because Kubernetes clusters can share an issuer but have different keys.
         for workload in workloads {
             let settings = &workload.provider.settings;
             if workload.subject != token.subject || !settings.is_issuer(&token.issuer) {

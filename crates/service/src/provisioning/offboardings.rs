@@ -52,7 +52,8 @@ struct Departures {
 }
 
 impl Departures {
-    /// Has a user examined again. `left` is `None` for one who has not left.
+    /// Marks a user for re-examination. `left` is the time of departure, or `None` if the user has
+    /// not left.
     fn update(&mut self, user: ObjectId, left: Option<Time>) {
         if let Some(time) = self.times.remove(&user) {
             self.candidates.remove(&(time, user));
@@ -63,7 +64,7 @@ impl Departures {
         }
     }
 
-    /// Has all users examined again if the apps have changed.
+    /// Marks all users for re-examination if the apps have changed.
     fn set_setup(&mut self, setup: Vec<(ObjectId, Revision)>) {
         if self.setup != setup {
             self.setup = setup;
@@ -80,8 +81,8 @@ impl Departures {
 }
 
 impl Deliveries<'_> {
-    /// Returns up to `limit` offboardings with open tasks that follow a position. It asks no app.
-    /// A page can have fewer although more follow.
+    /// Returns up to `limit` offboardings with open tasks that follow a position. No app is
+    /// contacted. A page may be short even if more follow.
     pub async fn open_offboardings(
         self,
         caller: &Caller,
@@ -89,23 +90,23 @@ impl Deliveries<'_> {
         limit: usize,
     ) -> Result<Offboardings, ServiceError> {
         self.authorize_status(caller).await?;
-        let mut known = self.service.departures.0.lock().await;
-        self.catch_up(caller, &mut known).await?;
+        let mut cache = self.service.departures.0.lock().await;
+        self.catch_up(caller, &mut cache).await?;
         // The setup is read first, so that the next request notices a change in between.
-        known.set_setup(self.setup()?);
+        cache.set_setup(self.setup()?);
         let open_apps = apps_open_to_everybody(&self.service.node.read()?)?;
         let mut page = Offboardings::default();
         let mut examined = 0;
-        while let Some(departure) = known.before(cursor) {
+        while let Some(departure) = cache.before(cursor) {
             if page.open.len() == limit || examined == EXAMINED_MAX {
                 page.next = cursor;
                 break;
             }
             let (_, user) = departure;
-            match self.receipt_with_tasks(user, &open_apps)? {
-                Some(receipt) => page.open.push((user, receipt)),
+            match self.status_with_open_tasks(user, &open_apps)? {
+                Some(status) => page.open.push((user, status)),
                 None => {
-                    known.candidates.remove(&departure);
+                    cache.candidates.remove(&departure);
                 }
             }
             cursor = Some(departure);
@@ -118,25 +119,25 @@ impl Deliveries<'_> {
     }
 
     /// The status of a user; `None` if it has no open task.
-    fn receipt_with_tasks(
+    fn status_with_open_tasks(
         self,
         user: ObjectId,
         open_apps: &[DirectoryObject],
     ) -> Result<Option<DeprovisioningStatus>, ServiceError> {
-        let (_, receipt, checklist) =
+        let (_, status, checklist) =
             match self.read_deprovisioning_status(&ObjectSelector::AccountId(user)) {
                 // The user was purged.
                 Err(ServiceError::Rejected { .. }) => return Ok(None),
                 read => read?,
             };
-        let mut receipt = receipt.value;
+        let mut status = status.value;
         // Otherwise a new SCIM target would reopen the offboarding of everyone who ever left.
         let unrelated = Answer::Unasked { is_unrelated: true };
-        receipt
+        status
             .confirmations
             .retain(|line| line.answer != unrelated);
-        receipt.by_hand = self.by_hand(open_apps, checklist)?;
-        Ok((receipt.open_tasks() > 0).then_some(receipt))
+        status.by_hand = self.by_hand(open_apps, checklist)?;
+        Ok((status.open_tasks() > 0).then_some(status))
     }
 
     /// The versions of everything whose change can give tasks to many users at once.
@@ -154,17 +155,17 @@ impl Deliveries<'_> {
     }
 
     /// Applies the changes since the last request, or else reads all checklists.
-    async fn catch_up(self, caller: &Caller, known: &mut Departures) -> Result<(), ServiceError> {
+    async fn catch_up(self, caller: &Caller, cache: &mut Departures) -> Result<(), ServiceError> {
         // The next request applies the changes that are made meanwhile.
         let view = self.service.node.read()?;
         let revision = view.revision()?;
-        let touched = known.revision.and_then(|last| view.touched_after(last));
+        let touched = cache.revision.and_then(|last| view.touched_after(last));
         drop(view);
         match touched {
-            Some(users) => self.read_departures_of(caller, users, known).await?,
-            None => *known = self.read_departures(caller).await?,
+            Some(users) => self.read_departures_of(caller, users, cache).await?,
+            None => *cache = self.read_departures(caller).await?,
         }
-        known.revision = Some(revision);
+        cache.revision = Some(revision);
         Ok(())
     }
 
@@ -172,11 +173,11 @@ impl Deliveries<'_> {
         self,
         caller: &Caller,
         users: BTreeSet<ObjectId>,
-        known: &mut Departures,
+        cache: &mut Departures,
     ) -> Result<(), ServiceError> {
         for (count, user) in (1..).zip(users) {
             let checklist = self.service.node.read()?.checklist(&user)?;
-            known.update(user, checklist.and_then(|list| Some(list.departure?.time)));
+            cache.update(user, checklist.and_then(|list| Some(list.departure?.time)));
             if count % STEP_ROWS == 0 {
                 turn(&SEARCHES, caller.source()).await;
             }

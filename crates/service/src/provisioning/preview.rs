@@ -12,11 +12,11 @@ use super::{Backlog, Deliveries, Error, TargetView, no_target};
 use crate::{AtRevision, Caller};
 
 /// Number of objects or changes in one step.
-const STEP: usize = 64;
+const STEP_SIZE: usize = 64;
 /// Maximum number of steps for one page.
 const STEPS_MAX: usize = 200;
-/// Number of intentions from which a page ends.
-const PAGE: usize = 100;
+/// Soft limit of the intentions on one page.
+const PAGE_SIZE: usize = 100;
 
 /// One page of a dry run. It may be empty although more follow.
 #[derive(Debug, Default)]
@@ -41,8 +41,8 @@ pub struct Intention {
 
 impl Deliveries<'_> {
     /// Returns a page of what a target would get. `after` is the end of the previous page, or
-    /// empty. With `lists_namesakes`, the page has the local users with an active user there that
-    /// is not managed from here.
+    /// empty. With `lists_namesakes`, the page instead lists the local users who have an active
+    /// account at the target that Quorid does not manage.
     pub async fn preview(
         self,
         caller: &Caller,
@@ -82,14 +82,14 @@ impl TargetView {
         let mut preview = Preview::default();
         for _ in 0..STEPS_MAX {
             turn(&SEARCHES, caller.source()).await;
-            let ids = self.objects(!lists_namesakes, after, STEP)?;
+            let ids = self.objects(!lists_namesakes, after, STEP_SIZE)?;
             after = ids.last().copied();
             preview.intentions.extend(if lists_namesakes {
                 self.namesakes(&ids)?
             } else {
                 self.intentions(&ids)?
             });
-            if after.is_none() || preview.intentions.len() >= PAGE {
+            if after.is_none() || preview.intentions.len() >= PAGE_SIZE {
                 break;
             }
         }
@@ -154,7 +154,7 @@ impl TargetView {
             detail: revision.to_string(),
         };
         let intentions =
-            match self.backlog(after.map_or(self.target.progress.cursor, Revision), PAGE)? {
+            match self.backlog(after.map_or(self.target.progress.cursor, Revision), PAGE_SIZE)? {
                 Backlog::Lost(floor) => vec![intention("gap", "", floor)],
                 Backlog::Changes(changes) => {
                     let all = changes.iter();

@@ -1,8 +1,8 @@
-//! Deprovisioning statuses: which apps have confirmed the present state of an account, and what is
-//! left to do by hand.
+//! Deprovisioning status: which apps have confirmed the current state of an account, and what must
+//! still be done manually.
 //!
 //! A deprovisioning status follows from the replicated state alone, so a client that waits for one
-//! can go on at any server.
+//! can continue at any server.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -27,7 +27,8 @@ use crate::{AtRevision, Caller, ServiceError};
 
 /// Longest time for which one request waits.
 const WAIT_MAX: Duration = Duration::from_secs(2);
-/// Shortest time between two readings. Each makes a busy server commit its batch.
+/// Minimum time between two reads of the status, because each read makes a busy server commit its
+/// batch.
 const PAUSE: Duration = Duration::from_millis(1);
 const NO_ANSWER: &str = "it has not responded yet";
 const HIDDEN: &str = "it has reported an existing account for this user, but does not return that \
@@ -47,8 +48,8 @@ pub struct DeprovisioningStatus {
     pub has_left: bool,
     /// A line for each target, in the order of the apps' names.
     pub confirmations: Vec<Confirmation>,
-    /// If she has left: a line for each app without a SCIM target in which she may have an account,
-    /// in the same order.
+    /// If the user has left: a line for each app without a SCIM target in which they may have an
+    /// account, in the same order.
     pub by_hand: Vec<Confirmation>,
 }
 
@@ -63,39 +64,41 @@ pub struct Confirmation {
     pub protocol: Option<Protocol>,
     /// The app's answer.
     pub answer: Answer,
-    /// Somebody's statement that the user is out, where the app has not confirmed it.
+    /// Set if somebody has marked the line as done although the app has not confirmed.
     pub tick: Option<MarkedDone>,
 }
 
-/// An app's answer, with a text for people.
+/// An app's answer, with a human-readable text.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Answer {
-    /// It has confirmed. The text is a remark, or empty.
+    /// The app has confirmed. The text is a remark, or empty.
     Confirmed(String),
-    /// It was never known to have an account, and searches find none. That is no confirmation.
+    /// The user has no known account in the app, and searches find none. This does not count as a
+    /// confirmation.
     NoAccountFound {
         /// A remark, or empty.
         remark: String,
-        /// Whether the user has left and had access to the app, so that somebody must look there.
+        /// Whether the user has left and had access to the app, so that somebody must check the app
+        /// manually.
         is_task: bool,
     },
-    /// It has not confirmed, but may still do so without anybody's help.
+    /// The app has not confirmed yet, but may still do so without manual action.
     Pending(String),
-    /// It has not been asked since the account changed. [`Deliveries::receipt`] asks it.
+    /// The app has not been queried since the account changed. [`Deliveries::receipt`] queries it.
     Unasked {
         /// Whether the user neither had access to the app, nor was ever sent to it.
         is_unrelated: bool,
     },
-    /// It does not confirm until somebody acts.
+    /// The app will not confirm without manual action.
     Open(String),
 }
 
-/// The tick of a line.
+/// Records who marked a line as done, and when.
 #[derive(Debug)]
 pub struct MarkedDone {
-    /// The author, for people.
+    /// Display name of the author.
     pub by: String,
-    /// Its time.
+    /// Time at which the line was marked as done.
     pub time: Time,
 }
 
@@ -113,8 +116,8 @@ impl Answer {
 }
 
 impl DeprovisioningStatus {
-    /// Number of apps that have not confirmed that a user who has left is out, and that nobody has
-    /// marked as done.
+    /// Number of apps that have not confirmed the deprovisioning of a user who has left, and that
+    /// nobody has marked as done.
     #[must_use]
     pub fn open_tasks(&self) -> usize {
         if !self.has_left {
@@ -150,8 +153,8 @@ impl Deliveries<'_> {
     }
 
     /// Returns the deprovisioning status of an account, which may be deleted. Waits up to `wait`
-    /// while an answer is pending. With `asks_anew`, no earlier answer counts as evidence that a
-    /// user is out.
+    /// while an answer is pending. With `asks_anew`, earlier answers are ignored, and the SCIM
+    /// targets are queried again.
     pub async fn receipt(
         self,
         caller: &Caller,
@@ -161,7 +164,7 @@ impl Deliveries<'_> {
     ) -> Result<AtRevision<DeprovisioningStatus>, ServiceError> {
         self.service.read_barrier_if_leader_answers(caller).await?;
         self.authorize_status(caller).await?;
-        let until = Instant::now() + wait.min(WAIT_MAX);
+        let deadline = Instant::now() + wait.min(WAIT_MAX);
         let (mut receipt, checklist) = loop {
             let (account, receipt, checklist) = self.read_deprovisioning_status(account)?;
             let lines = receipt.value.confirmations.iter();
@@ -176,8 +179,8 @@ impl Deliveries<'_> {
                 continue;
             }
             // Without a leader, the line stays pending.
-            let left = until.saturating_duration_since(Instant::now());
-            if left.is_zero()
+            let remaining = deadline.saturating_duration_since(Instant::now());
+            if remaining.is_zero()
                 || !receipt
                     .value
                     .confirmations
@@ -187,7 +190,7 @@ impl Deliveries<'_> {
                 break (receipt, checklist);
             }
             sleep(PAUSE).await;
-            self.wait_beyond(receipt.revision, left).await?;
+            self.wait_beyond(receipt.revision, remaining).await?;
         };
         if receipt.value.has_left {
             let open_apps = apps_open_to_everybody(&self.service.node.read()?)?;
@@ -196,7 +199,7 @@ impl Deliveries<'_> {
         Ok(receipt)
     }
 
-    /// States that a user who has left is out of an app, or takes that back.
+    /// Marks the offboarding task of a user at an app as done, or reopens it.
     pub async fn tick_off(
         self,
         caller: &Caller,
@@ -238,18 +241,18 @@ impl Deliveries<'_> {
                 app.username()
             )));
         }
-        let tick = Tick {
+        let mark = Tick {
             account: user.id,
             app: app.id,
             is_done,
         };
         self.service
-            .propose_any(caller, principal, request, Operation::MarkDone(tick))
+            .propose_any(caller, principal, request, Operation::MarkDone(mark))
             .await?;
         Ok(self.receipt(caller, account, Duration::ZERO, false).await?)
     }
 
-    /// Lets the leader ask these apps about a user.
+    /// Makes the leader query these apps about a user.
     async fn ask(self, account: ObjectId, apps: Vec<ObjectId>) -> Result<(), ServiceError> {
         let service = self.service;
         if !apps.is_empty() {
@@ -267,8 +270,8 @@ impl Deliveries<'_> {
     ) -> Result<(DirectoryObject, AtRevision<DeprovisioningStatus>, Checklist), ServiceError> {
         let view = self.service.node.read()?;
         let (account, deleted) = find_account(&view, account)?;
-        let of_groups = view.mentions(&account.id, None, 1)?;
-        let revision = of_groups
+        let membership_changes = view.mentions(&account.id, None, 1)?;
+        let revision = membership_changes
             .into_iter()
             .fold(deleted.unwrap_or(account.version), Revision::max);
         let has_left = account.kind == ObjectKind::User
@@ -304,14 +307,14 @@ impl Deliveries<'_> {
             }
         }
         confirmations.sort_by(|a, b| a.app.cmp(&b.app));
-        let receipt = DeprovisioningStatus {
+        let status = DeprovisioningStatus {
             login_name: account.username().to_owned(),
             revision,
             has_left,
             confirmations,
             by_hand: Vec::new(),
         };
-        Ok((account, AtRevision::read_from(&view, receipt)?, checklist))
+        Ok((account, AtRevision::read_from(&view, status)?, checklist))
     }
 
     /// The lines for apps without a SCIM target: those on the user's checklist, and those among
@@ -376,7 +379,7 @@ fn had_access(
     app: &DirectoryObject,
 ) -> Result<bool, Fault> {
     Ok(checklist.line(&app.id).is_some()
-        || existed_at_departure(checklist, app) && open_to(view, app)? == OpenTo::Everybody)
+        || (existed_at_departure(checklist, app) && open_to(view, app)? == OpenTo::Everybody))
 }
 
 fn existed_at_departure(checklist: &Checklist, app: &DirectoryObject) -> bool {
@@ -459,7 +462,7 @@ impl TargetView {
         } else if revision <= progress.cursor {
             Answer::Confirmed(String::new())
         } else {
-            self.delay(None)?
+            self.unconfirmed_answer(None)?
         }))
     }
 
@@ -473,51 +476,51 @@ impl TargetView {
         let (plan, progress) = (self.scope()?.plan(&account.id)?, &self.target.progress);
         // A step that exists only for the checklist is useless if there is nothing to confirm.
         let is_needless = plan.is_for_receipt && plan.evidence_after.is_none();
-        let own = if is_needless { None } else { plan.own() };
-        let Some(own) = own else {
-            // Until its lists are read, the target may have anybody.
+        let account_step = if is_needless { None } else { plan.own() };
+        let Some(account_step) = account_step else {
+            // Until the target's accounts have been listed, it may have an account for any user.
             let is_unread = progress.read.is_none() && account.kind == ObjectKind::User;
-            return is_unread.then(|| self.delay(None)).transpose();
+            return is_unread.then(|| self.unconfirmed_answer(None)).transpose();
         };
-        // The former cluster may have sent more than the backup knows.
+        // Before the restore, the cluster may have sent changes that the backup does not record.
         if self.target.pause == Some(Pause::Restored) {
-            return self.delay(None).map(Some);
+            return self.unconfirmed_answer(None).map(Some);
         }
         let error_of =
             |step: &Step| Some(step.copy.as_ref()?.error.clone()).filter(|error| !error.is_empty());
         if plan.lacks_evidence() && self.stopped().is_none() {
-            let is_idle = own.copy.as_ref().is_none_or(|copy| {
+            let is_idle = account_step.copy.as_ref().is_none_or(|copy| {
                 copy.state == CopyState::Inactive && copy.due.is_none_or(|due| due > self.now)
             });
-            // The sender asks by itself when it comes to her departure.
-            let is_ahead = checklist
+            // The sender queries the target anyway once its cursor reaches the user's departure.
+            let is_departure_unsent = checklist
                 .departure
                 .is_some_and(|departure| departure.revision > progress.cursor);
-            if is_idle && !(is_ahead && self.status(0)?.state == State::Current) {
+            if is_idle && (!is_departure_unsent || self.status(0)?.state != State::Current) {
                 let is_unrelated = plan.is_for_receipt && !had_access;
                 return Ok(Some(Answer::Unasked { is_unrelated }));
             }
         }
-        if plan.lacks_evidence() || !own.is_confirmed() {
-            return self.delay(plan.steps.iter().find_map(error_of)).map(Some);
+        if plan.lacks_evidence() || !account_step.is_confirmed() {
+            return self.unconfirmed_answer(plan.steps.iter().find_map(error_of)).map(Some);
         }
-        let is_out = own.wanted.state() == CopyState::Inactive;
+        let is_deactivated = account_step.wanted.state() == CopyState::Inactive;
         let mut remark = String::new();
         for step in plan.steps.iter().filter(|step| !step.is_confirmed()) {
             match error_of(step) {
-                // A group gives an inactive user nothing.
-                Some(error) if is_out => {
+                // A remaining membership gives a deactivated user no access.
+                Some(error) if is_deactivated => {
                     remark = format!("the user is inactive, but still in a group: {error}")
                 }
-                error => return self.delay(error).map(Some),
+                error => return self.unconfirmed_answer(error).map(Some),
             }
         }
-        let copy = own.copy.as_ref().expect("a confirmed step has a copy");
-        let status = is_out.then(|| copy.deprovisioning(plan.evidence_after));
+        let copy = account_step.copy.as_ref().expect("a confirmed step has a copy");
+        let status = is_deactivated.then(|| copy.deprovisioning(plan.evidence_after));
         if copy.due.is_some() {
             "an earlier request may still reach the app, so the status is checked again within a minute"
                 .clone_into(&mut remark);
-        } else if is_out && copy.id.is_empty() {
+        } else if is_deactivated && copy.id.is_empty() {
             "it has no active user with this name or email address".clone_into(&mut remark);
         }
         Ok(Some(match status {
@@ -527,12 +530,12 @@ impl TargetView {
                 is_task: had_access,
             },
             Some(Deprovisioning::Hidden) => Answer::Open(HIDDEN.to_owned()),
-            Some(Deprovisioning::Pending) => self.delay(None)?,
+            Some(Deprovisioning::Pending) => self.unconfirmed_answer(None)?,
         }))
     }
 
     /// Explains why the target has not confirmed. `error` is that of the account itself.
-    fn delay(&self, error: Option<String>) -> Result<Answer, Fault> {
+    fn unconfirmed_answer(&self, error: Option<String>) -> Result<Answer, Fault> {
         let status = self.status(0)?;
         Ok(match (status.state, error) {
             (state, _) if state.is_stopped() => Answer::Open(status.explanation()),

@@ -1,4 +1,4 @@
-//! Reads and writes of the leader's senders.
+//! The reads and writes that the leader's SCIM and webhook senders need.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -21,9 +21,9 @@ use crate::{ServiceError, SsoAvailability, VisibleChange};
 
 /// Maximum size of the changes that are read at once, in bytes as stored.
 const PAGE_BYTES_MAX: u64 = 256 * 1024;
-/// Maximum number of changes that one look reads.
-const LOOKED_AT_MAX: usize = 512;
-/// Maximum number of changes that are searched for memberships of groups that have ended.
+/// Maximum number of changes that [`Deliveries::outlook`] reads.
+const OUTLOOK_CHANGES_MAX: usize = 512;
+/// Maximum number of changes that are searched for removed nested groups.
 const SEARCHED_MAX: usize = 10_000;
 /// Number of members that are read at once.
 const MEMBERS_STEP: usize = 1_000;
@@ -41,7 +41,7 @@ pub struct TargetView {
     pub now: Time,
 }
 
-/// The address of a target, with its decrypted secrets.
+/// The URL of a target, with its decrypted secrets.
 pub struct Target {
     /// App and protocol.
     pub id: TargetId,
@@ -65,7 +65,7 @@ pub enum Backlog {
     Changes(Vec<(Revision, HistoryRecord)>),
 }
 
-/// The targets that the leader sends to, and the changes since its last look.
+/// The targets that the leader sends to, and the changes since it last checked.
 pub struct Outlook {
     /// The leader's term.
     pub term: u64,
@@ -75,9 +75,9 @@ pub struct Outlook {
     pub seen: Revision,
     /// Number of the changes.
     pub changes: usize,
-    /// Those that overtake others.
+    /// The changes that are sent ahead of the backlog.
     pub urgent: Vec<(Revision, ChangeRecord)>,
-    /// Revision of the last question for a deprovisioning status.
+    /// Revision of the last request to query a target for a deprovisioning status.
     pub asked: Revision,
 }
 
@@ -108,8 +108,8 @@ impl Deliveries<'_> {
             outlook.asked = outlook.asked.max(target.target.asked);
         }
         if !outlook.targets.is_empty() {
-            // A new leader hurries with the last changes of its predecessor too.
-            let seen = seen.unwrap_or(Revision(revision.0.saturating_sub(LOOKED_AT_MAX as u64)));
+            // A new leader also checks its predecessor's last changes for urgent ones.
+            let seen = seen.unwrap_or(Revision(revision.0.saturating_sub(OUTLOOK_CHANGES_MAX as u64)));
             view.changes(seen, |revision, record| {
                 outlook.changes += 1;
                 outlook.urgent.extend(
@@ -118,10 +118,10 @@ impl Deliveries<'_> {
                         .filter(is_urgent)
                         .map(|change| (revision, change)),
                 );
-                if outlook.changes == LOOKED_AT_MAX {
+                if outlook.changes == OUTLOOK_CHANGES_MAX {
                     outlook.seen = revision;
                 }
-                Ok(outlook.changes < LOOKED_AT_MAX)
+                Ok(outlook.changes < OUTLOOK_CHANGES_MAX)
             })?;
         }
         Ok(outlook)
@@ -182,7 +182,7 @@ impl Deliveries<'_> {
                 "this server does not have the cluster secret, which decrypts the SCIM or webhook secret",
             ));
         };
-        let ends = [Time(u64::MAX), secret_set.after(OVERLAP_MS)];
+        let expiries = [Time(u64::MAX), secret_set.after(OVERLAP_MS)];
         let decrypt = |bytes| {
             Some(Zeroizing::new(
                 std::str::from_utf8(&issuer.decrypt(SECRET, bytes)?)
@@ -192,7 +192,7 @@ impl Deliveries<'_> {
         };
         let secrets = secrets
             .iter()
-            .zip(ends)
+            .zip(expiries)
             .map_while(|(bytes, until)| Some((decrypt(bytes)?, until)));
         let header = if header.is_empty() {
             Some(Zeroizing::default())
@@ -290,11 +290,11 @@ impl TargetView {
         after: Option<Revision>,
     ) -> Result<Vec<Consequences>, Fault> {
         let scope = self.scope()?;
-        let has_ends = records
+        let removes_members = records
             .clone()
             .any(|record| ended_members(record).next().is_some());
         let ended = match after {
-            Some(after) if has_ends => self.ended_groups(after)?,
+            Some(after) if removes_members => self.ended_groups(after)?,
             _ => Vec::new(),
         };
         let groups = scope.groups_at_any_depth(&ended)?;
@@ -303,8 +303,8 @@ impl TargetView {
             .collect())
     }
 
-    /// The memberships of groups in groups that have ended after a revision. An inner membership
-    /// may end together with them.
+    /// The nested group memberships that ended after a revision, as pairs of group and member. A
+    /// membership inside such a group may have ended at the same time.
     fn ended_groups(&self, after: Revision) -> Result<Vec<(ObjectId, ObjectId)>, Fault> {
         let mut ended = Vec::new();
         let mut searched = 0;
@@ -382,13 +382,13 @@ impl TargetView {
             .is_some_and(|object| object.kind == ObjectKind::User))
     }
 
-    /// Up to `limit` items that are sent again, the earliest first, each with its time.
+    /// Up to `limit` items that are due for a retry, each with its retry time, the earliest first.
     pub fn due(&self, limit: usize) -> Result<Vec<(Time, Item)>, Fault> {
         self.view.due_copies(self.target.since, limit)
     }
 
-    /// The next objects after `after` that have copies; with `with_others`, the next of all. An
-    /// empty list is the end.
+    /// Returns the next objects after `after` that have copies, or all next objects if
+    /// `with_others` is set. An empty list marks the end.
     pub fn objects(
         &self,
         with_others: bool,

@@ -13,8 +13,8 @@ use crate::{AtRevision, Caller, ServiceError};
 
 /// Maximum number of failed items in the status of one app.
 const FAILED_MAX: usize = 100;
-/// Maximum number of items that are read to find them.
-const LOOKED_AT_MAX: usize = 2_000;
+/// Maximum number of items that are read to find the failed ones.
+const SCANNED_MAX: usize = 2_000;
 /// Lag in ms from which a target counts as behind. Its cursor is stored once a second.
 const BEHIND_MS: u64 = 3_000;
 
@@ -31,13 +31,13 @@ pub struct Status {
     pub secret_fingerprint: String,
     /// Fingerprint of its header; empty for none. Only [`Deliveries::list`] sets it.
     pub header_fingerprint: String,
-    /// The features that the admin has stated as lacking, and those that were found to be.
+    /// The features that the target does not support, as configured by the admin or as detected.
     pub lacks: Features,
-    /// Number of local users who have an active user there that is not managed from here.
+    /// Number of local users who have an active account at the target that Quorid does not manage.
     pub namesakes: u64,
-    /// The most important fact about it.
+    /// Summary of the target's state.
     pub state: State,
-    /// Age of the oldest change that waits, or the time since requests fail, in ms.
+    /// Age of the oldest pending change, or how long requests have been failing, in ms.
     pub lag_ms: u64,
     /// Cursor, threshold and last error.
     pub progress: Progress,
@@ -45,7 +45,7 @@ pub struct Status {
     pub accounts: u64,
     /// Number of items with an error.
     pub failed: u64,
-    /// Some of them, if they were asked for.
+    /// Some of the failed items, if they were requested.
     pub failed_items: Vec<FailedItem>,
 }
 
@@ -53,11 +53,11 @@ pub struct Status {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum State {
-    /// It gets nothing until an admin resumes it.
+    /// Nothing is sent until an admin resumes the target.
     Paused(Pause),
-    /// It gets nothing, because its app is disabled.
+    /// Nothing is sent, because the app is disabled.
     Disabled,
-    /// It gets nothing until it has a secret.
+    /// Nothing is sent until the target has a secret.
     NoSecret,
     /// The last request has failed.
     Failing,
@@ -65,9 +65,9 @@ pub enum State {
     Held,
     /// All objects are being compared.
     Comparing,
-    /// Changes wait.
+    /// Changes are pending.
     Behind,
-    /// It has everything but its failed items.
+    /// The target is up to date, except for its failed items.
     Current,
 }
 
@@ -222,9 +222,9 @@ impl TargetView {
             (progress.is_comparing, State::Comparing),
             (lag_ms >= BEHIND_MS, State::Behind),
         ];
-        let first = states
+        let first_applicable = states
             .into_iter()
-            .find_map(|(holds, state)| holds.then_some(state));
+            .find_map(|(applies, state)| applies.then_some(state));
         Ok(Status {
             id: target.id,
             app: self.app.username().to_owned(),
@@ -233,7 +233,7 @@ impl TargetView {
             header_fingerprint: String::new(),
             lacks: Options::for_app(&self.app).lacks.union(progress.lacks),
             namesakes: target.namesakes,
-            state: self.stopped().or(first).unwrap_or(State::Current),
+            state: self.stopped().or(first_applicable).unwrap_or(State::Current),
             lag_ms,
             progress: progress.clone(),
             accounts: target.accounts,
@@ -244,11 +244,11 @@ impl TargetView {
 
     /// Up to `limit` items with an error, those that are tried next first.
     pub fn failed_items(&self, limit: usize) -> Result<Vec<FailedItem>, Fault> {
-        let mut found = Vec::new();
+        let mut items = Vec::new();
         if limit == 0 || self.target.failed == 0 {
-            return Ok(found);
+            return Ok(items);
         }
-        for (retry, item) in self.due(LOOKED_AT_MAX)? {
+        for (retry, item) in self.due(SCANNED_MAX)? {
             let copy = self
                 .view
                 .copies_of(self.target.since, &item.object)?
@@ -261,7 +261,7 @@ impl TargetView {
                     self.name(&item.object)?,
                     item.group.map(|group| self.name(&group)).transpose()?,
                 );
-                found.push(FailedItem {
+                items.push(FailedItem {
                     id: item.object,
                     name,
                     group: group.unwrap_or_default(),
@@ -269,11 +269,11 @@ impl TargetView {
                     retry,
                 });
             }
-            if found.len() == limit {
+            if items.len() == limit {
                 break;
             }
         }
-        Ok(found)
+        Ok(items)
     }
 
     pub(super) fn name(&self, id: &ObjectId) -> Result<String, Fault> {

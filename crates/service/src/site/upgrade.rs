@@ -93,7 +93,7 @@ fn password_only_tokens(view: &ReadView, now: Time) -> Result<Vec<String>, Fault
                 continue;
             }
             let has_role = !roles_of(view, &token.account)?.is_empty();
-            let needs_mfa = has_role && view.has_sso()?
+            let needs_mfa = (has_role && view.has_sso()?)
                 || LoginRequirement::SecondFactor.applies_to(view, &token.account)?;
             let effect = if needs_mfa {
                 "stops working"

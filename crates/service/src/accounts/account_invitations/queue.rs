@@ -26,7 +26,7 @@ pub struct InvitationEmail {
     pub code: Zeroizing<String>,
     /// Time at which the link expires.
     pub expires: Time,
-    /// The invited user, at the address of the request.
+    /// The invited user, with the email address stored in the invitation.
     pub recipient: Recipient,
     /// Why the user is invited.
     pub occasion: InvitationOccasion,
@@ -58,8 +58,8 @@ impl AccountInvitations<'_> {
         Ok(found.iter().map(|invitation| invitation.account).collect())
     }
 
-    /// Stores a new link for each account, and returns the emails for those that the rules have
-    /// accepted.
+    /// Stores a new link for each account, and returns the emails for the links that the state
+    /// machine accepted.
     pub async fn issue(self, accounts: &[ObjectId]) -> Result<Vec<InvitationEmail>, ServiceError> {
         let (mut links, mut secrets) = (Vec::new(), Vec::new());
         for &account in accounts {
@@ -92,7 +92,7 @@ impl AccountInvitations<'_> {
         let command = service.own_command(Operation::Invitations(step));
         let line = service.audit().command_line(&command);
         let propose = Box::pin(service.propose_command(IfNotLeader::Refuse, command));
-        let audited = service.audit().execute(line, propose, audit::tell_proposed);
+        let audited = service.audit().execute(line, propose, audit::describe_accepted);
         audited.await.map(drop)
     }
 }

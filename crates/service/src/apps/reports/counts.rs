@@ -11,7 +11,7 @@ use quorid_directory::{
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-/// Number of accounts that are examined. The services share them.
+/// Maximum number of accounts to examine, shared among all services.
 const EXAMINED_MAX: usize = 20_000;
 
 /// The number of accounts with access to an app or an API.
@@ -33,7 +33,8 @@ pub(super) fn read(
     let revision = view.revision()?;
     let timeline = Timeline::new(view, setup, revision, Index::default())?;
     let mut budget = EXAMINED_MAX;
-    // Many apps are open to the same large group, or to everybody.
+    // Cache the candidates by audience: many apps are assigned to the same large group, or to
+    // everybody.
     let mut audiences: Vec<(OpenTo, Vec<ObjectId>)> = Vec::new();
     let mut counts = vec![Count::default(); services.len()];
     for (index, id) in services.iter().enumerate() {
@@ -50,12 +51,12 @@ pub(super) fn read(
             continue;
         };
         let audience = open_to(view, &service)?;
-        let known = audiences.iter().position(|(known, _)| *known == audience);
-        if known.is_none() {
+        let cached_index = audiences.iter().position(|(other, _)| *other == audience);
+        if cached_index.is_none() {
             let accounts = report.candidates()?.accounts.into_iter();
             audiences.push((audience, accounts.take(EXAMINED_MAX + 1).collect()));
         }
-        let (_, candidates) = &audiences[known.unwrap_or(audiences.len() - 1)];
+        let (_, candidates) = &audiences[cached_index.unwrap_or(audiences.len() - 1)];
         let examined = candidates.len().min(budget / (services.len() - index));
         budget -= examined;
         counts[index].is_partial = examined < candidates.len();

@@ -13,17 +13,18 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 use tokio::time::Instant;
 
-use super::{Cursor, Error, Page, Point, Request, WORK_TIME};
+use super::{Cursor, Error, Page, Point, Request, TIME_LIMIT};
 use crate::{
     ServiceError,
     history::changes::{check_since, last_before},
 };
 
-/// Size of the rows from which a page takes no further account. gRPC libraries accept messages of 4
-/// MiB.
+/// Soft limit of a page's size: once it is reached, no more accounts are added. gRPC libraries
+/// accept messages of 4 MiB.
 const BYTES_MAX: usize = 3 << 20;
-/// The same for a report about the present. Logins on the client's thread wait while a page is
-/// encoded. Pages about the past stay large, because each reads the history again.
+/// Like [`BYTES_MAX`], for a report about the present. It is lower because encoding a page delays
+/// logins on the same thread. Pages about the past stay large, because each reads the history
+/// again.
 const PRESENT_BYTES_MAX: usize = 768 << 10;
 /// Maximum size of the index of a period. It is enough for five million changes of members.
 const INDEX_BYTES_MAX: usize = 256 << 20;
@@ -105,7 +106,7 @@ pub(super) fn read<T: Row>(
         timeline.at(end.revision, end.time),
     )?;
     let revision = view.revision()?;
-    let report = report.map_err(|obstacle| explain(obstacle, revision))?;
+    let report = report.map_err(|obstacle| obstacle_error(obstacle, revision))?;
     let mut candidates = report.candidates()?;
     let mut restores = view.restores()?;
     restores.retain(|restore| {
@@ -131,13 +132,13 @@ pub(super) fn read<T: Row>(
     } else {
         PRESENT_BYTES_MAX
     };
-    let began = Instant::now();
+    let started = Instant::now();
     let mut size = 40 * page.purged.len();
     while let Some(&account) = accounts.next() {
-        let found = rows(&report, &account)?;
-        size += found.iter().map(Row::bytes).sum::<usize>();
-        page.rows.extend(found);
-        if page.rows.len() >= request.rows || size >= bytes_max || began.elapsed() > WORK_TIME {
+        let account_rows = rows(&report, &account)?;
+        size += account_rows.iter().map(Row::bytes).sum::<usize>();
+        page.rows.extend(account_rows);
+        if page.rows.len() >= request.rows || size >= bytes_max || started.elapsed() > TIME_LIMIT {
             page.next = accounts.next().map(|_| Cursor {
                 point: end,
                 after: account,
@@ -167,13 +168,13 @@ fn end(view: &ReadView, request: &Request, now: Time) -> Result<Point, Error> {
                 revision,
                 time: time.min(now),
             }),
-            None => Err(before_history(view, time)?),
+            None => Err(before_history_error(view, time)?),
         },
     }
 }
 
-/// The last moment before a period. A history that has lost nothing covers the time before the
-/// directory too.
+/// Returns the point just before the period that begins at `since`. If the history was never
+/// pruned, the period may begin before the directory was created.
 fn start(view: &ReadView, since: Time, end: Point) -> Result<Point, Error> {
     if since > end.time {
         return Err(Error::Invalid(format!(
@@ -182,7 +183,7 @@ fn start(view: &ReadView, since: Time, end: Point) -> Result<Point, Error> {
         )));
     }
     let revision = match last_change_before(view, since)? {
-        None if view.changes_floor()?.0 > 0 => return Err(before_history(view, since)?),
+        None if view.changes_floor()?.0 > 0 => return Err(before_history_error(view, since)?),
         last => last.unwrap_or_default().min(end.revision),
     };
     Ok(Point {
@@ -195,7 +196,7 @@ fn last_change_before(view: &ReadView, time: Time) -> Result<Option<Revision>, F
     view.last_change_until(last_before(view, time, view.revision()?)?)
 }
 
-fn before_history(view: &ReadView, time: Time) -> Result<Error, Fault> {
+fn before_history_error(view: &ReadView, time: Time) -> Result<Error, Fault> {
     Ok(Error::Unknown(match view.oldest_changes(1)?.first() {
         Some(oldest) => format!(
             "{time} is before the start of the history at {}",
@@ -220,7 +221,7 @@ fn index(view: &ReadView, after: Revision) -> Result<Index, Error> {
     Ok(index)
 }
 
-fn explain(obstacle: Obstacle, revision: Revision) -> Error {
+fn obstacle_error(obstacle: Obstacle, revision: Revision) -> Error {
     match obstacle {
         Obstacle::Missing(object) => {
             ServiceError::rejected(Rejection::NotFound { object }, revision).into()

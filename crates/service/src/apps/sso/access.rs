@@ -29,15 +29,15 @@ use crate::ServiceError;
 /// The access of a client to an API or to the userinfo endpoint, for one account.
 #[derive(Debug)]
 pub(super) struct Access {
-    /// The user, or the machine.
+    /// The user, or the M2M application.
     pub(super) profile: Arc<Profile>,
-    /// The app to which the user has logged in, or the machine.
+    /// The app to which the user has logged in, or the M2M application.
     pub(super) app: Arc<DirectoryObject>,
-    /// How the user has logged in; `None` for a machine.
+    /// How the user has logged in; `None` for an M2M application.
     pub(super) login: Option<LoginMethod>,
-    /// The flow by which the app or the machine got its token.
+    /// The flow by which the app got its token.
     pub(super) flow: Flow,
-    /// The earliest known end of the login or the credential, and of the tokens that were exchanged
+    /// The earliest known expiry of the login or credential, and of the tokens that were exchanged
     /// for this one.
     pub(super) until: Time,
     pub(super) roles: Vec<String>,
@@ -47,7 +47,7 @@ pub(super) struct Access {
     pub(super) origin: TokenOrigin,
     /// Scopes of OpenID Connect.
     pub(super) scopes: OauthScopeSet,
-    /// All scopes of the request, which choose among the client's optional ones.
+    /// All requested scopes. They select among the client's optional scopes.
     pub(super) asked: Vec<String>,
     pub(super) api: Option<ScopedApi>,
     pub(super) actor: Option<Actor>,
@@ -91,7 +91,7 @@ impl Access {
         }
     }
 
-    /// The access of a machine before its API is decided.
+    /// The access of an M2M application before its API is decided.
     pub(super) fn of_machine(profile: Profile, credential: String) -> Self {
         Self {
             app: Arc::new(profile.account().clone()),
@@ -111,19 +111,19 @@ impl Access {
         }
     }
 
-    /// The service for which the token is meant, and whose options it follows.
+    /// The token's audience: the API, or else the app. Its settings apply to the token.
     pub(super) fn receiver(&self) -> &DirectoryObject {
         self.api.as_ref().map_or(&*self.app, |call| &call.api)
     }
 
-    /// The earliest known end of all that the access relies on.
+    /// The earliest known expiry of anything that the access relies on.
     pub(super) fn end(&self) -> Time {
         self.api
             .as_ref()
             .map_or(self.until, |api| api.until.min(self.until))
     }
 
-    /// The app or the machine, as it asks for the first token for an API.
+    /// The call by which the app requests its first token for an API.
     pub(super) fn first_call(&self) -> ApiCall<'_> {
         ApiCall {
             client: &self.app,
@@ -133,7 +133,7 @@ impl Access {
         }
     }
 
-    /// An API, as it exchanges a token with this access.
+    /// The call by which the API `client` exchanges a token that has this access.
     pub(super) fn exchange_by<'a>(&'a self, client: &'a DirectoryObject) -> ApiCall<'a> {
         ApiCall {
             client,
@@ -142,7 +142,7 @@ impl Access {
         }
     }
 
-    /// Whether this client has got the token.
+    /// Whether the token was issued to this client.
     pub(super) fn is_held_by(&self, client: &ObjectId) -> bool {
         match &self.actor {
             Some(actor) => actor.sub.parse() == Ok(*client),
@@ -150,7 +150,8 @@ impl Access {
         }
     }
 
-    /// Whether this client is the token's API. Anybody can pose as a public one.
+    /// Whether this client is the token's API. A public client never is, because anybody can
+    /// impersonate it.
     pub(super) fn is_addressed_to(&self, client: &AuthenticatedClient) -> bool {
         client.credential.is_some()
             && self
@@ -169,13 +170,13 @@ impl Access {
         }
     }
 
-    /// The data of the account that the receiver gets.
+    /// The account's claims for the token's audience.
     pub(super) fn account_claims(&self) -> Map<String, Value> {
         self.user().claims(&self.scopes)
     }
 
-    /// The data that the APIs of a token in Keycloak's format get. The app's own roles would pass
-    /// for theirs.
+    /// The claims that APIs get for a token in Keycloak's format. The app's roles are omitted,
+    /// because an API would mistake them for its own.
     pub(super) fn claims_for_apis(&self) -> Map<String, Value> {
         let mut user = self.user();
         user.chosen.remove("roles");
@@ -189,8 +190,8 @@ impl Access {
         )
     }
 
-    /// The data of the account that the token itself has, and the first end of a membership in the
-    /// groups that it names.
+    /// The account's claims inside the token, and the earliest expiry of a membership in the groups
+    /// that they name.
     pub(super) fn signed_data(&self) -> (Map<String, Value>, Time) {
         if self.is_keycloak() {
             return (self.claims_for_apis(), self.profile.applicant.first_end());
@@ -201,7 +202,8 @@ impl Access {
         let mut user = self.user();
         let mut scopes = self.scopes;
         match &self.api {
-            // A token for userinfo has only what programs decide by.
+            // A token for the userinfo endpoint carries only the claims that apps use for
+            // authorization.
             None => {
                 user.chosen.retain(|name, _| name == "roles");
                 scopes = OauthScopeSet::default();
@@ -221,7 +223,7 @@ impl Access {
         )
     }
 
-    /// The claims of a token for this client. Its id and its times are still to be set.
+    /// The claims of a token for this client. The caller must set the id and the timestamps.
     pub(super) fn token_claims(
         &self,
         view: &ReadView,
@@ -253,7 +255,7 @@ impl Access {
 impl Sso<'_> {
     /// Returns the access that a verified token gives now, which may have fewer scopes than the
     /// token. Returns none if its grant or credential has ended, or if its account, its client, an
-    /// actor or its API may no longer take part.
+    /// actor or its API is no longer allowed.
     pub(super) async fn access_of(
         self,
         claims: &OauthAccessTokenClaims,
@@ -277,15 +279,15 @@ impl Sso<'_> {
         if access.profile.subject(&api) != claims.subject {
             return Ok(None);
         }
-        // Each actor was the audience of an earlier token. All of them are decided again, so that
-        // none outlives its source.
-        let mut held: Option<ScopedApi> = None;
+        // Each actor was the audience of an earlier token. Check each step of the chain again, so
+        // that no token outlives the one it was exchanged for.
+        let mut previous_api: Option<ScopedApi> = None;
         let earlier = access.actors.iter().map(|actor| (actor.clone(), None));
-        for (api, limit) in earlier.chain([(api, Some(&signed.scopes))]) {
-            let (call, mut wanted) = match &held {
-                Some(held) => {
-                    let scopes = exchangeable_scopes(&held.api, &held.scopes, &api);
-                    (access.exchange_by(&held.api), ScopedApi::new(api, scopes))
+        for (api, scope_limit) in earlier.chain([(api, Some(&signed.scopes))]) {
+            let (call, mut wanted) = match &previous_api {
+                Some(previous_api) => {
+                    let scopes = exchangeable_scopes(&previous_api.api, &previous_api.scopes, &api);
+                    (access.exchange_by(&previous_api.api), ScopedApi::new(api, scopes))
                 }
                 None => (
                     access.first_call(),
@@ -294,15 +296,15 @@ impl Sso<'_> {
             };
             wanted
                 .scopes
-                .retain(|scope| limit.is_none_or(|limit| limit.contains(scope)));
+                .retain(|scope| scope_limit.is_none_or(|scope_limit| scope_limit.contains(scope)));
             let Ok(granted) = self.grant_scopes(view, call, wanted)? else {
                 return Ok(None);
             };
             access.until = access.until.min(granted.until);
-            held = Some(granted);
+            previous_api = Some(granted);
         }
         Ok(Some(Access {
-            api: held,
+            api: previous_api,
             actor: signed.actor.clone(),
             ..access
         }))
@@ -341,7 +343,7 @@ impl Sso<'_> {
         }
     }
 
-    /// Decides the access of a machine that names no API.
+    /// Decides the access of an M2M application that names no API.
     pub(super) fn admit_machine(
         self,
         view: &ReadView,

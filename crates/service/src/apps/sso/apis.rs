@@ -23,13 +23,13 @@ use crate::ServiceError;
 pub(super) struct ScopedApi {
     pub(super) api: DirectoryObject,
     pub(super) scopes: Vec<String>,
-    /// The account's roles there, once the access is decided.
+    /// The account's roles at the API, once the access is decided.
     pub(super) roles: Vec<String>,
-    /// The earliest known end of the access, once it is decided.
+    /// The earliest known expiry of the access, once it is decided.
     pub(super) until: Time,
 }
 
-/// A client that asks for a token for an account: a user who has logged in, or a machine.
+/// A client that asks for a token for an account: a user who has logged in, or an M2M application.
 #[derive(Clone, Copy)]
 pub(super) struct ApiCall<'a> {
     pub(super) client: &'a DirectoryObject,
@@ -48,7 +48,7 @@ impl ScopedApi {
         }
     }
 
-    /// Gives a request that names no scope all of the API's.
+    /// Defaults to all scopes of the API if the request names none.
     pub(super) fn or_all_scopes(mut self) -> Self {
         if self.scopes.is_empty() {
             self.scopes
@@ -84,7 +84,7 @@ impl LoginApi {
         }
     }
 
-    /// The form in which a grant stores it.
+    /// Converts this to the form that a grant stores.
     pub(super) fn access(&self) -> ApiAccess {
         ApiAccess {
             api: self.api.id,
@@ -104,8 +104,8 @@ pub(super) fn stored_access(chosen: &ChosenApi) -> Option<ApiAccess> {
 }
 
 impl Sso<'_> {
-    /// Chooses the API for a login that an app begins. Fails if the app lacks the flow, or would
-    /// get nothing.
+    /// Chooses the API for a login that an app begins. Fails if the app may not use the flow, or
+    /// would get neither identity claims nor an API.
     pub(super) fn choose_login_api(
         self,
         app: &SsoApp,
@@ -148,20 +148,20 @@ impl Sso<'_> {
         requested.check_length()?;
         request.scopes = requested.identity;
         request.optional_scopes = requested.optional;
-        let asked = requested.rest;
-        let apis = named_apis(&self.service.node.read()?, &app.account, &asked)?;
+        let api_request = requested.rest;
+        let apis = named_apis(&self.service.node.read()?, &app.account, &api_request)?;
         if apis.len() < 2 {
-            request.api = self.choose_login_api(app, flow, &asked)?;
+            request.api = self.choose_login_api(app, flow, &api_request)?;
             return Ok(());
         }
-        let scopes = known_scopes(&asked, &apis)?;
-        // It would get all of its scopes.
-        let is_left_out = |api: &&DirectoryObject| {
+        let scopes = known_scopes(&api_request, &apis)?;
+        // Reject an API none of whose scopes was requested: its empty list would mean all scopes.
+        let has_no_requested_scope = |api: &&DirectoryObject| {
             !scopes.is_empty()
                 && !api.values(API_SCOPE).is_empty()
                 && !scopes.iter().any(|scope| has_scope(api, scope))
         };
-        if let Some(api) = apis.iter().find(is_left_out) {
+        if let Some(api) = apis.iter().find(has_no_requested_scope) {
             return Err(GrantError::NoScopeOf(api.username().to_owned()));
         }
         let mut chosen = apis.iter().map(|api| ChosenApi {
@@ -178,7 +178,7 @@ impl Sso<'_> {
         Ok(())
     }
 
-    /// Decides the API of a login. Returns none if the login goes on without one.
+    /// Decides the API of a login. Returns none if the login continues without one.
     pub(super) fn login_api(
         self,
         view: &ReadView,
@@ -231,15 +231,15 @@ impl Sso<'_> {
         }))
     }
 
-    /// Returns the name of an API or an app as people see it; `None` if it was deleted.
+    /// Returns the name of an API or an app for display; `None` if it was deleted.
     pub fn api_name(self, id: &ObjectId) -> Result<Option<String>, ServiceError> {
         let api = self.service.node.read()?.object(id)?;
         Ok(api.map(|api| to_sso_app(api).registration.name))
     }
 }
 
-/// Returns the API that a request names, or else the one that has its scopes, or else the client's
-/// only one.
+/// Returns the API that the request names. Failing that, returns the API that has the requested
+/// scopes, or else the client's only API.
 pub(super) fn choose_api(
     view: &ReadView,
     client: &DirectoryObject,
@@ -263,7 +263,7 @@ pub(super) fn choose_api(
     }
 }
 
-/// The requested scopes of APIs. One of these APIs must have each.
+/// Returns the requested API scopes. Fails if one of them belongs to none of `apis`.
 fn known_scopes(request: &ApiRequest, apis: &[DirectoryObject]) -> Result<Vec<String>, GrantError> {
     let scopes = api_scopes(request);
     match scopes
@@ -292,8 +292,8 @@ pub(super) fn named_api(
     Ok(named.pop())
 }
 
-/// Returns the APIs that a request names by their addresses or their names. The client must call
-/// each.
+/// Returns the APIs that a request names by URL or by name. Each must be in the client's
+/// `calls_api`.
 fn named_apis(
     view: &ReadView,
     client: &DirectoryObject,

@@ -149,7 +149,7 @@ impl LoginPageAppearanceChange {
     }
 
     /// Applies this change to the login page's appearance.
-    pub(super) fn apply(&self, to: &mut LoginPageAppearance) {
+    pub(super) fn apply(&self, appearance: &mut LoginPageAppearance) {
         let Self {
             name,
             color,
@@ -157,12 +157,12 @@ impl LoginPageAppearanceChange {
             dark_logo,
             texts,
         } = self.clone();
-        to.name = name.unwrap_or_else(|| std::mem::take(&mut to.name));
-        to.color = color.unwrap_or_else(|| std::mem::take(&mut to.color));
-        to.logo = logo.unwrap_or_else(|| std::mem::take(&mut to.logo));
-        to.dark_logo = dark_logo.unwrap_or_else(|| std::mem::take(&mut to.dark_logo));
-        to.texts.extend(texts);
-        to.texts.retain(|_, value| !value.is_empty());
+        appearance.name = name.unwrap_or_else(|| std::mem::take(&mut appearance.name));
+        appearance.color = color.unwrap_or_else(|| std::mem::take(&mut appearance.color));
+        appearance.logo = logo.unwrap_or_else(|| std::mem::take(&mut appearance.logo));
+        appearance.dark_logo = dark_logo.unwrap_or_else(|| std::mem::take(&mut appearance.dark_logo));
+        appearance.texts.extend(texts);
+        appearance.texts.retain(|_, value| !value.is_empty());
     }
 }
 

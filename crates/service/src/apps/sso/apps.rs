@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{Caller, ReadConsistency, Reader, ServiceError};
 
-/// App that uses single sign-on, API or machine, with its service account.
+/// An app, API or M2M application that uses single sign-on, with its service account.
 #[derive(Debug, Clone)]
 pub struct SsoApp {
     /// Id of the app's service account.
@@ -38,12 +38,12 @@ pub struct SsoApp {
     pub id_token_lifetime_ms: u64,
     /// Algorithm that signs the app's ID tokens, access tokens and logout tokens.
     pub signing_algorithm: JwtSigningAlgorithm,
-    /// Whether the app opens only shortly after a login.
+    /// Whether the app requires a recent login.
     pub needs_fresh_login: bool,
     /// Username of the service account, by which admins know it.
     pub login_name: String,
-    /// Whether any program can use the app's client id, as those of agents can. Users are then
-    /// asked at each login.
+    /// Whether any software can use the app's client id, as with AI agents. Users must then consent
+    /// at each login.
     pub is_agent: bool,
     pub(crate) account: Arc<DirectoryObject>,
 }
@@ -55,7 +55,7 @@ impl SsoApp {
         is_api(&self.account)
     }
 
-    /// The entity id of an app that uses SAML. Such an app is no client of OAuth.
+    /// The entity id of an app that uses SAML. Such an app is not an OAuth client.
     #[must_use]
     pub fn saml_entity(&self) -> Option<&str> {
         self.account.texts(SAML_ENTITY).next()
@@ -71,9 +71,9 @@ impl SsoApp {
 /// Reason why a user cannot log in to an app.
 #[derive(Debug, Clone, Copy)]
 pub enum LoginRefusal {
-    /// The app is closed to the user.
+    /// The user has no access to the app.
     App(Refusal),
-    /// The API that the app asks for is closed to the user.
+    /// The user has no access to the API that the app requests.
     Api(Refusal),
 }
 
@@ -92,7 +92,7 @@ impl Reader {
         self.services_with(&[REDIRECT_URI], limit).await
     }
 
-    /// Returns up to `limit` apps, APIs and machines, sorted by name.
+    /// Returns up to `limit` apps, APIs and M2M applications, sorted by name.
     pub async fn clients(&self, limit: usize) -> Result<Vec<SsoAppListItem>, ServiceError> {
         self.services_with(&[REDIRECT_URI, API_ADDRESS, CALLS_API, TOKEN_FORMAT], limit)
             .await
@@ -126,7 +126,7 @@ impl Reader {
         Ok(apps)
     }
 
-    /// Returns to whom an app or an API is open. Its groups are sorted by name.
+    /// Returns who is assigned to an app or an API. The groups are sorted by name.
     pub async fn open_to(
         &self,
         app: &DirectoryObject,
@@ -157,8 +157,8 @@ impl Reader {
         &self,
         filter: SearchFilter,
     ) -> Result<Vec<DirectoryObject>, ServiceError> {
-        // A search takes the index of the first condition that has one, and that of the kind lists
-        // all groups.
+        // Put `filter` first: a search uses the index of the first indexed condition, and the index
+        // of the kind would list all groups.
         let filter = SearchFilter::And(vec![filter, SearchFilter::Kinds(ObjectKind::GROUPS)]);
         let mut groups = self.all(filter, usize::MAX).await?;
         groups.sort_by(|a, b| a.name().cmp(b.name()));
@@ -196,8 +196,8 @@ impl Sso<'_> {
         Ok(decision.map(|(_, api)| Some(LoginApi::new(chosen?, api?))))
     }
 
-    /// Like [`admit`](Self::admit) for a request in a browser. Of several APIs, the user needs one,
-    /// and the login goes on without the others.
+    /// Like [`admit`](Self::admit) for a request in a browser. If it names several APIs, the user
+    /// needs access to at least one, and the others are dropped.
     pub fn admit_request(
         self,
         app: &SsoApp,
@@ -205,7 +205,7 @@ impl Sso<'_> {
         user: &DirectoryObject,
     ) -> Result<Result<Vec<LoginApi>, LoginRefusal>, ServiceError> {
         let admit = |chosen| self.admit(app, Flow::AuthorizationCode, chosen, user);
-        let first = admit(request.api.as_ref())?.map(Vec::from_iter);
+        let first = admit(request.api.as_ref())?.map(|api| api.into_iter().collect::<Vec<_>>());
         if request.further_apis.is_empty() {
             return Ok(first);
         }
@@ -223,7 +223,7 @@ impl Sso<'_> {
         }
     }
 
-    /// Decides a login of any strength.
+    /// Decides a login without checking its strength.
     pub(super) fn decide_login(
         self,
         view: &ReadView,
@@ -284,8 +284,8 @@ impl Sso<'_> {
         Ok(apps)
     }
 
-    /// Returns the apps that have a start page and that a user lacks only a requestable group for,
-    /// sorted by name. Each has the ids of those groups.
+    /// Returns the apps that have a start page and to which a requestable group would give the user
+    /// access, sorted by name. Each has the ids of those groups.
     pub fn apps_to_request(
         self,
         user: &DirectoryObject,
@@ -324,7 +324,7 @@ pub(super) fn signing_algorithm(app: &DirectoryObject) -> JwtSigningAlgorithm {
 
 pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
     let app = Arc::new(app);
-    let all = |attribute| app.texts(attribute).map(str::to_owned).collect();
+    let values_of = |attribute| app.texts(attribute).map(str::to_owned).collect();
     let lifetime_ms = token_lifetime_ms(app.text(ID_TOKEN_LIFETIME));
     SsoApp {
         id: app.id,
@@ -338,8 +338,8 @@ pub(crate) fn to_sso_app(app: DirectoryObject) -> SsoApp {
                 .next()
                 .unwrap_or(app.username())
                 .to_owned(),
-            redirect_uris: all(REDIRECT_URI),
-            logout_uris: all(LOGOUT_URI),
+            redirect_uris: values_of(REDIRECT_URI),
+            logout_uris: values_of(LOGOUT_URI),
             allows_path_wildcards: app.is_set(ALLOWS_PATH_WILDCARDS) && !is_agent(&app),
             is_public: app.is_set(PUBLIC_CLIENT),
             needs_pkce: needs_pkce(&app),

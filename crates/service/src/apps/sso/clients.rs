@@ -1,4 +1,4 @@
-//! Finds and authenticates the clients of OAuth: apps, APIs and machines.
+//! Finds and authenticates the clients of OAuth: apps, APIs and M2M applications.
 
 use data_encoding::HEXLOWER;
 use quorid_directory::{
@@ -27,10 +27,10 @@ pub struct AuthenticatedClient {
     pub(crate) credential: Option<String>,
     /// Time at which its client secret, or the provider of its workload, expires.
     pub(super) credential_until: Time,
-    /// Revision before the first check of the request. Each change that would have refused it has a
-    /// higher one.
+    /// Revision before the request's first check. Any change that would have denied the request has
+    /// a higher revision.
     pub(super) revision: Revision,
-    /// The key whose possession the request has proved. Its tokens are bound to that.
+    /// The DPoP key whose possession the request has proved. The issued tokens are bound to it.
     pub proof_key: Option<ProofKey>,
 }
 
@@ -54,8 +54,8 @@ impl Sso<'_> {
         Ok(client.filter(|client| self.service.passwords().may_log_in(&client.account)))
     }
 
-    /// Checks the secret or the assertion of a client. The issuer shows that this server knows of
-    /// all revocations.
+    /// Checks the secret or the assertion of a client. Holding a [`CurrentIssuer`] proves that this
+    /// server knows of all revocations.
     pub async fn authenticate_client(
         self,
         caller: &Caller,
@@ -71,12 +71,12 @@ impl Sso<'_> {
         let credential = match &sent.assertion {
             Some(assertion) => {
                 let id = Box::pin(self.use_assertion(caller, sso, &app, assertion)).await?;
-                let end = self.service.providers().workload_end(
+                let expiry = self.service.providers().workload_end(
                     &self.service.node.read()?,
                     &app.account,
                     &id,
                 )?;
-                credential_until = end.unwrap_or(Time::NEVER);
+                credential_until = expiry.unwrap_or(Time::NEVER);
                 Some(id)
             }
             None => match sent.secret_for(&app.registration)? {
@@ -194,7 +194,8 @@ impl Sso<'_> {
         Ok(credential)
     }
 
-    /// Whether a machine still has the client secret, the key or the workload with this id.
+    /// Whether an M2M application still has the client secret, the key or the workload with this
+    /// id.
     pub(super) fn has_credential(
         self,
         view: &ReadView,
@@ -224,12 +225,12 @@ impl Sso<'_> {
         request: &RegistrationRequest,
     ) -> Result<Value, GrantError> {
         let view = self.service.node.read()?;
-        let allows = SearchKey::new(
+        let registration_key = SearchKey::new(
             ALLOWS_REGISTRATION,
             &AttributeValue::Text("true".to_owned()),
         );
         let mut apps = Vec::new();
-        for id in view.indexed(&allows)? {
+        for id in view.indexed(&registration_key)? {
             let account = view
                 .object(&id)?
                 .filter(|account| self.service.passwords().may_log_in(account));
@@ -246,16 +247,16 @@ impl Sso<'_> {
     }
 }
 
-/// Finds a client by an alias, or else by its username in any case. Only admins set aliases, so no
-/// name counts that is the alias of another client.
+/// Finds a client by an alias, or else by its username in any case. Only admins set aliases, so a
+/// username does not match if it is another client's alias.
 fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault> {
-    let named = |account, client_id: &str| {
+    let to_client = |account, client_id: &str| {
         let mut app = to_sso_app(Some(account).filter(is_oauth_client)?);
         client_id.clone_into(&mut app.registration.client_id);
         Some(app).filter(|app| app.saml_entity().is_none())
     };
     if let Some(account) = view.holder_of(CLIENT_ALIAS, client_id)? {
-        return Ok(named(account, client_id));
+        return Ok(to_client(account, client_id));
     }
     let Ok(name) = Username::parse(client_id) else {
         return Ok(None);
@@ -270,11 +271,11 @@ fn find_client(view: &ReadView, client_id: &str) -> Result<Option<SsoApp>, Fault
     if is_taken {
         return Ok(None);
     }
-    Ok(named(account, &name))
+    Ok(to_client(account, &name))
 }
 
-/// Id by which access tokens name the keys that a client publishes. It changes with their address,
-/// which ends those tokens.
+/// Id by which access tokens name the keys that a client publishes. It changes with the keys' URL,
+/// which invalidates those tokens.
 fn published_keys_id(client: &DirectoryObject) -> Option<String> {
     let address = client.texts(CLIENT_KEYS_ADDRESS).next()?;
     Some(format!(

@@ -29,7 +29,7 @@ use crate::{AtRevision, Caller, DirectoryService, ServiceError};
 const ROTATION_INTERVAL: Duration = Duration::from_secs(600);
 /// Maximum number of attempts to store the configuration of single sign-on, if concurrent changes
 /// conflict.
-const TRIES: usize = 5;
+const ATTEMPTS_MAX: usize = 5;
 
 /// Requested change of the configuration of single sign-on. Fields that are `None` keep their
 /// value.
@@ -48,9 +48,9 @@ pub struct SsoUpdate {
     /// Whether a new cluster secret and new signing keys replace the present ones at once, for
     /// example after a server was stolen. All codes and tokens of apps become invalid.
     pub renews_keys: bool,
-    /// Number of keys for SAML that there should be at least.
+    /// Minimum number of SAML keys. Missing keys are generated.
     pub saml_keys_min: usize,
-    /// Id of a key for SAML to remove. The last one stays.
+    /// Id of a key for SAML to remove. The only remaining key is never removed.
     pub removed_saml_key: String,
 }
 
@@ -73,7 +73,7 @@ pub enum SsoUpdateError {
         /// Issuer URL that is configured now.
         issuer: String,
     },
-    /// The account that should get an icon is no app.
+    /// The account that should get an icon is not an app.
     #[error(
         "only an app can have an icon; this account is not an app, because it has no redirect URI"
     )]
@@ -156,9 +156,9 @@ impl Sso<'_> {
         threads: &Arc<dyn Executor>,
     ) -> Result<AtRevision<SsoConfigurationOverview>, SsoUpdateError> {
         // Only the leader can share a new cluster secret.
-        let is_first =
+        let is_initial_setup =
             change.issuer.is_some() && matches!(self.availability()?, SsoAvailability::Off);
-        let principal = if is_first || change.renews_keys {
+        let principal = if is_initial_setup || change.renews_keys {
             self.service
                 .permissions()
                 .authorize_cluster_change(caller)
@@ -169,7 +169,7 @@ impl Sso<'_> {
                 .authorize_admin(caller, "changing the cluster")
                 .await?
         };
-        for _ in 0..TRIES {
+        for _ in 0..ATTEMPTS_MAX {
             self.service.read_barrier(caller).await?;
             let stored = self.service.node.read()?.sso_configuration()?;
             let new = self.apply_update(stored.clone(), &change, threads).await?;
@@ -180,11 +180,12 @@ impl Sso<'_> {
             self.service
                 .propose_any(caller, principal.clone(), None, operation)
                 .await?;
-            let now = self.service.node.read()?.sso_configuration()?;
-            if now.is_some_and(|now| {
+            // The update has no effect if a concurrent change came first, so read the result.
+            let current = self.service.node.read()?.sso_configuration()?;
+            if current.is_some_and(|current| {
                 new == SsoConfiguration {
                     version: new.version,
-                    ..now
+                    ..current
                 }
             }) {
                 info!(
@@ -241,26 +242,26 @@ impl Sso<'_> {
             .is_some_and(|stored| !stored.saml_keys.is_empty());
         let saml_keys_min = change.saml_keys_min.max(uses_saml.into());
         if !change.renews_keys
-            && let Some(mut kept) = stored
+            && let Some(mut current) = stored
         {
-            if kept.saml_keys.len() > 1 {
-                kept.saml_keys
+            if current.saml_keys.len() > 1 {
+                current.saml_keys
                     .retain(|key| Certificate(key.public.clone()).id() != change.removed_saml_key);
             }
-            if kept.saml_keys.len() < saml_keys_min {
+            if current.saml_keys.len() < saml_keys_min {
                 let secret = self
                     .service
                     .node
-                    .secret(kept.secret)
+                    .secret(current.secret)
                     .ok_or(ServiceError::SecretMissing)?;
-                self.add_saml_keys(&mut kept, saml_keys_min, &secret, threads)
+                self.add_saml_keys(&mut current, saml_keys_min, &secret, threads)
                     .await?;
             }
             return Ok(SsoConfiguration {
                 issuer,
                 appearance,
                 site,
-                ..kept
+                ..current
             });
         }
         let mut random = Zeroizing::new([0; 32]);
@@ -297,7 +298,7 @@ impl Sso<'_> {
         let mut site = stored.map(|stored| stored.site.clone()).unwrap_or_default();
         let next = Revision(self.service.node.read()?.revision()?.0 + 1);
         change.site.apply(&mut site, next);
-        // Earlier backups lack the new cluster secret.
+        // Earlier backups do not contain the new cluster secret.
         if stored.is_none() || change.renews_keys {
             site.backup_due = Some(next);
         }
@@ -310,14 +311,15 @@ impl Sso<'_> {
         Ok(site)
     }
 
-    /// A deleted app keeps its icon for a restore, until another one needs the room.
+    /// Sets or removes an app's icon. A deleted app keeps its icon for a restore, until the space
+    /// is needed for another icon.
     fn set_icon(
         self,
         icon: &AppIconChange,
-        to: &mut LoginPageAppearance,
+        appearance: &mut LoginPageAppearance,
     ) -> Result<(), SsoUpdateError> {
         if icon.image.is_empty() {
-            to.app_icons.remove(&icon.app);
+            appearance.app_icons.remove(&icon.app);
             return Ok(());
         }
         let view = self.service.node.read()?;
@@ -327,13 +329,13 @@ impl Sso<'_> {
         {
             return Err(SsoUpdateError::NoApp);
         }
-        to.app_icons.insert(icon.app, icon.image.clone());
-        for app in to.app_icons.keys().copied().collect::<Vec<_>>() {
-            if !to.icons_fit() && view.object(&app)?.is_none() {
-                to.app_icons.remove(&app);
+        appearance.app_icons.insert(icon.app, icon.image.clone());
+        for app in appearance.app_icons.keys().copied().collect::<Vec<_>>() {
+            if !appearance.icons_fit() && view.object(&app)?.is_none() {
+                appearance.app_icons.remove(&app);
             }
         }
-        if !to.icons_fit() {
+        if !appearance.icons_fit() {
             return Err(SsoUpdateError::IconsTooLarge);
         }
         Ok(())
@@ -346,12 +348,12 @@ impl Sso<'_> {
             return Ok(Vec::new());
         };
         let all = sso.earlier_secrets.iter().chain([&*sso.secret]);
-        let surplus =
+        let drop_count =
             (sso.earlier_secrets.len() + 1).saturating_sub(SsoConfiguration::EARLIER_SECRETS_MAX);
         let encrypt = |secret: &ClusterSecret| {
             new.wrap(EARLIER_SECRET, self.service.random_bytes(), secret.expose())
         };
-        Ok(all.skip(surplus).map(encrypt).collect())
+        Ok(all.skip(drop_count).map(encrypt).collect())
     }
 
     /// Generates a key for signing tokens. This needs up to a second of processor time, so it runs
@@ -382,12 +384,12 @@ impl Sso<'_> {
     /// Adds keys for SAML until there are `count`.
     async fn add_saml_keys(
         self,
-        to: &mut SsoConfiguration,
+        configuration: &mut SsoConfiguration,
         count: usize,
         secret: &ClusterSecret,
         threads: &Arc<dyn Executor>,
     ) -> Result<(), Fault> {
-        while to.saml_keys.len() < count.min(SsoConfiguration::SAML_KEYS_MAX) {
+        while configuration.saml_keys.len() < count.min(SsoConfiguration::SAML_KEYS_MAX) {
             let key = self
                 .new_signing_key(JwtSigningAlgorithm::Rs256, secret, threads)
                 .await?;
@@ -396,7 +398,7 @@ impl Sso<'_> {
                 .unwrap_or_default();
             let Certificate(public) = Certificate::issue(&private, key.published.0)
                 .or_fault("creating a SAML certificate")?;
-            to.saml_keys.push(SsoSigningKey { public, ..key });
+            configuration.saml_keys.push(SsoSigningKey { public, ..key });
         }
         Ok(())
     }
@@ -418,18 +420,18 @@ impl Sso<'_> {
 
     /// Whether an admin has replaced the keys within this time, in ms.
     pub fn has_keys_younger_than(self, age_ms: u64) -> bool {
-        let replaced = || {
+        let replaced_at = || {
             let view = self.service.node.read().ok()?;
             view.login_epoch()
                 .ok()
                 .filter(|epoch| *epoch > Revision(0))?;
             Some(view.sso_configuration().ok()??.keys.first()?.published)
         };
-        replaced().is_some_and(|time| self.service.clock.now() < time.after(age_ms))
+        replaced_at().is_some_and(|time| self.service.clock.now() < time.after(age_ms))
     }
 
-    /// Does the changes of the signing keys that are due, if this server leads. An algorithm
-    /// without a key gets one.
+    /// Rotates the signing keys that are due, if this server is the leader. Generates a key for
+    /// each algorithm that has none.
     pub async fn rotate_signing_keys(
         self,
         threads: &Arc<dyn Executor>,
@@ -443,8 +445,7 @@ impl Sso<'_> {
         Ok(())
     }
 
-    /// Does the changes of the signing keys that are due, and logs a failure. The leader tries
-    /// again later.
+    /// Rotates the signing keys that are due, and logs a failure. The leader retries later.
     pub async fn rotate_signing_keys_or_warn(self, threads: &Arc<dyn Executor>) {
         if let Err(error) = self.rotate_signing_keys(threads).await {
             warn!(

@@ -1,6 +1,6 @@
 //! The values that a browser carries for an app behind a reverse proxy.
 //!
-//! The OAuth `state` of its login is the encrypted address at which the login ends. Afterwards, a
+//! The OAuth `state` of its login is the encrypted URL to return to after the login. Afterwards, a
 //! cookie has the encrypted id of the grant.
 
 use std::sync::Arc;
@@ -14,12 +14,12 @@ use super::{ActiveGrant, CurrentIssuer, Redeemed, Sso, SsoApp};
 use crate::ServiceError;
 
 /// Label of the key that encrypts the id of a grant.
-const GRANT: &str = "forward authentication";
+const GRANT_LABEL: &str = "forward authentication";
 /// Labels of the keys for the two formats of a state.
-const PLAIN: &str = "forward authentication login";
-const COMPRESSED: &str = "forward authentication address";
-/// Longer addresses are compressed. The state grows on its way through the login, and nginx has 4
-/// KiB for headers.
+const PLAIN_LABEL: &str = "forward authentication login";
+const COMPRESSED_LABEL: &str = "forward authentication address";
+/// Longer URLs are compressed. The state grows on its way through the login, and nginx has 4 KiB
+/// for headers.
 const PLAIN_BYTES_MAX: usize = 1024;
 
 /// The service's operations for forward authentication.
@@ -38,36 +38,36 @@ impl<'a> Sso<'a> {
 }
 
 impl ForwardAuth<'_> {
-    /// Returns the state for an address, or `None` if the address is too long.
+    /// Returns the state for a return URL, or `None` if the URL is too long.
     #[must_use]
     pub fn seal_state(self, address: String, browser: &str) -> Option<String> {
         let state = if address.len() > PLAIN_BYTES_MAX {
             self.sso.seal(
                 self.issuer,
-                COMPRESSED,
+                COMPRESSED_LABEL,
                 &zstd::bulk::compress(address.as_bytes(), 1).ok()?,
             )
         } else {
-            let plain = Plain {
+            let plain = PlainState {
                 address,
                 browser: browser.to_owned(),
                 since_ms: self.sso.service.clock.now().0,
                 has_nonce: true,
             };
             self.sso
-                .seal(self.issuer, PLAIN, &serde_json::to_vec(&plain).ok()?)
+                .seal(self.issuer, PLAIN_LABEL, &serde_json::to_vec(&plain).ok()?)
         };
         (state.len() <= STATE_BYTES_MAX).then_some(state)
     }
 
-    /// Returns the address in a state that a server of this cluster has sealed.
+    /// Returns the return URL in a state that a server of this cluster has sealed.
     #[must_use]
     pub fn open_state(self, state: &str) -> Option<String> {
         let secret = &self.issuer.secret;
-        if let Some(compressed) = secret.open(COMPRESSED, state) {
+        if let Some(compressed) = secret.open(COMPRESSED_LABEL, state) {
             return String::from_utf8(zstd::decode_all(compressed.as_slice()).ok()?).ok();
         }
-        let plain: Plain = serde_json::from_slice(&secret.open(PLAIN, state)?).ok()?;
+        let plain: PlainState = serde_json::from_slice(&secret.open(PLAIN_LABEL, state)?).ok()?;
         Some(plain.address)
     }
 
@@ -101,7 +101,7 @@ impl ForwardAuth<'_> {
     #[must_use]
     pub fn seal_grant(self, redeemed: &Redeemed) -> String {
         self.sso
-            .seal(self.issuer, GRANT, redeemed.active.token.id.as_bytes())
+            .seal(self.issuer, GRANT_LABEL, redeemed.active.token.id.as_bytes())
     }
 
     /// Finds the app's active grant that a cookie refers to.
@@ -110,7 +110,7 @@ impl ForwardAuth<'_> {
         app: &SsoApp,
         sealed: &str,
     ) -> Result<Option<Arc<ActiveGrant>>, ServiceError> {
-        let id = self.issuer.secret.open(GRANT, sealed);
+        let id = self.issuer.secret.open(GRANT_LABEL, sealed);
         let Some(id) = id.and_then(|id| id.as_slice().try_into().ok()) else {
             return Ok(None);
         };
@@ -119,9 +119,9 @@ impl ForwardAuth<'_> {
     }
 }
 
-/// State with a short address. Only `address` is read; servers of version 0.5 require the rest.
+/// State with a short URL. Only `address` is read; servers of version 0.5 require the rest.
 #[derive(Serialize, Deserialize)]
-struct Plain {
+struct PlainState {
     address: String,
     browser: String,
     since_ms: u64,

@@ -1,4 +1,4 @@
-//! Grants: the access of an app to a user's data. Each way to get tokens has a module, also the two
+//! Grants: the access of an app to a user's data. Each grant type has a module, including the two
 //! that store no grant.
 
 pub(super) mod authorization_code;
@@ -63,7 +63,8 @@ impl Sso<'_> {
         let app = &client.app;
         flow_of(&grant).check_in(&self.service.node.read()?, &app.account)??;
         client.check_proof_for(&app.account)?;
-        // The futures that can propose a command are large, and most requests need none of them.
+        // Box the futures that can propose a command: they are large, and most requests need none
+        // of them.
         let (redeemed, api) = match grant {
             OauthGrantToRedeem::AuthorizationCode {
                 code,
@@ -127,9 +128,9 @@ impl Sso<'_> {
         self.sign_tokens(caller, sso, client, redeemed, api).await
     }
 
-    /// Chooses among the APIs of a login: the one that a request names, or else the first that has
-    /// its scopes, or else the first. Fails if that API needs a proof, before the request uses
-    /// anything up.
+    /// Chooses among the APIs of a login: the one that the request names, else the first that has
+    /// the requested scopes, else the first. Fails if that API requires a DPoP proof and there is
+    /// none, so that the request does not consume its code or token.
     fn target<'a>(
         self,
         client: &AuthenticatedClient,
@@ -145,9 +146,9 @@ impl Sso<'_> {
             ),
             None => {
                 let scopes = api_scopes(request);
-                let fits =
+                let has_scopes =
                     |access: &&ApiAccess| scopes.iter().all(|scope| access.scopes.contains(scope));
-                allowed.clone().find(fits).or(allowed.next())
+                allowed.clone().find(has_scopes).or(allowed.next())
             }
         };
         if let Some(api) = chosen.map_or(Ok(None), |access| view.object(&access.api))? {
@@ -171,9 +172,9 @@ impl Sso<'_> {
         lifetime::of_refresh_token(&view, &services, grant.outlives_session())
     }
 
-    /// Returns an API of a grant with the scopes that the user has there now: of those that the
-    /// login allowed, or of the `narrowed` ones. `refused` is the variant for a user without
-    /// access.
+    /// Returns an API of a grant with the scopes that the user still has there, out of `narrowed`
+    /// if given, or else out of those that the login allowed. `refused` builds the error for a user
+    /// without access.
     pub(super) fn api_of_grant(
         self,
         active: &ActiveGrant,
@@ -212,8 +213,8 @@ impl Sso<'_> {
     /// Finds a valid grant for a client that presents one of its tokens. The caller must have
     /// passed a read barrier.
     ///
-    /// A grant that has lost its access is ended before the answer, so that no later change brings
-    /// back what was refused.
+    /// A grant that has lost its access is revoked before this returns, so that no later change can
+    /// make it valid again.
     pub(super) async fn grant(
         self,
         id: &TokenId,

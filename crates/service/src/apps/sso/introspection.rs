@@ -12,8 +12,8 @@ use super::{
 use crate::ServiceError;
 
 impl Sso<'_> {
-    /// Describes a valid token to the client that got it, or to its API. The scopes and the data
-    /// are those of now.
+    /// Describes a valid token to the client that got it, or to its API. The scopes and claims are
+    /// the current ones, not those at the time of issue.
     pub async fn introspect(
         self,
         sso: &CurrentIssuer,
@@ -41,22 +41,22 @@ impl Sso<'_> {
         if !access.is_held_by(&client.app.id) && !access.is_addressed_to(client) && !is_shared {
             return Ok(Err(GrantRefusal::OtherAudience));
         }
-        // Anybody can pose as a public app, and would get the data that userinfo gives only for a
-        // proof.
+        // Anybody can impersonate a public app, and would get claims for which userinfo requires a
+        // DPoP proof.
         if claims.key.is_some() && client.credential.is_none() {
             return Ok(Err(GrantRefusal::Bound));
         }
-        if let (Some(signed), Some(now)) = (&mut claims.api, &access.api) {
-            signed.scopes.clone_from(&now.scopes);
+        if let (Some(signed), Some(current)) = (&mut claims.api, &access.api) {
+            signed.scopes.clone_from(&current.scopes);
         }
         if let Some(signed) = &mut claims.keycloak {
-            let Some(now) = access.keycloak_claims(&self.service.node.read()?)? else {
+            let Some(current) = access.keycloak_claims(&self.service.node.read()?)? else {
                 return Ok(Err(GrantRefusal::Ended));
             };
-            signed.scopes.retain(|scope| now.scopes.contains(scope));
+            signed.scopes.retain(|scope| current.scopes.contains(scope));
             signed
                 .audiences
-                .retain(|audience| now.audiences.contains(audience));
+                .retain(|audience| current.audiences.contains(audience));
         }
         let data = if claims.keycloak.is_some() {
             access.claims_for_apis()
@@ -94,12 +94,12 @@ impl Sso<'_> {
                 Err(_) => return Ok(Err(GrantRefusal::Ended)),
             }
         }
-        let of_api = apis.iter().flat_map(|api| &api.scopes).map(String::as_str);
+        let api_scopes = apis.iter().flat_map(|api| &api.scopes).map(String::as_str);
         let scopes: Vec<_> = active
             .grant
             .scopes
             .split_whitespace()
-            .chain(of_api)
+            .chain(api_scopes)
             .collect();
         let mut answer = json!({
             "active": true,
@@ -109,8 +109,8 @@ impl Sso<'_> {
             "scope": scopes.join(" "),
             "iss": sso.issuer.as_str(),
         });
-        if let Some(Time(end_ms)) = active.token.expires {
-            answer["exp"] = json!(end_ms / 1_000);
+        if let Some(Time(expires_ms)) = active.token.expires {
+            answer["exp"] = json!(expires_ms / 1_000);
         }
         Ok(Ok(answer))
     }

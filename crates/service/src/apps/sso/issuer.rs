@@ -1,4 +1,4 @@
-//! The issuer: its address, the cluster secret and the decrypted signing keys.
+//! The issuer: its URL, the cluster secret and the decrypted signing keys.
 
 use std::{ops::Deref, sync::Arc};
 
@@ -45,7 +45,7 @@ pub struct Issuer {
     pub appearance: LoginPageAppearance,
     pub(super) site: Site,
     pub(super) earlier_secrets: Vec<ClusterSecret>,
-    /// It belongs to these keys, and is dropped with them.
+    /// Cache of the tokens verified with these keys. It is dropped when the keys change.
     pub(super) verified: VerifiedTokens,
     version: Revision,
 }
@@ -131,8 +131,8 @@ impl Deref for CurrentIssuer {
 }
 
 impl CurrentIssuer {
-    /// Key that signs new tokens by an algorithm. While that has no key yet, it is the key for
-    /// RS256, which OpenID Connect requires of every issuer.
+    /// Key that signs new tokens by an algorithm. Falls back to the key for RS256, which OpenID
+    /// Connect requires of every issuer.
     pub(super) fn signing_key(&self, algorithm: JwtSigningAlgorithm) -> &Arc<JwtSigningKey> {
         match algorithm {
             JwtSigningAlgorithm::Rs256 => &self.rs256_key,
@@ -185,8 +185,8 @@ impl Sso<'_> {
         Ok((self.issuer_behind_barrier()?, caller))
     }
 
-    /// Returns the issuer for a site that has chosen stale answers over none while no leader
-    /// answers.
+    /// Like [`current_issuer`](Self::current_issuer), but accepts stale state while no leader
+    /// answers. For sites that have enabled `sso.stale_reads`.
     pub async fn current_issuer_if_leader_answers(
         self,
         caller: &Caller,
@@ -224,10 +224,10 @@ impl Sso<'_> {
         let view = self.service.node.read()?;
         let revision = view.revision()?;
         let mut cached = self.service.sso.issuer.0.lock();
-        if let Some((checked, issuer)) = &mut *cached
-            && (*checked == revision || view.sso_version()? == Some(issuer.version))
+        if let Some((checked_at, issuer)) = &mut *cached
+            && (*checked_at == revision || view.sso_version()? == Some(issuer.version))
         {
-            *checked = revision;
+            *checked_at = revision;
             return Ok(SsoAvailability::Ready(Arc::clone(issuer)));
         }
         let Some(stored) = view.sso_configuration()? else {

@@ -17,12 +17,12 @@ use super::{AuthenticatedClient, GrantError, Sso, SsoApp, access::Access, profil
 /// Maximum number of clients that are read to find a realm.
 const CLIENTS_MAX: usize = 1_000;
 
-/// The scopes of a request, sorted by what they mean for its client.
+/// The scopes of a request, classified by what they mean for its client.
 pub(super) struct Requested {
-    /// Those of OpenID Connect, with the client's default ones. In Keycloak's format, a client gets
-    /// only its own.
+    /// The OpenID Connect scopes, including the client's defaults. In Keycloak's format, a client
+    /// gets only the scopes assigned to it.
     pub(super) identity: OauthScopeSet,
-    /// Those among the client's `optional_scope`.
+    /// The requested scopes that are in the client's `optional_scope`.
     pub(super) optional: Vec<String>,
     /// The request without the client's own scopes, which name no API.
     pub(super) rest: ApiRequest,
@@ -41,31 +41,31 @@ impl Requested {
             let values = app.account.texts(attribute);
             values.map(|value| split_condition(value).1)
         };
-        let is_further = |name: &str| OauthScopeSet::parse(name).is_empty();
+        let is_custom = |name: &str| OauthScopeSet::parse(name).is_empty();
         let mut rest = request.clone();
         let mut optional = rest.scopes.clone();
-        optional.retain(|scope| is_further(scope) && names(OPTIONAL_SCOPE).any(|own| own == scope));
+        optional.retain(|scope| is_custom(scope) && names(OPTIONAL_SCOPE).any(|own| own == scope));
         optional.sort();
         optional.dedup();
         rest.scopes.retain(|scope| {
-            !is_further(scope)
+            !is_custom(scope)
                 || names(DEFAULT_SCOPE)
                     .chain(names(OPTIONAL_SCOPE))
                     .all(|own| own != scope)
         });
         let defaults = names(DEFAULT_SCOPE).flat_map(|name| OauthScopeSet::parse(name).iter());
-        // The others would give more than the data that Keycloak's scopes of these names have.
+        // Other scopes would release more data than Keycloak's scopes of the same names.
         let defaults = defaults.filter(|scope| {
             [OauthScope::Profile, OauthScope::Email, OauthScope::Phone].contains(scope)
         });
-        let is_own = |scope: &OauthScope| {
+        let is_assigned = |scope: &OauthScope| {
             let mut own = names(DEFAULT_SCOPE).chain(names(OPTIONAL_SCOPE));
             *scope == OauthScope::Openid || own.any(|name| name == scope.as_str())
         };
         let identity = request
             .identity_scopes()
             .iter()
-            .filter(is_own)
+            .filter(is_assigned)
             .chain(defaults)
             .collect();
         Self {
@@ -75,10 +75,10 @@ impl Requested {
         }
     }
 
-    /// Fails if a grant has no room for the scopes.
+    /// Fails if the scopes are too long to be stored in a grant.
     pub(super) fn check_length(&self) -> Result<(), GrantError> {
         let most = OauthAppGrant::SCOPES_BYTES_MAX;
-        if joined(self.identity, &self.optional).len() > most {
+        if join_scopes(self.identity, &self.optional).len() > most {
             let text = format!("The scopes exceed {most} bytes.");
             return Err(OauthError::new(OauthErrorCode::InvalidScope, &text).into());
         }
@@ -109,7 +109,7 @@ impl Sso<'_> {
             let owner = client.text(MANAGED_BY).strip_prefix(KEYCLOAK_SOURCE);
             owner.is_none_or(|name| name == realm)
         };
-        // The first client nearly always decides.
+        // Try one client before reading many, because the first nearly always matches.
         for limit in [1, CLIENTS_MAX] {
             for id in view.holders_with_prefix(TOKEN_FORMAT, "", limit)? {
                 if view.object(&id)?.is_some_and(|client| is_in_realm(&client)) {
@@ -141,7 +141,7 @@ impl Sso<'_> {
                 .filter(|scope| is_allowed || *scope != offline)
                 .collect();
         }
-        Ok(joined(identity, optional))
+        Ok(join_scopes(identity, optional))
     }
 }
 
@@ -164,7 +164,7 @@ impl Access {
                 audiences.push(audience);
             }
         }
-        // The request has decided those of OpenID Connect.
+        // Leave out the OpenID Connect scopes, which the request has already determined.
         let scopes = entitlements.scopes.into_iter();
         let scopes =
             scopes.filter(|name| !name.contains(' ') && OauthScopeSet::parse(name).is_empty());
@@ -185,7 +185,7 @@ pub(super) fn may_be_offline(profile: &Profile, client: &DirectoryObject) -> boo
             .contains(offline)
 }
 
-/// The names in the scopes of a grant or a token.
+/// Splits the space-separated scopes of a grant or a token.
 pub(super) fn words(scopes: &str) -> Vec<String> {
     scopes.split_whitespace().map(str::to_owned).collect()
 }
@@ -199,7 +199,7 @@ pub(super) fn may_introspect(client: &AuthenticatedClient, audiences: &[String])
         && (!account.is_set(INTROSPECTS_OWN_AUDIENCE) || audiences.contains(client_id))
 }
 
-fn joined(identity: OauthScopeSet, optional: &[String]) -> String {
+fn join_scopes(identity: OauthScopeSet, optional: &[String]) -> String {
     let names = identity.iter().map(OauthScope::as_str);
     let mut names: Vec<&str> = names.collect();
     names.extend(optional.iter().map(String::as_str));

@@ -6,12 +6,13 @@ use quorid_oidc::{AuthorizationRequest, OauthError, OauthErrorCode, PendingAutho
 use super::{Sso, SsoApp};
 use crate::SessionUser;
 
-/// Time after a login for a request that does not count for a level's maximum age.
+/// Grace period for the consent page. If the user logged in for this request, this time does not
+/// count towards a level's maximum age.
 const CONSENT_MS: u64 = 2 * 60 * 1_000;
 
 impl SsoApp {
-    /// Makes a request need the weakest of the levels that it names. Unknown names are ignored,
-    /// unless the request is essential and has no other.
+    /// Makes a request require the weakest of the levels that it names. Unknown names are ignored,
+    /// but an essential request fails if it names no known level.
     pub fn apply_levels(&self, request: &mut AuthorizationRequest) -> Result<(), OauthError> {
         let Some(weakest) = Level::weakest(&self.account, &request.acr_values) else {
             if request.is_acr_essential {
@@ -65,7 +66,7 @@ impl Sso<'_> {
         }
         let age_s = |strength| {
             let is_skipped = user.login.is_silent()
-                || user.login.is_remembered() && strength > Strength::Password;
+                || (user.login.is_remembered() && strength > Strength::Password);
             if is_skipped {
                 u64::MAX
             } else {

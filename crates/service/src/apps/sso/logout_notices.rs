@@ -1,4 +1,4 @@
-//! Notices that tell apps of the end of a session (OpenID Connect Back-Channel Logout).
+//! OpenID Connect back-channel logouts, which tell apps that a session has ended.
 
 use quorid_directory::{
     BackchannelLogout, LOGOUT_NOTICE_ADDRESS, NoticeSubject, ObjectId, ObjectView as _, Operation,
@@ -9,8 +9,8 @@ use quorid_oidc::{LOGOUT_TOKEN_TYPE, logout_token_claims};
 use super::{CurrentIssuer, Sso, apps::signing_algorithm};
 use crate::ServiceError;
 
-/// Back-channel back-channel logout, signed and ready for sending. It tells an app that a user's
-/// session has ended.
+/// Back-channel logout, signed and ready for sending. It tells an app that a user's session has
+/// ended.
 #[derive(Debug)]
 pub struct SignedBackchannelLogout {
     /// The back-channel logout as the directory stores it.
@@ -39,7 +39,7 @@ impl Sso<'_> {
             .backchannel_logouts(after, limit)?)
     }
 
-    /// Signs a back-channel back-channel logout.
+    /// Signs a back-channel logout.
     pub async fn signed_backchannel_logout(
         self,
         sso: &CurrentIssuer,
@@ -50,14 +50,14 @@ impl Sso<'_> {
         let view = self.service.node.read()?;
         let app = view.object(&notice.app)?;
         let client_id = app.as_ref().map(usual_id).unwrap_or_default().to_owned();
-        let chosen = app.as_ref().map(Subject::chosen_by).unwrap_or_default();
+        let subject_format = app.as_ref().map(Subject::chosen_by).unwrap_or_default();
         let subject = match &notice.subject {
             NoticeSubject::Known(subject) => Some(subject.clone()),
             NoticeSubject::Several => None,
-            NoticeSubject::Unrecorded if chosen == Subject::Id => Some(notice.account.to_string()),
+            NoticeSubject::Unrecorded if subject_format == Subject::Id => Some(notice.account.to_string()),
             NoticeSubject::Unrecorded => view
                 .object(&notice.account)?
-                .and_then(|account| chosen.value_for(&account)),
+                .and_then(|account| subject_format.value_for(&account)),
         };
         drop(view);
         let claims = logout_token_claims(
@@ -89,8 +89,7 @@ impl Sso<'_> {
         })
     }
 
-    /// Removes back-channel back-channel logouts that were delivered to their apps or cannot be
-    /// delivered.
+    /// Removes back-channel logouts that were delivered to their apps or cannot be delivered.
     pub async fn forget_backchannel_logouts(
         self,
         notices: Vec<(TokenId, ObjectId)>,

@@ -1,4 +1,4 @@
-//! Claims under other names, nested ones, and constants.
+//! Mapped claims: renamed claims, nested claims and constants.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +30,8 @@ pub(super) fn add(
     let templates = mapped.iter().copied().chain(service.texts(SAML_ATTRIBUTE));
     for name in templates.filter_map(|template| template.split(['{', '}']).nth(1)) {
         if let Some(source) = Source::parse(name) {
-            // Groups that the template names end the token, as those of `groups` do.
+            // As with the `groups` claim, the token must expire with the memberships that the
+            // template uses.
             user.maps_groups |= !matches!(
                 source,
                 Source::Machine | Source::First(_) | Source::All(_) | Source::Json(_)
@@ -43,7 +44,7 @@ pub(super) fn add(
     // A claim that an admin has chosen keeps its name.
     let mut sources = user.sources.clone();
     sources.extend(user.claims(&OauthScope::ALL.into_iter().collect()));
-    // Programs that read roles at a path fail without the list.
+    // Apps that read roles at a fixed path fail if the list is missing.
     sources.entry("roles").or_insert(Value::Array(Vec::new()));
     for (name, template) in mapped.iter().filter_map(|pair| pair.split_once('=')) {
         user.maps_groups |= template.contains("{groups}");
@@ -122,22 +123,22 @@ fn value(template: &str, sources: &Map<String, Value>) -> Value {
     }
 }
 
-/// The values of a name that is given several times form one list, unless they are equal. Where a
-/// value and an object collide, the first stays.
+/// Inserts a claim at `path`. Different values for the same path are merged into a list. If a value
+/// and an object collide, the first one wins.
 fn insert(claims: &mut Map<String, Value>, path: &[String], value: Value) {
     let Some((name, rest)) = path.split_first() else {
         return;
     };
     if rest.is_empty() {
-        let present = claims.entry(name).or_insert(Value::Null);
-        if present.is_null() {
-            *present = value;
-        } else if !present.is_object() && !value.is_null() && *present != value {
-            let mut all = items(present.take());
-            let mut more = items(value);
-            more.retain(|item| !all.contains(item));
-            all.append(&mut more);
-            *present = all.into();
+        let existing = claims.entry(name).or_insert(Value::Null);
+        if existing.is_null() {
+            *existing = value;
+        } else if !existing.is_object() && !value.is_null() && *existing != value {
+            let mut all = items(existing.take());
+            let mut added = items(value);
+            added.retain(|item| !all.contains(item));
+            all.append(&mut added);
+            *existing = all.into();
         }
     } else if !value.is_null()
         && let Value::Object(inner) = claims.entry(name).or_insert_with(|| Map::new().into())

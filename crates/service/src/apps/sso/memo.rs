@@ -3,8 +3,8 @@
 //! A proxy or an API asks about the same user with each request of a page. The state is the same
 //! for all readers of one revision, so its rows need to be decoded only once for it.
 //!
-//! **Invariant:** a value is used only for the revision at which it was read. Its user checks what
-//! depends on the time.
+//! **Invariant:** a value is used only for the revision at which it was read. The caller must check
+//! anything that depends on the time.
 
 use std::{borrow::Borrow, collections::HashMap, hash::Hash};
 
@@ -27,18 +27,18 @@ impl<K: Hash + Eq, V: Clone> Memo<K, V> {
     where
         K: Borrow<Q>,
     {
-        let (kept, values) = &*self.0.lock();
-        if *kept != revision {
+        let (cached_revision, values) = &*self.0.lock();
+        if *cached_revision != revision {
             return None;
         }
         values.get(key).cloned()
     }
 
     pub(super) fn put(&self, revision: Revision, key: K, value: V) {
-        let (kept, values) = &mut *self.0.lock();
-        if *kept != revision || values.len() >= VALUES_MAX {
+        let (cached_revision, values) = &mut *self.0.lock();
+        if *cached_revision != revision || values.len() >= VALUES_MAX {
             values.clear();
-            *kept = revision;
+            *cached_revision = revision;
         }
         values.insert(key, value);
     }

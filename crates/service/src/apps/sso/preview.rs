@@ -21,18 +21,18 @@ use super::{
 use crate::{AtRevision, Caller, ServiceError};
 
 /// Scopes of a preview that names none.
-const USUAL_SCOPES: &str = "openid profile email phone groups";
+const DEFAULT_SCOPES: &str = "openid profile email phone groups";
 /// Claims of an access token that differ each time.
 const VARYING_CLAIMS: [&str; 6] = ["jti", "iat", "exp", "rev", "grant_id", "credential_id"];
 
 /// The request for tokens that a preview imitates.
 #[derive(Debug, Clone)]
 pub struct PreviewRequest {
-    /// The app or the machine.
+    /// The app or the M2M application.
     pub app: ObjectSelector,
-    /// The user who logs in. The app itself stands for client credentials.
+    /// The user who logs in. Naming the app itself previews the client credentials grant.
     pub account: ObjectSelector,
-    /// Value of the parameter `scope`. For a user, an empty one stands for all data.
+    /// Value of the parameter `scope`. For a user, an empty value requests all standard claims.
     pub scope: String,
     /// Value of the parameter `resource`; may be empty.
     pub resource: String,
@@ -111,7 +111,7 @@ impl Sso<'_> {
         }
         let flow = Flow::for_login(&app.account);
         let scope = Some(request.scope.as_str()).filter(|scope| !scope.is_empty());
-        let asked = ApiRequest::new(scope.unwrap_or(USUAL_SCOPES), &request.resource);
+        let asked = ApiRequest::new(scope.unwrap_or(DEFAULT_SCOPES), &request.resource);
         let requested = Requested::new(app, &asked);
         let chosen = match self.choose_login_api(app, flow, &requested.rest) {
             Err(GrantError::Flow(why)) => return Ok(explain(why.into(), &name, app)),

@@ -15,7 +15,7 @@ use serde_json::{Map, Value, json};
 
 use super::{Sso, mapped_claims};
 
-/// An account with its groups, also the indirect ones.
+/// An account with its groups, including indirect ones.
 #[derive(Debug)]
 pub(super) struct Profile {
     pub(super) applicant: Applicant,
@@ -30,7 +30,8 @@ impl Sso<'_> {
         account: DirectoryObject,
     ) -> Result<Profile, Fault> {
         let mut applicant = Applicant::read(view, account, self.service.clock.now())?;
-        // The rules know only the strangers that were marked since feature level 13.
+        // The state machine marks strangers only since feature level 13, so check for older ones
+        // here.
         applicant.is_stranger |= self.service.access.anonymous_can_write()
             && is_held_by_stranger(view, &applicant.account)?;
         Ok(Profile {
@@ -45,14 +46,15 @@ impl Profile {
         &self.applicant.account
     }
 
-    /// The first end of a membership in the groups that a token names.
+    /// The earliest expiry of a membership in the groups that a token names.
     pub(super) fn claimed_until(&self, claimed: &[String]) -> Time {
         let groups = self.applicant.group_names().iter();
-        let ends = groups.filter(|(name, until)| *until < Time::NEVER && claimed.contains(name));
-        ends.map(|(_, until)| *until).fold(Time::NEVER, Time::min)
+        let expiring = groups.filter(|(name, until)| *until < Time::NEVER && claimed.contains(name));
+        expiring.map(|(_, until)| *until).fold(Time::NEVER, Time::min)
     }
 
-    /// The claim `sub` for an app or an API. The rules admit no account that lacks it.
+    /// The claim `sub` for an app or an API. Accounts without a value for it are denied access
+    /// earlier.
     pub(super) fn subject(&self, service: &DirectoryObject) -> String {
         let chosen = Subject::chosen_by(service).value_for(self.account());
         chosen.unwrap_or_else(|| self.account().id.to_string())
@@ -69,8 +71,8 @@ impl Profile {
         self.complete(self.for_service(app), app, roles, asked)
     }
 
-    /// The data for the access token of an API. Each of the `readers` has had the token or an
-    /// earlier one, so its filter of groups holds too.
+    /// The data for the access token of an API. Each of the `readers` has held this token or an
+    /// earlier one in the exchange chain, so its group filter applies too.
     pub(super) fn for_api<'a>(
         &self,
         api: &DirectoryObject,
@@ -94,7 +96,8 @@ impl Profile {
             user.chosen.insert("roles".to_owned(), json!(roles));
         }
         mapped_claims::add(&mut user, self, service, asked);
-        // Keycloak has this claim without an address too, and verifies none of a service account.
+        // Keycloak sends this claim even without an email address, and it is false for service
+        // accounts.
         if has_keycloak_format(service)
             && service
                 .texts(DEFAULT_SCOPE)

@@ -24,8 +24,9 @@ impl Sso<'_> {
         )?)
     }
 
-    /// Checks that a token is presented as it was issued: with a proof of its key, or else as a
-    /// bearer's. `proof` has the headers and the request if the scheme was `DPoP`.
+    /// Checks that a token is presented as it was issued: with a proof of its key if it is bound,
+    /// and as a bearer token otherwise. `proof` has the headers and the request if the scheme was
+    /// `DPoP`.
     pub fn check_holder(
         self,
         sso: &Issuer,

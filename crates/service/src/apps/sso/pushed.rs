@@ -71,7 +71,7 @@ impl Sso<'_> {
     ) -> Result<(), GrantError> {
         let expires = Time(pushed.expires_at_ms);
         let used = Assertion::new(&app.id, &format!("pushed request {}", pushed.id), expires);
-        // The rules would refuse these too, but anybody can send them again and again.
+        // The state machine would reject these too, but anybody could replay them to cause writes.
         if expires <= self.service.clock.now()
             || self.service.node.read()?.assertion(&used.id)?.is_some()
         {
@@ -89,8 +89,8 @@ impl Sso<'_> {
         Ok(())
     }
 
-    /// Completes a request that the browser has brought itself. Fails if the app must push its
-    /// requests.
+    /// Completes a request that was not pushed, but sent through the browser. Fails if the app must
+    /// push its requests.
     pub fn accept_direct_request(
         self,
         app: &SsoApp,

@@ -1,12 +1,13 @@
 //! The text of refresh tokens, and the proof that this cluster has issued one.
 //!
-//! A replaced token revokes its grant, but only the last two are stored, and every API knows the
-//! grant's id. So a token ends with a tag that the cluster secret keys (RFC 9700, section 4.14.2).
+//! Reusing a rotated token revokes its grant. But only the last two tokens are stored, and every
+//! API knows the grant's id and could forge an old one. So each token ends with a tag keyed by the
+//! cluster secret (RFC 9700, section 4.14.2).
 //!
 //! Keycloak's libraries decode a refresh token, so their clients get it inside a JWT.
 //!
 //! A token that is bound to a key is encrypted together with the key's thumbprint, so that nobody
-//! can take the binding off.
+//! can remove the binding.
 
 use std::iter::successors;
 
@@ -19,13 +20,13 @@ use zeroize::Zeroizing;
 
 use super::{CurrentIssuer, grants::ActiveGrant};
 
-/// Beginning of a bound token, and the purpose of its encryption.
+/// Prefix of a bound token. It is also the label for encrypting the token.
 const BOUND: &str = "bound_";
 /// The encoded `{"alg":"HS256","typ":"JWT"}`, with the dot that follows.
 const JWT_HEADER: &str = "eyJhbGciOiJIUzI1NiIsInR5cCI6IkpXVCJ9.";
 const TAG_BYTES: usize = 12;
-/// Number of rotations through which a token without a tag is followed. Anybody can cause that
-/// work.
+/// Maximum number of rotations to recompute for a token without a tag. It is limited because
+/// anybody can trigger this work.
 const UNTAGGED_ROTATIONS_MAX: usize = 1_000;
 
 /// A refresh token as a client has sent it.
@@ -37,7 +38,7 @@ pub(super) struct RefreshToken {
 }
 
 impl RefreshToken {
-    /// Returns `None` if the text is no token, or has a wrong tag.
+    /// Returns `None` if the text is not a token, or has a wrong tag.
     pub(super) fn parse(sso: &CurrentIssuer, text: &str) -> Option<Self> {
         if text.starts_with(JWT_HEADER) {
             return Self::parse(sso, &unwrap(sso, text)?);
@@ -70,8 +71,9 @@ impl RefreshToken {
         })
     }
 
-    /// Whether the cluster has issued this token for the grant, in any rotation. One from below
-    /// feature level 14 has no tag, but the present token is derived from it.
+    /// Whether the cluster has issued this token for the grant, in any rotation. A token issued
+    /// before feature level 14 has no tag, so it is recognized by deriving the current token from
+    /// it.
     pub(super) fn was_issued(&self, sso: &CurrentIssuer, stored: &AccountToken) -> bool {
         let is_rotated = stored
             .grant

@@ -1,4 +1,4 @@
-//! Ends grants and sessions at the request of their holders.
+//! Revokes grants and sessions at the request of their holders.
 
 use quorid_directory::{
     AccountToken, InvalidGrant, ObjectView as _, Operation, Principal, Rejection, TokenSelector,
@@ -139,23 +139,23 @@ impl Sso<'_> {
         token: &AccountToken,
     ) -> Result<(), ServiceError> {
         let operation = Operation::ReleaseGrant { grant: token.id };
-        self.end_by(caller, token, operation).await
+        self.propose_revocation(caller, token, operation).await
     }
 
-    /// Revokes a session or a grant, also after its time-out, and tells the apps. The client must
-    /// have proved that it holds the token.
+    /// Revokes a session or a grant, even after it has timed out, and notifies the apps. The client
+    /// must have proved that it holds the token.
     pub async fn end_login(
         self,
         caller: &Caller,
         token: &AccountToken,
     ) -> Result<(), ServiceError> {
         let tokens = TokenSelector::Id(token.id);
-        self.end_by(caller, token, Operation::RevokeTokens { tokens })
+        self.propose_revocation(caller, token, Operation::RevokeTokens { tokens })
             .await
     }
 
-    /// Proposes an operation by which a token ends itself. Succeeds if it has ended already.
-    async fn end_by(
+    /// Proposes an operation by which a token revokes itself. Succeeds if it has ended already.
+    async fn propose_revocation(
         self,
         caller: &Caller,
         token: &AccountToken,

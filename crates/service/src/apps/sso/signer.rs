@@ -1,5 +1,5 @@
-//! Makes RSA signatures in the pool. One takes as long as twenty requests, which would wait for it
-//! on a thread for connections.
+//! Computes RSA signatures in the thread pool. One takes as long as twenty requests, which it would
+//! block on a connection thread.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ impl Signer {
         }
     }
 
-    /// Signs a JWT. ES256 takes little more than a change of threads, so it stays on this one.
+    /// Signs a JWT. ES256 costs little more than a thread switch, so it runs on the current thread.
     pub(super) async fn sign_token(
         &self,
         from: Option<SourceAddress>,

@@ -12,11 +12,11 @@ const SECRET: &str = "site secret";
 /// A change of the site's settings. Fields that are `None` keep their value.
 #[derive(Debug, Default)]
 pub struct SiteUpdate {
-    /// The new SMTP server, or none.
+    /// The new SMTP server. `Some(None)` removes it.
     pub mail: Option<Option<SiteEmail>>,
     /// The new schedule of backups.
     pub backups: Option<BackupSchedule>,
-    /// Whether a backup is due even if the schedule stays.
+    /// Whether a backup is due even if the schedule is unchanged.
     pub requests_backup: bool,
 }
 
@@ -78,8 +78,8 @@ impl Sso<'_> {
         }
     }
 
-    /// Decrypts a secret of the site's settings. `None` if there is none, or this server lacks its
-    /// cluster secret.
+    /// Decrypts a secret of the site's settings. `None` if there is none, or this server does not
+    /// have the cluster secret.
     #[must_use]
     pub fn site_secret(self, wrapped: &[u8]) -> Option<Zeroizing<String>> {
         let Ok(SsoAvailability::Ready(issuer)) = self.availability() else {

@@ -1,8 +1,8 @@
 //! The leader's search for logins that became invalid without a command for their account.
 //!
-//! New keys, or a change of a group or an app can end any number of logins, which one command must
-//! not touch. Servers refuse them at once anyway. The search ends them for good, account by
-//! account, so that their apps are told.
+//! New keys, or a change of a group or an app, can invalidate any number of logins, too many for
+//! one command. Servers deny them immediately anyway. This sweep revokes them permanently, account
+//! by account, so that their apps are notified.
 
 mod sweep;
 
@@ -22,7 +22,7 @@ use crate::{DirectoryService, ServiceError};
 
 /// Interval at which the leader looks for changes.
 const IDLE_PAUSE: Duration = Duration::from_millis(500);
-/// Pause between two steps of a pass that no change has caused.
+/// Pause between two steps of a routine pass, which no change has triggered.
 const ROUTINE_PAUSE: Duration = Duration::from_millis(400);
 
 impl DirectoryService {
@@ -62,31 +62,31 @@ impl Sso<'_> {
         threads: &dyn Executor,
     ) -> Result<Duration, ServiceError> {
         let node = &self.service.node;
-        let earlier = running.take();
+        let previous = running.take();
         if node.check_leader().is_err() || node.read()?.sso_version()?.is_none() {
             return Ok(IDLE_PAUSE);
         }
         let view = node.read()?;
         let now = self.service.clock.now();
-        let began = Instant::now();
+        let started = Instant::now();
         let search = move || -> Result<_, Fault> {
-            let mut sweep = earlier.map_or_else(|| Sweep::resume(&view, now), Ok)?;
+            let mut sweep = previous.map_or_else(|| Sweep::resume(&view, now), Ok)?;
             Ok((sweep.step(&view, now)?, sweep))
         };
         let (step, sweep) = threads.run_in_pool(search).await??;
         let pause = match step.pace {
             Pace::Idle => IDLE_PAUSE,
             Pace::Routine => ROUTINE_PAUSE,
-            // The search takes half a processor.
-            Pace::Urgent => began
+            // Pause for as long as the step took, so that the sweep uses half a core.
+            Pace::Urgent => started
                 .elapsed()
                 .clamp(Duration::from_millis(1), ROUTINE_PAUSE),
         };
-        let ends = step
+        let revocations = step
             .stale
             .into_iter()
             .map(|account| self.end_stale_logins(account, IfNotLeader::Refuse));
-        try_join_all(ends).await?;
+        try_join_all(revocations).await?;
         if let Some(cursor) = step.cursor {
             self.service
                 .propose_own(Operation::NoteSweep(cursor))
@@ -96,8 +96,8 @@ impl Sso<'_> {
         Ok(pause)
     }
 
-    /// Ends a grant that a request has found without access, unless no leader answers. The search
-    /// ends it then.
+    /// Revokes a grant that a request has found to be without access. If no leader answers, the
+    /// sweep revokes it later.
     pub(super) async fn end_lost_grant(self, id: &TokenId) -> Result<(), Fault> {
         let node = &self.service.node;
         let token = node.read()?.token(id)?;

@@ -28,7 +28,7 @@ const VERIFIED_MAX: usize = 2_048;
 
 /// Claims of the access tokens with a valid signature, by the digest of the token. An API asks
 /// about one token with each request, and its signature would cost more than the rest of the
-/// answer. Nothing that the directory decides is kept.
+/// answer. Access decisions are never cached here.
 #[derive(Default)]
 pub(super) struct VerifiedTokens(Mutex<HashMap<[u8; 32], OauthAccessTokenClaims>>);
 
@@ -58,12 +58,12 @@ impl Sso<'_> {
             refresh_token,
         } = redeemed;
         let app = &client.app;
-        let methods = |receiver: &SsoApp| {
-            self.authentication_methods(receiver, active.token.login, &active.token.account)
+        let methods = |audience: &SsoApp| {
+            self.authentication_methods(audience, active.token.login, &active.token.account)
         };
         let acr = |amr: &[&str]| levels::acr(app, &active.grant.acr, amr);
         let amr = methods(app);
-        // Whether a factor that is not confirmed counts is each receiver's own choice.
+        // Each audience decides for itself whether an unconfirmed factor counts as MFA.
         let access_acr = match &api {
             Some(scoped) if active.token.login.is_multi_factor() => {
                 acr(&methods(&to_sso_app(scoped.api.clone())))
@@ -110,7 +110,8 @@ impl Sso<'_> {
         } else {
             None
         };
-        // The secret of any other app binds its refresh token.
+        // Only public apps need a DPoP binding. For others, the client secret binds the refresh
+        // token.
         let refresh_token = match &client.proof_key {
             Some(key) if app.registration.is_public => refresh_text::bind(sso, &refresh_token, key),
             Some(_) | None => refresh_token,
@@ -127,8 +128,8 @@ impl Sso<'_> {
         })
     }
 
-    /// Signs an access token that expires with the first thing that it relies on, at the latest.
-    /// Returns its claims, and a response with it alone.
+    /// Signs an access token that expires no later than anything it relies on. Returns its claims,
+    /// and a response that contains only this token.
     pub(super) async fn sign_access_token(
         self,
         caller: &Caller,
@@ -141,7 +142,7 @@ impl Sso<'_> {
         let services = [&*client.app.account, access.receiver()];
         let view = self.service.node.read()?;
         let lifetime_ms = lifetime::of_access_token(&view, &services)?;
-        let (mut all, claimed_until) = access.signed_data();
+        let (mut payload, claimed_until) = access.signed_data();
         let claims = OauthAccessTokenClaims {
             id: self.new_token_id(),
             issued_at_ms: now_ms,
@@ -149,12 +150,12 @@ impl Sso<'_> {
             ..access.token_claims(&view, client)?
         };
         drop(view);
-        all.extend(claims.claims(&sso.issuer));
+        payload.extend(claims.claims(&sso.issuer));
         let key = sso.signing_key(signing_algorithm(access.receiver()));
         let token = self
             .service
             .signer
-            .sign_token(caller.source(), key, claims.header_type(), all.into())
+            .sign_token(caller.source(), key, claims.header_type(), payload.into())
             .await?;
         let response = OauthTokenResponse {
             access_token: SecretFromOauthClient::new(token),
@@ -197,8 +198,8 @@ impl Sso<'_> {
             LoginMethod::ProviderAnd(SecondFactorKind::Passkey) => vec!["fed", "hwk"],
         };
         if login.is_trusted()
-            || login.is_multi_factor()
-                && matches!(self.service.factors().count_as_mfa(app, account), Ok(true))
+            || (login.is_multi_factor()
+                && matches!(self.service.factors().count_as_mfa(app, account), Ok(true)))
         {
             methods.push("mfa");
         }

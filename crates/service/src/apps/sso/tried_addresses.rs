@@ -1,4 +1,4 @@
-//! Lists the addresses that migrated apps send in vain, for admins to accept.
+//! Records the rejected URLs that migrated apps send, so that admins can approve them.
 
 use quorid_directory::{
     Operation, Principal, SAML_ENTITY,
@@ -9,8 +9,8 @@ use super::Sso;
 use crate::{Caller, ServiceError};
 
 impl Sso<'_> {
-    /// Lists a refused address at the client with this client id or entity id, if one of its
-    /// patterns matches. Returns whether it is in that list.
+    /// Records a rejected URL for the client with this client id or entity id, if one of its
+    /// patterns matches. Returns whether the URL is now waiting for approval.
     pub async fn list_address(
         self,
         caller: &Caller,
@@ -40,7 +40,7 @@ impl Sso<'_> {
         let proposed =
             self.service
                 .propose_any(caller, Principal::Unauthenticated, None, operation);
-        // The request is refused anyway, and its next attempt lists the address.
+        // Ignore a failure: the request is rejected anyway, and its next attempt records the URL.
         Ok(proposed.await.is_ok())
     }
 }

@@ -1,6 +1,6 @@
-//! Confirmed second factors: those that a thief of the password cannot have added.
+//! Confirmed second factors: those that cannot have been added with a stolen password alone.
 //!
-//! A password link reaches a user by their mailbox or an administrator. The browser that uses it
+//! A password link reaches a user by email or through an administrator. The browser that uses it
 //! gets a *receipt*. Adding a factor, or logging in with one, together with the receipt confirms
 //! the account's factors.
 
@@ -17,10 +17,10 @@ use super::{
 use crate::{Caller, PasswordResetLinkAccount, ServiceError, SsoApp};
 
 impl Factors<'_> {
-    /// Whether a login with a factor of this user counts as `mfa` at this app. An admin who
-    /// requires a factor for the app has chosen to let users add it with their password, so
-    /// unconfirmed ones count there. The requirement of a group must not weaken the step-ups of all
-    /// apps.
+    /// Whether a login with a factor of this user counts as `mfa` at this app. Unconfirmed factors
+    /// count at an app that itself requires MFA, because its admin has chosen to let users enroll
+    /// with only a password. A group's requirement does not have this effect, because it would
+    /// weaken step-up authentication at all apps.
     pub fn count_as_mfa(self, app: &SsoApp, user: &ObjectId) -> Result<bool, ServiceError> {
         let view = self.service.node.read()?;
         let Some(app) = view.object(&app.id)? else {

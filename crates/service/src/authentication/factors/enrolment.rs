@@ -40,8 +40,8 @@ impl Factors<'_> {
     /// factors.
     #[must_use]
     pub fn may_begin_factor_change(self, user: &SessionUser) -> bool {
-        let ends = self.service.clock.now().after(ENROLMENT_MS);
-        check_factor_change(&user.account, (user.logged_in, user.login), ends).is_ok()
+        let deadline = self.service.clock.now().after(ENROLMENT_MS);
+        check_factor_change(&user.account, (user.logged_in, user.login), deadline).is_ok()
     }
 
     /// Creates a seed for an authenticator app. With `sealed` from an earlier call, returns that
@@ -118,8 +118,8 @@ impl Factors<'_> {
         })
     }
 
-    /// Creates the request to a browser to make a passkey for the user. Also returns the address at
-    /// which it works.
+    /// Creates the WebAuthn request to register a passkey for the user. Also returns the issuer
+    /// URL, at which the passkey works.
     pub fn begin_passkey_enrolment(
         self,
         user: &SessionUser,

@@ -1,4 +1,4 @@
-//! A passkey instead of a first password, by a password link.
+//! Lets a new user register a passkey instead of a first password, via a password reset link.
 
 use quorid_directory::{
     AttributeEdit, FirstPasskey, LOGIN_NAME, Operation, Principal, TokenPurpose,

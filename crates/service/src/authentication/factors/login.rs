@@ -18,8 +18,8 @@ use super::{
 };
 use crate::{Caller, LoginWay, ReadConsistency, ServiceError};
 
-/// Length of sessions from which users may stay logged in, in ms. A shorter one is over by the next
-/// morning.
+/// Minimum session length for offering to stay logged in, in ms. A shorter session would expire
+/// overnight anyway.
 const STAY_MIN_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// Properties of the browser in which a user logs in.
@@ -40,7 +40,7 @@ pub struct BrowserStateAtLogin {
     pub receipt: String,
 }
 
-/// Result of a correct password at a login in a browser, or of a provider in its place.
+/// Outcome of a browser login after the password, or an identity provider, has verified the user.
 #[derive(Debug)]
 pub enum PasswordLoginOutcome {
     /// The login is complete.
@@ -135,8 +135,9 @@ impl Factors<'_> {
             .await?;
         let found = self.service.node.read()?.object(&account)?;
         let has_factor = found.as_ref().is_some_and(has_second_factor);
-        if let (true, Principal::Account { password, .. }) = (has_factor, &principal) {
-            // Its barrier also puts the challenge for a passkey after her last login.
+        if has_factor && let Principal::Account { password, .. } = &principal {
+            // The read barrier of `find_login` also ensures that the revision of a passkey
+            // challenge is not older than the user's last login.
             let device = self.service.find_login(
                 || self.remembered_device(&account, &browser.devices),
                 Option::is_some,
@@ -150,9 +151,9 @@ impl Factors<'_> {
                 let sealed = self.seal_step(SecondFactorStep::PasswordVerified, &verified)?;
                 return Ok(PasswordLoginOutcome::SecondFactorNeeded(sealed));
             };
-            let way = LoginWay::RememberedDevice;
-            let first = FirstStep::without_link(account, principal);
-            let session = self.conclude(caller, first, (way, Ok(proof)), browser);
+            let method = LoginWay::RememberedDevice;
+            let first_step = FirstStep::without_link(account, principal);
+            let session = self.conclude(caller, first_step, (method, Ok(proof)), browser);
             return Ok(PasswordLoginOutcome::LoggedIn(session.await?));
         }
         let (session, token) = self.new_session_token(&account, browser)?;
@@ -201,11 +202,11 @@ impl Factors<'_> {
             return Ok(None);
         }
         let remembered_ms = view.setting(DirectorySetting::RememberedDevices)?;
-        for given in presented {
+        for candidate in presented {
             let found = self.service.authenticator().verify_token_and_account(
                 &view,
                 None,
-                given,
+                candidate,
                 TokenPurpose::RememberedDevice,
             )?;
             if let Some((token, owner)) = found
@@ -317,12 +318,12 @@ impl Factors<'_> {
         browser: &BrowserStateAtLogin,
     ) -> Result<NewBrowserSession, SecondFactorError> {
         self.service.read_barrier(caller).await?;
-        let (account, first) = self.verified_account(verified)?;
+        let (account, first_step) = self.verified_account(verified)?;
         let tokens = self.service.node.read()?.tokens_at(&account.id, None)?;
-        let (way, proof) = match answer {
+        let (method, proof) = match answer {
             SecondFactorAnswer::Code(code) if is_totp_code(code) => (
                 LoginWay::PasswordAndCode,
-                self.verify_totp(caller, &first.principal, &tokens, code)
+                self.verify_totp(caller, &first_step.principal, &tokens, code)
                     .await,
             ),
             SecondFactorAnswer::Code(code) => (
@@ -355,11 +356,11 @@ impl Factors<'_> {
                 .audit()
                 .record_denied_login(caller, &account, &error.to_string());
         }
-        let way = first
+        let method = first_step
             .link
             .as_ref()
-            .map_or(way, |_| LoginWay::ProviderAndFactor);
-        self.conclude(caller, first, (way, proof), browser).await
+            .map_or(method, |_| LoginWay::ProviderAndFactor);
+        self.conclude(caller, first_step, (method, proof), browser).await
     }
 
     /// Logs a user in by a passkey alone, which must have verified the user.
@@ -375,11 +376,11 @@ impl Factors<'_> {
         let found = passkey_owner(&self.service.node.read()?, &assertion)?;
         let user = found.ok_or(SecondFactorError::UnknownPasskey)?;
         let account = user.id;
-        let (logins, way) = (self.service.logins(), LoginWay::Passkey);
+        let (logins, method) = (self.service.logins(), LoginWay::Passkey);
         if let Some(bar) = user.bar(self.service.clock.now())
             && !self.service.passwords().may_log_in(&user)
         {
-            logins.failed(caller, Some(account), way, bar.into());
+            logins.failed(caller, Some(account), method, bar.into());
             return Err(SecondFactorError::UnknownPasskey);
         }
         let tokens = self.service.node.read()?.tokens_at(&account, None)?;
@@ -396,10 +397,10 @@ impl Factors<'_> {
                 .record_denied_login(caller, &user, &error.to_string());
         }
         let proof = proof
-            .inspect_err(|error| logins.record_factor_check(caller, account, way, Some(error)))?;
+            .inspect_err(|error| logins.record_factor_check(caller, account, method, Some(error)))?;
         let id = proof.token;
-        let first = FirstStep::without_link(account, Principal::Token { id, account });
-        self.conclude(caller, first, (way, Ok(proof)), browser)
+        let first_step = FirstStep::without_link(account, Principal::Token { id, account });
+        self.conclude(caller, first_step, (method, Ok(proof)), browser)
             .await
     }
 
@@ -407,14 +408,14 @@ impl Factors<'_> {
     pub(super) async fn conclude(
         self,
         caller: &Caller,
-        first: FirstStep,
-        (way, proof): (LoginWay, Result<SecondFactorProof, SecondFactorError>),
+        first_step: FirstStep,
+        (method, proof): (LoginWay, Result<SecondFactorProof, SecondFactorError>),
         browser: &BrowserStateAtLogin,
     ) -> Result<NewBrowserSession, SecondFactorError> {
-        let account = first.account;
+        let account = first_step.account;
         let session = match proof {
             Ok(proof) => {
-                let session = self.log_in_with(caller, first, proof, browser);
+                let session = self.log_in_with(caller, first_step, proof, browser);
                 session.await.map_err(SecondFactorError::from)
             }
             Err(error) => Err(error),
@@ -422,7 +423,7 @@ impl Factors<'_> {
         let error = session.as_ref().err();
         self.service
             .logins()
-            .record_factor_check(caller, account, way, error);
+            .record_factor_check(caller, account, method, error);
         session
     }
 

@@ -21,12 +21,13 @@ pub(crate) struct ProviderIdentity {
     pub(crate) secret: TokenId,
     pub(crate) link: Link,
     pub(crate) login: ProviderLogin,
-    /// Whether no earlier second factor counts.
+    /// Whether this is a re-authentication, for which no earlier second factor counts.
     pub(crate) is_fresh: bool,
 }
 
 impl Factors<'_> {
-    /// Begins a session, unless the account has a second factor that nothing replaces.
+    /// Begins a session, unless the user must still present a second factor. A trusted provider or
+    /// a remembered device replaces it, except for re-authentication.
     pub(crate) async fn begin_by_provider(
         self,
         caller: &Caller,
@@ -91,7 +92,8 @@ impl Factors<'_> {
         }))
     }
 
-    /// Returns the user whom a provider has verified, if the link still opens that account.
+    /// Returns the user whom a provider has verified, if the link still allows a login to that
+    /// account.
     pub(super) fn verified_by_provider(
         self,
         state: &SecondFactorStepState,
@@ -111,7 +113,7 @@ impl Factors<'_> {
         let user = view
             .object(&account)?
             .filter(|user| is_linked && self.service.passwords().may_log_in(user) && has_second_factor(user))
-            // A refusal by the provider changes the account.
+            // A later denial by the provider raises the account's version.
             .filter(|user| user.version <= state.revision);
         let principal = Principal::Token {
             id: TokenId::from_bytes(secret),

@@ -1,4 +1,4 @@
-//! The logins of all accounts: as one list, and as the copy that outlives a restart.
+//! The logins of all accounts: listing them, and saving them across restarts.
 
 use std::cmp::Reverse;
 
@@ -7,7 +7,7 @@ use quorid_node::{PeerLoginRange, RecentLoginsRequest, RecentLoginsResponse};
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-use super::{LoginEntry, Logins, entry, is_admin, peers, table::Repeats};
+use super::{LoginEntry, Logins, entry, is_admin, peers, table::MergedAttempts};
 use crate::{AtRevision, Caller, ServiceError};
 
 /// A page of the logins of all accounts, at all servers.
@@ -80,8 +80,8 @@ impl Logins<'_> {
         )
     }
 
-    /// Returns this server's logins, without those of purged accounts. It reads each account, so it
-    /// belongs in the pool.
+    /// Returns this server's logins, without those of purged accounts. This reads every account, so
+    /// do not call it on an async thread.
     pub fn save(self) -> Result<RecentLoginsResponse, ServiceError> {
         let table = self.table();
         let all = table.all(self.service.clock.now());
@@ -104,16 +104,16 @@ impl Logins<'_> {
     }
 }
 
-/// The newest logins in a range. Those of one millisecond stay together, so that a time is enough
-/// to continue.
+/// The newest logins in a range. Logins of the same millisecond stay on one page, so that a
+/// timestamp is enough as the cursor.
 pub(super) fn newest(
-    mut logins: Vec<(ObjectId, Repeats)>,
+    mut logins: Vec<(ObjectId, MergedAttempts)>,
     range: PeerLoginRange,
-) -> Vec<(ObjectId, Repeats)> {
+) -> Vec<(ObjectId, MergedAttempts)> {
     logins.retain(|(_, login)| {
         login.last.0 < range.before_ms && (!range.only_failed || login.attempt.failure.is_some())
     });
-    let order = |(account, login): &(ObjectId, Repeats)| (Reverse(login.last), *account);
+    let order = |(account, login): &(ObjectId, MergedAttempts)| (Reverse(login.last), *account);
     let last = range.limit.saturating_sub(1) as usize;
     if last < logins.len() {
         let (_, &mut (_, oldest), _) = logins.select_nth_unstable_by_key(last, order);

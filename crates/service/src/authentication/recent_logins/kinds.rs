@@ -1,8 +1,8 @@
-//! The interfaces and ways of logins, and the reasons for their failure.
+//! The interfaces and methods of logins, and the reasons for their failure.
 
 use quorid_directory::{AccountBar, access::Refusal};
 
-/// Defines an enum whose variants each have a name for programs and a label for people.
+/// Defines an enum whose variants each have a machine-readable name and a human-readable label.
 macro_rules! labelled {
     ($(#[$doc:meta])* $Name:ident { $($Variant:ident: $name:literal, $label:literal;)* }) => {
         $(#[$doc])*
@@ -49,7 +49,7 @@ labelled! {
 }
 
 labelled! {
-    /// Proof that a client gives at a login. An app is opened by the `Session` of an earlier login.
+    /// Sign-in method. `Session` means that an app was opened in the session of an earlier login.
     LoginWay {
         Password: "password", "password";
         Passkey: "passkey", "passkey";

@@ -8,11 +8,11 @@ use quorid_node::{PeerLogin, PeerLoginHour, RecentLoginsRequest, RecentLoginsRes
 use super::{
     Interface, LoginCounts, LoginFailure, LoginWay, Logins,
     everybody::newest,
-    table::{Attempt, Repeats},
+    table::{Attempt, MergedAttempts},
 };
 
 impl Logins<'_> {
-    /// Makes this server tell other servers its logins.
+    /// Registers the handler that reports this server's logins to its peers.
     pub fn answer_peers(self) {
         let table = Arc::clone(&self.service.authentication.login_table);
         let clock = Arc::clone(&self.service.clock);
@@ -60,7 +60,7 @@ impl Logins<'_> {
 }
 
 pub(super) fn response(
-    logins: &[(ObjectId, Repeats)],
+    logins: &[(ObjectId, MergedAttempts)],
     hours: &[LoginCounts],
 ) -> RecentLoginsResponse {
     let hours = hours
@@ -78,7 +78,7 @@ pub(super) fn response(
     }
 }
 
-fn message((account, repeats): &(ObjectId, Repeats)) -> PeerLogin {
+fn message((account, repeats): &(ObjectId, MergedAttempts)) -> PeerLogin {
     let attempt = repeats.attempt;
     PeerLogin {
         account: account.as_bytes().to_vec(),
@@ -98,14 +98,14 @@ fn message((account, repeats): &(ObjectId, Repeats)) -> PeerLogin {
 }
 
 /// The logins in another server's answer, without those of a kind that only a newer version knows.
-pub(super) fn repeats(answer: &RecentLoginsResponse) -> impl Iterator<Item = Repeats> {
+pub(super) fn repeats(answer: &RecentLoginsResponse) -> impl Iterator<Item = MergedAttempts> {
     answer.logins.iter().filter_map(parse)
 }
 
 /// Like [`repeats`], each with its account.
 pub(super) fn of_accounts(
     answer: &RecentLoginsResponse,
-) -> impl Iterator<Item = (ObjectId, Repeats)> {
+) -> impl Iterator<Item = (ObjectId, MergedAttempts)> {
     answer
         .logins
         .iter()
@@ -116,7 +116,7 @@ fn object_id(bytes: &[u8]) -> Option<ObjectId> {
     bytes.try_into().ok().map(ObjectId::from_bytes)
 }
 
-fn parse(login: &PeerLogin) -> Option<Repeats> {
+fn parse(login: &PeerLogin) -> Option<MergedAttempts> {
     let attempt = Attempt {
         address: login.address.parse().ok(),
         way: LoginWay::parse(&login.way)?,
@@ -127,7 +127,7 @@ fn parse(login: &PeerLogin) -> Option<Repeats> {
             name => Some(LoginFailure::parse(name)?),
         },
     };
-    Some(Repeats {
+    Some(MergedAttempts {
         attempt,
         first: Time(login.first_ms),
         last: Time(login.last_ms),

@@ -24,8 +24,8 @@ impl Logins<'_> {
         self.record(account, attempt(caller, way, Some(failure)));
     }
 
-    /// Records a right password. In a browser, that is no login yet: a second factor may fail, or
-    /// the password only confirms a form.
+    /// Records a right password. In a browser, this is not a login yet: a second factor may still
+    /// fail, or the password may only confirm a form.
     pub(crate) fn password_accepted(self, caller: &Caller, account: ObjectId) {
         if caller.interface != Interface::Web {
             self.succeeded(caller, account, LoginWay::Password);
@@ -53,12 +53,12 @@ impl Logins<'_> {
     }
 
     pub(crate) fn token_accepted(self, caller: &Caller, account: ObjectId, purpose: TokenPurpose) {
-        if let Some(way) = way_of(purpose) {
+        if let Some(way) = login_method(purpose) {
             self.succeeded(caller, account, way);
         }
     }
 
-    /// Records a refused token for the account that has one with its id.
+    /// Records a rejected token, for the account that owns a token with the same id, if any.
     pub(crate) fn token_refused(
         self,
         caller: &Caller,
@@ -66,7 +66,7 @@ impl Logins<'_> {
     ) -> Result<(), ServiceError> {
         let (view, now) = (self.service.node.read()?, self.service.clock.now());
         let stored = view.token(&given.id)?;
-        let Some((way, token)) = stored.and_then(|token| Some((way_of(token.purpose)?, token)))
+        let Some((way, token)) = stored.and_then(|token| Some((login_method(token.purpose)?, token)))
         else {
             self.failed(caller, None, LoginWay::Token, LoginFailure::WrongToken);
             return Ok(());
@@ -143,8 +143,8 @@ fn attempt(caller: &Caller, way: LoginWay, failure: Option<LoginFailure>) -> Att
     }
 }
 
-/// The way of a login with this kind of token; `None` if its use is no login.
-fn way_of(purpose: TokenPurpose) -> Option<LoginWay> {
+/// The sign-in method for this kind of token; `None` if using it is not a login.
+fn login_method(purpose: TokenPurpose) -> Option<LoginWay> {
     match purpose {
         TokenPurpose::Program => Some(LoginWay::Token),
         TokenPurpose::ClientSecret => Some(LoginWay::ClientSecret),

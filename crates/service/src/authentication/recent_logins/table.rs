@@ -26,16 +26,16 @@ pub(super) struct Attempt {
     pub(super) failure: Option<LoginFailure>,
 }
 
-/// Equal attempts on one day.
+/// Identical attempts on one day.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Repeats {
+pub(super) struct MergedAttempts {
     pub(super) attempt: Attempt,
     pub(super) first: Time,
     pub(super) last: Time,
     pub(super) count: u64,
 }
 
-impl Repeats {
+impl MergedAttempts {
     /// Adds these attempts to the entry for equal ones. Returns false if there is none.
     pub(super) fn merge_into(&self, entries: &mut [Self]) -> bool {
         let is_equal = |entry: &&mut Self| {
@@ -55,8 +55,7 @@ impl Repeats {
     }
 }
 
-/// Successes and failures are kept apart, so that a guesser cannot push a successful login out of
-/// sight.
+/// Successes and failures are kept apart, so that failed attempts cannot evict a successful login.
 #[derive(Debug, Default)]
 pub(crate) struct LoginTable {
     successes: Entries,
@@ -73,13 +72,15 @@ impl LoginTable {
             hour.failed += 1;
             &mut self.failures
         } else {
-            hour.succeeded += u64::from(attempt.app.is_none());
+            if attempt.app.is_none() {
+                hour.succeeded += 1;
+            }
             &mut self.successes
         };
         if let Some(account) = account {
             entries.add(
                 account,
-                Repeats {
+                MergedAttempts {
                     attempt,
                     first: now,
                     last: now,
@@ -89,7 +90,7 @@ impl LoginTable {
         }
     }
 
-    /// Returns the counts of the running hour. At its beginning, frees the expired entries.
+    /// Returns the counts of the current hour. When a new hour begins, drops the expired entries.
     pub(crate) fn advance(&mut self, now: Time) -> &mut LoginCounts {
         let start = Time(now.0 - now.0 % HOUR_MS);
         if self.hours.back().is_none_or(|hour| hour.start != start) {
@@ -108,14 +109,14 @@ impl LoginTable {
         self.hours.back_mut().expect("the running hour was added")
     }
 
-    pub(super) fn of_account(&self, account: &ObjectId, now: Time) -> Vec<Repeats> {
+    pub(super) fn of_account(&self, account: &ObjectId, now: Time) -> Vec<MergedAttempts> {
         let lists = [&self.successes, &self.failures].map(|list| list.by_account.get(account));
         let all = lists.into_iter().flatten().flatten();
         all.filter(|entry| entry.is_kept(now)).copied().collect()
     }
 
     /// All entries. The successes of an account are together, and so are its failures.
-    pub(super) fn all(&self, now: Time) -> Vec<(ObjectId, Repeats)> {
+    pub(super) fn all(&self, now: Time) -> Vec<(ObjectId, MergedAttempts)> {
         let lists = self
             .successes
             .by_account
@@ -129,7 +130,7 @@ impl LoginTable {
     /// Adds the entries and hours from before a restart.
     pub(super) fn load(
         &mut self,
-        logins: impl Iterator<Item = (ObjectId, Repeats)>,
+        logins: impl Iterator<Item = (ObjectId, MergedAttempts)>,
         hours: impl Iterator<Item = LoginCounts>,
     ) {
         for (account, repeats) in logins {
@@ -162,12 +163,12 @@ impl LoginTable {
 #[derive(Debug, Default)]
 struct Entries {
     /// Entries of each account, the newest first.
-    by_account: HashMap<ObjectId, Vec<Repeats>>,
+    by_account: HashMap<ObjectId, Vec<MergedAttempts>>,
     len: usize,
 }
 
 impl Entries {
-    fn add(&mut self, account: ObjectId, new: Repeats) {
+    fn add(&mut self, account: ObjectId, new: MergedAttempts) {
         let entries = self.by_account.entry(account).or_default();
         if new.merge_into(entries) {
             entries.sort_by_key(|entry| Reverse(entry.last));
@@ -188,7 +189,7 @@ impl Entries {
     /// Shortens the longest lists. An account loses its newest entry only when no account has a
     /// second one.
     fn evict(&mut self) {
-        let key = |account: &ObjectId, rank: usize, entry: &Repeats| {
+        let key = |account: &ObjectId, rank: usize, entry: &MergedAttempts| {
             (rank, Reverse(entry.last), *account)
         };
         let mut keys = Vec::with_capacity(self.len);
@@ -202,7 +203,7 @@ impl Entries {
 
     /// Cuts each list at its first entry that is not kept. `is_kept` also gets the position in the
     /// list.
-    fn retain(&mut self, is_kept: impl Fn(&ObjectId, usize, &Repeats) -> bool) {
+    fn retain(&mut self, is_kept: impl Fn(&ObjectId, usize, &MergedAttempts) -> bool) {
         self.len = 0;
         self.by_account.retain(|account, entries| {
             let ranked = entries.iter().enumerate();

@@ -1,32 +1,32 @@
-//! Audit lines for the invitations of accounts. The line of a request is cut after a few names, but
-//! the leader's rounds are so small that their lines name every account.
+//! Audit lines for the invitations of accounts. A request's line is truncated after a few names.
+//! The leader's batches are small enough for their lines to name every account.
 
 use quorid_directory::{DeliveryOutcome, InvitationStep};
 use quorid_runtime::audit::AuditLine;
 
-use super::named_first;
+use super::truncate_names;
 
 /// Returns the action and the details of a step.
 pub(super) fn line(step: &InvitationStep) -> (&'static str, AuditLine) {
     let mut line = AuditLine::default();
     let action = match step {
         InvitationStep::Request { accounts, again: _ } => {
-            line.added = named_first(accounts.iter());
+            line.added = truncate_names(accounts.iter());
             "invite_accounts"
         }
         InvitationStep::Cancel(accounts) => {
-            line.removed = named_first(accounts.iter());
+            line.removed = truncate_names(accounts.iter());
             "cancel_invitations"
         }
         InvitationStep::Issue(links) => {
             let links = links.iter();
-            line.added = named_first(
+            line.added = truncate_names(
                 links.map(|link| format!("token {} of account {}", link.id, link.account)),
             );
             "create_invitation_links"
         }
         InvitationStep::Report(deliveries) => {
-            line.added = named_first(deliveries.iter().map(|delivery| {
+            line.added = truncate_names(deliveries.iter().map(|delivery| {
                 let outcome = match delivery.outcome {
                     DeliveryOutcome::Accepted => "sent",
                     DeliveryOutcome::Refused(_) => "failed",

@@ -64,7 +64,7 @@ impl Audit<'_> {
             Some(id) => self.service.node.read()?.object(&id)?,
             None => None,
         };
-        let by = self.line_by(principal, "");
+        let by = self.actor_line(principal, "");
         Ok(Some(AuditLine {
             action: "login",
             address: caller.address.to_string(),

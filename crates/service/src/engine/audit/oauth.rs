@@ -11,8 +11,7 @@ use crate::{Audit, AuthenticatedClient, Caller};
 const CLIENT_ID_MAX: usize = 200;
 
 impl Audit<'_> {
-    /// Writes a token of a machine or an exchanged token to the audit log. `account` is its
-    /// subject.
+    /// Writes an M2M token or an exchanged token to the audit log. `account` is its subject.
     pub(crate) fn token_issued(
         self,
         caller: &Caller,

@@ -1,4 +1,4 @@
-//! The leader's side of the queue of emails about delegated groups.
+//! The queue of emails about delegated groups, which the leader sends.
 
 use quorid_directory::{
     DirectoryObject, ObjectId, ObjectView as _, Operation, StateView as _, Time,
@@ -10,7 +10,7 @@ use quorid_storage::Fault;
 use super::{Offer, ShownRequest, due_members, show};
 use crate::{Delegation, Recipient, ServiceError};
 
-/// Maximum number of owners who get one email. An owning group may have everybody in it.
+/// Maximum number of owners to notify, because an owning group may contain all users.
 const OWNERS_MAX: usize = 50;
 
 /// The content and the recipients of a notice.
@@ -24,7 +24,7 @@ pub struct GroupEmail {
     pub access: String,
     /// The occasion of the email.
     pub topic: Topic,
-    /// Each gets an email of their own.
+    /// The recipients. Each gets a separate email.
     pub recipients: Vec<Recipient>,
 }
 
@@ -45,11 +45,11 @@ pub enum Topic {
     },
     /// The recipient's request was refused.
     Refused,
-    /// Memberships end soon.
+    /// Memberships expire soon.
     Review {
-        /// Their number.
+        /// Number of these memberships.
         count: usize,
-        /// The earliest end.
+        /// The earliest expiry.
         first_end: Time,
     },
 }
@@ -63,7 +63,7 @@ impl Delegation<'_> {
         self.service.node.read()?.next_group_notice(after)
     }
 
-    /// The email for a notice; `None` if there is nothing to tell.
+    /// The email for a notice; `None` if there is nothing to send.
     pub fn group_email(self, notice: Notice) -> Result<Option<GroupEmail>, ServiceError> {
         let view = self.service.node.read()?;
         let id = match notice {

@@ -11,23 +11,23 @@ use tokio::time::Instant;
 use super::{
     ChangeHistoryVisibility, ChangePageLimits, VisibleChange, client_view, yield_if_large,
 };
-use crate::{AtRevision, Caller, History, LOOKED_AT_MAX, ReadConsistency, ServiceError};
+use crate::{AtRevision, Caller, History, SCAN_STEP_MAX, ReadConsistency, ServiceError};
 
-/// Time after which a search that need not be complete stops.
-const SEARCH_TIME: Duration = Duration::from_millis(15);
-/// Number of members in a change that take about as long to read as a small change.
+/// Time limit of a search, unless [`ChangeSearch::is_complete`] is set.
+const TIME_LIMIT: Duration = Duration::from_millis(15);
+/// Reading this many members of a change costs about as much as reading one small change.
 const MEMBERS_PER_CHANGE: usize = 10;
 
-/// The changes that a client looks for.
+/// Criteria for a search in the audit log.
 #[derive(Clone, Copy)]
 pub struct ChangeSearch<'a> {
     /// Newest revision to examine.
     pub until: Option<Revision>,
-    /// Time before which the changes were made.
+    /// Only changes made before this time match.
     pub before: Option<Time>,
-    /// Condition that the changes meet.
+    /// Filter that a change must pass.
     pub matches: &'a (dyn Fn(&HistoryRecord) -> bool + Sync),
-    /// Whether the search goes on until the page is full, however long that takes.
+    /// Whether the search continues until the page is full, however long that takes.
     pub is_complete: bool,
 }
 
@@ -51,8 +51,8 @@ pub struct FoundChanges {
 }
 
 impl History<'_> {
-    /// Returns the latest changes that this server has applied and that match. A page that is not
-    /// full although it has a successor has run out of time.
+    /// Returns the latest matching changes that this server has applied. If the time limit is
+    /// reached, the page may be short although `next` is set.
     pub async fn latest_changes(
         self,
         caller: &Caller,
@@ -73,18 +73,21 @@ impl History<'_> {
         if let Some(time) = search.before {
             until = last_before(&view, time, until)?;
         }
-        let (mut changes, mut examined, began) = (Vec::new(), 0, Instant::now());
+        let started = Instant::now();
+        let mut changes = Vec::new();
+        let mut cost_since_yield = 0;
         let floor = view.changes_floor()?;
+        // Restores are stored apart from the changes, so merge them in by revision.
         let mut restores = view.restores()?;
         restores.retain(|restore| {
             restore.revision > floor && search.before.is_none_or(|time| restore.time < time)
         });
-        let last_until = |until| {
+        let latest_revision_up_to = |until| {
             let revisions = restores.iter().map(|restore| restore.revision);
             let restore = revisions.filter(|revision| *revision <= until).max();
             Ok::<_, Fault>(view.last_change_until(until)?.max(restore))
         };
-        let mut next = last_until(until)?;
+        let mut next = latest_revision_up_to(until)?;
         while let Some(revision) = next
             && changes.len() < limits.changes
         {
@@ -94,18 +97,18 @@ impl History<'_> {
                 .or(restore.map(|restore| restore.record()))
             {
                 yield_if_large(&record, caller.source()).await;
-                examined += record
+                cost_since_yield += record
                     .object()
                     .map_or(0, |change| change.members.len() / MEMBERS_PER_CHANGE);
                 if (search.matches)(&record) {
                     changes.push(client_view(&view, visibility, revision, record)?);
                 }
             }
-            next = last_until(Revision(revision.0 - 1))?;
-            examined += 1;
-            if examined >= LOOKED_AT_MAX {
-                examined = 0;
-                if !search.is_complete && began.elapsed() > SEARCH_TIME {
+            next = latest_revision_up_to(Revision(revision.0 - 1))?;
+            cost_since_yield += 1;
+            if cost_since_yield >= SCAN_STEP_MAX {
+                cost_since_yield = 0;
+                if !search.is_complete && started.elapsed() > TIME_LIMIT {
                     break;
                 }
                 turn(&SEARCHES, caller.source()).await;
@@ -115,8 +118,8 @@ impl History<'_> {
     }
 }
 
-/// Finds by bisection the last revision up to `until` whose changes were made before a time. The
-/// times come from the clocks of several servers, so the border is as exact as those.
+/// Binary-searches for the last revision up to `until` that was made before `time`. Timestamps come
+/// from several servers, so the result is only as exact as their clocks.
 pub(crate) fn last_before(view: &ReadView, time: Time, until: Revision) -> Result<Revision, Fault> {
     let (mut low, mut high) = (0, until.0);
     while low < high {

@@ -26,7 +26,7 @@ const CHANGES_BYTES_MAX: u64 = 1024 * 1024;
 #[derive(Debug, Default)]
 pub(crate) struct RecentListPositions(Mutex<VecDeque<ListPosition>>);
 
-/// A list whose length follows from the history of changes.
+/// A list whose length can be kept up to date from the change history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct List {
     kinds: &'static [ObjectKind],
@@ -40,7 +40,7 @@ struct ListPosition {
     list: List,
     /// Id after which the list continues.
     after: ObjectId,
-    /// Revision at which the two numbers were counted.
+    /// Revision at which `passed` and `total` were counted.
     revision: Revision,
     /// Number of objects whose id is `after` or lower.
     passed: usize,
@@ -59,7 +59,8 @@ impl Reader {
         let mut conditions = vec![SearchFilter::Kinds(kinds)];
         conditions.extend(having.map(|attribute| SearchFilter::Present { attribute }));
         let search = self.search(SearchFilter::And(conditions), None).await?;
-        // Remembered counts are shared between clients.
+        // Cached counts are shared between clients, so use them only if this client may see the
+        // attribute.
         let list = having
             .is_none_or(|attribute| self.shows_of_users(attribute))
             .then_some(List { kinds, having });
@@ -88,16 +89,16 @@ impl Reader {
         skip: usize,
         limit: usize,
     ) -> Result<(Vec<ObjectId>, usize), ServiceError> {
-        let known = match list.and_then(|list| self.positions.nearest(list, skip, self.revision)) {
-            Some(known) => known
+        let cached = match list.and_then(|list| self.positions.nearest(list, skip, self.revision)) {
+            Some(cached) => cached
                 .advance_to(&self.view)?
                 .filter(|position| position.passed <= skip),
             None => None,
         };
-        search.after = known.map(|position| position.after);
-        let (mut ids, mut passed) = (Vec::new(), known.map_or(0, |position| position.passed));
-        while !search.has_ended() && (known.is_none() || ids.len() < limit) {
-            let wanted = known.map_or(usize::MAX, |_| skip.saturating_add(limit) - passed);
+        search.after = cached.map(|position| position.after);
+        let (mut ids, mut passed) = (Vec::new(), cached.map_or(0, |position| position.passed));
+        while !search.has_ended() && (cached.is_none() || ids.len() < limit) {
+            let wanted = cached.map_or(usize::MAX, |_| skip.saturating_add(limit) - passed);
             for object in self.next(&mut search, wanted).await? {
                 passed += 1;
                 if passed > skip && ids.len() < limit {
@@ -105,7 +106,7 @@ impl Reader {
                 }
             }
         }
-        let total = known.map_or(passed, |position| position.total);
+        let total = cached.map_or(passed, |position| position.total);
         if let Some(list) = list {
             // Apps ask for the first page or the total again and again, to test their connection.
             let start = ListPosition {

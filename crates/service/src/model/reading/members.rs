@@ -17,7 +17,7 @@ pub struct GroupMemberCursor {
     /// Position in `groups` of each group, by which an account that is in several groups is listed
     /// only once. `None` if the list has only the direct members of one group.
     accounts: Option<BTreeMap<ObjectId, usize>>,
-    at: usize,
+    group_index: usize,
     after: Option<GroupMembership>,
 }
 
@@ -66,7 +66,7 @@ impl Reader {
         GroupMemberCursor {
             groups: vec![*group],
             accounts: None,
-            at: 0,
+            group_index: 0,
             after: None,
         }
     }
@@ -74,19 +74,19 @@ impl Reader {
     /// Starts listing all accounts in a group, including those in nested groups.
     pub fn accounts_in(&self, group: &ObjectId) -> Result<GroupMemberCursor, ServiceError> {
         let mut members = self.members(group);
-        let mut places = BTreeMap::from([(*group, 0)]);
-        let mut at = 0;
-        while let Some(group) = members.groups.get(at) {
-            for within in self.view.nested_groups(group)? {
-                let place = members.groups.len();
-                places.entry(within).or_insert_with(|| {
-                    members.groups.push(within);
-                    place
+        let mut group_indexes = BTreeMap::from([(*group, 0)]);
+        let mut group_index = 0;
+        while let Some(group) = members.groups.get(group_index) {
+            for subgroup in self.view.nested_groups(group)? {
+                let index = members.groups.len();
+                group_indexes.entry(subgroup).or_insert_with(|| {
+                    members.groups.push(subgroup);
+                    index
                 });
             }
-            at += 1;
+            group_index += 1;
         }
-        members.accounts = Some(places);
+        members.accounts = Some(group_indexes);
         Ok(members)
     }
 
@@ -98,7 +98,7 @@ impl Reader {
         members: &mut GroupMemberCursor,
         limit: usize,
     ) -> Result<Vec<(ObjectKind, String)>, ServiceError> {
-        let Some(group) = members.groups.get(members.at) else {
+        let Some(group) = members.groups.get(members.group_index) else {
             return Ok(Vec::new());
         };
         let GroupMembersStep {
@@ -107,8 +107,8 @@ impl Reader {
         } = self.members_step(group, members.after.as_ref(), limit)?;
         let mut named = Vec::with_capacity(found.len());
         for GroupMembership { kind, member, .. } in &found {
-            if members.accounts.is_some() && !kind.is_account()
-                || self.was_there(members, member)?
+            let is_nested_group = members.accounts.is_some() && !kind.is_account();
+            if is_nested_group || self.is_already_listed(members, member)?
             {
                 continue;
             }
@@ -116,7 +116,9 @@ impl Reader {
             named.extend(name.map(|name| (*kind, name)));
         }
         members.after = next;
-        members.at += usize::from(next.is_none());
+        if next.is_none() {
+            members.group_index += 1;
+        }
         Ok(named)
     }
 
@@ -130,17 +132,17 @@ impl Reader {
     }
 
     /// Whether the account is also in a group whose members were already listed.
-    fn was_there(
+    fn is_already_listed(
         &self,
         members: &GroupMemberCursor,
         account: &ObjectId,
     ) -> Result<bool, ServiceError> {
-        let (Some(places), 1..) = (&members.accounts, members.at) else {
+        let (Some(group_indexes), 1..) = (&members.accounts, members.group_index) else {
             return Ok(false);
         };
         let groups = self.view.groups_of(account)?;
-        let mut places = groups.iter().filter_map(|group| places.get(group));
-        Ok(places.any(|place| *place < members.at))
+        let mut group_indexes = groups.iter().filter_map(|group| group_indexes.get(group));
+        Ok(group_indexes.any(|index| *index < members.group_index))
     }
 }
 
@@ -148,6 +150,6 @@ impl GroupMemberCursor {
     /// Whether all members of the group were returned.
     #[must_use]
     pub fn have_ended(&self) -> bool {
-        self.at == self.groups.len()
+        self.group_index == self.groups.len()
     }
 }

@@ -1,4 +1,4 @@
-//! Counts and logs searches that no index helps.
+//! Counts and logs searches that cannot use an index.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -11,7 +11,8 @@ use tracing::warn;
 use super::{Reader, RunningDirectorySearch};
 use crate::{Objects, ServiceError};
 
-/// Number of objects that a search reads in vain before it counts as slow. That takes about 50 ms.
+/// Number of objects without a match that a search reads before it counts as slow. That takes about
+/// 50 ms.
 pub(super) const MISSES_MAX: usize = 10_000;
 /// Number of characters of a filter's shape in the log.
 const SHAPE_MAX: usize = 500;
@@ -31,8 +32,8 @@ impl Objects<'_> {
 }
 
 impl Reader {
-    /// Judges a scan by its first page. Each page is a search of its own, and may stay below the
-    /// limit.
+    /// Extrapolates from the first page whether the whole scan is slow. Each page is a separate
+    /// search, and may stay below the limit.
     pub(super) fn report_if_pages_are_slow(
         &self,
         search: &RunningDirectorySearch,

@@ -1,4 +1,5 @@
-//! Recognizes searches that can find no other user because of the setting `visible_attributes`.
+//! Detects searches that cannot match any other user because `visible_attributes` hides an
+//! attribute.
 
 use quorid_directory::{
     LOGIN_NAME, ObjectKind, ReadAccess, SchemaAttribute, SearchFilter, VisibleAttributes,
@@ -11,9 +12,9 @@ use super::Visibility;
 
 /// The users besides the client that a condition can match.
 enum Reach<'s> {
-    /// None, whatever the setting is.
+    /// No user, whatever the setting is.
     Nobody,
-    /// None while these attributes are hidden.
+    /// No user, as long as these attributes are hidden.
     Hidden(Vec<&'s SchemaAttribute>),
     Anybody,
 }
@@ -56,6 +57,7 @@ impl Visibility {
             SearchFilter::Not(inner) => self.reach(inner, !negated, own_name),
             SearchFilter::And(parts) | SearchFilter::Or(parts) => {
                 let parts = parts.iter().map(|part| self.reach(part, negated, own_name));
+                // De Morgan: a negated `And` is an `Or`, and vice versa.
                 if matches!(filter, SearchFilter::And(_)) == negated {
                     parts.fold(Reach::Nobody, Reach::or)
                 } else {

@@ -26,11 +26,11 @@ use crate::{
     },
 };
 
-/// Authorization code that has passed [`Sso::verify_code`]. No other can be redeemed.
+/// Authorization code that has passed [`Sso::verify_code`]. Only such a code can be redeemed.
 pub struct VerifiedCode(AuthorizationCode);
 
 impl VerifiedCode {
-    /// Lets only this key repeat the redemption.
+    /// Binds the code to a DPoP key, so that only its holder can retry the redemption.
     pub(super) fn bind(&mut self, key: Option<ProofKey>) {
         self.0.proof_key = key;
     }
@@ -114,7 +114,7 @@ impl Sso<'_> {
     ///
     /// Ids and secrets are derived from the code, so two servers that get it create only one grant.
     /// A retry within a few seconds returns the same grant. A later one means that the code was
-    /// stolen, so it ends the grant.
+    /// stolen, so it revokes the grant.
     pub async fn redeem_code(
         self,
         caller: &Caller,
@@ -132,9 +132,9 @@ impl Sso<'_> {
             "refresh token",
             &[request.as_bytes(), key.as_bytes()].concat(),
         );
-        // The wait for the command is not the app's delay, so it must not make a retry look like a
-        // theft.
-        let asked = self.service.clock.now();
+        // Take the time before proposing, so that a slow proposal does not make a retry look like a
+        // stolen code.
+        let received_at = self.service.clock.now();
         let principal = Principal::Token {
             id: session,
             account,
@@ -156,11 +156,11 @@ impl Sso<'_> {
             .grant(&id)
             .await?
             .map_err(|invalid| GrantError::Code(invalid.into()))?;
-        if !active.token.allows_retry(GrantState::Redeemed, asked) {
+        if !active.token.allows_retry(GrantState::Redeemed, received_at) {
             self.end_login(caller, &active.token).await?;
             return Err(GrantError::Code(GrantRefusal::Reused));
         }
-        // A retry with another key, or with none, would take the binding off the refresh token.
+        // A retry with another key, or with none, would remove the refresh token's DPoP binding.
         if active.token.digest != secret.digest() {
             return Err(GrantError::OtherKey);
         }

@@ -1,5 +1,5 @@
-//! The client credentials grant (RFC 6749, section 4.4): a machine gets a token for itself. Nothing
-//! is stored.
+//! The client credentials grant (RFC 6749, section 4.4): an M2M application gets a token for
+//! itself. Nothing is stored.
 
 use quorid_directory::client::{Flow, FlowRefusal, has_own_tokens};
 use quorid_oidc::{ApiRequest, OauthScope, OauthTokenResponse};
@@ -33,8 +33,8 @@ impl Sso<'_> {
         Ok(response)
     }
 
-    /// Decides the access of a machine. For an API, scopes of OpenID Connect are left out: there is
-    /// no user.
+    /// Decides the access of an M2M application. For an API, scopes of OpenID Connect are left out:
+    /// there is no user.
     pub(in crate::apps::sso) fn machine_access(
         self,
         client: &AuthenticatedClient,

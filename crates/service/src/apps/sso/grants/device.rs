@@ -58,12 +58,12 @@ impl DeviceLoginPollTimes {
     /// Records that a device has polled for its tokens. Returns true if the minimum interval since
     /// its last poll has not passed.
     fn is_too_soon(&self, id: TokenId, now: Instant) -> bool {
-        let mut last = self.0.lock();
-        if last.len() >= REMEMBERED_MAX {
-            last.retain(|_, at| now < *at + POLL_INTERVAL);
+        let mut last_polls = self.0.lock();
+        if last_polls.len() >= REMEMBERED_MAX {
+            last_polls.retain(|_, at| now < *at + POLL_INTERVAL);
         }
-        let before = last.insert(id, now);
-        before.is_some_and(|at| now + POLL_SLACK < at + POLL_INTERVAL)
+        let previous_poll = last_polls.insert(id, now);
+        previous_poll.is_some_and(|at| now + POLL_SLACK < at + POLL_INTERVAL)
     }
 }
 
@@ -143,8 +143,8 @@ impl Sso<'_> {
         user: &SessionUser,
         code: &DeviceLoginUserCode,
     ) -> Result<Option<PendingDeviceLogin>, ServiceError> {
-        // Apps know the session's id, and wrong tokens with it are counted too. They must not hold
-        // the user up.
+        // Derive a separate counter: apps know the session's id, and wrong tokens sent with that id
+        // must not throttle the user.
         let counter = sso.derive_id("device code guesses", user.session.as_bytes());
         let target = LoginTarget::of_token(counter);
         self.service.passwords().check_delay(caller, target)?;
@@ -202,8 +202,8 @@ impl Sso<'_> {
                 .await?;
             return Ok(());
         }
-        let asked = OauthScopeSet::parse(device.token.label.as_str());
-        let scopes = self.scopes_of_grant(&device.app, &user.account.id, asked, &[])?;
+        let requested = OauthScopeSet::parse(device.token.label.as_str());
+        let scopes = self.scopes_of_grant(&device.app, &user.account.id, requested, &[])?;
         let grant = OauthAppGrant::new(device.app.id, user.session, scopes, user.logged_in)
             .for_device(pending);
         let (id, secret) = derived_grant(sso, device.token.digest.as_bytes());

@@ -21,7 +21,7 @@ pub enum GrantError {
         /// Username of the client.
         app: String,
     },
-    /// The client assertion is valid, but not new.
+    /// The client assertion is valid, but was already used.
     #[error("the client_assertion was already used; sign a new one with another jti")]
     ReplayedAssertion,
     /// The client, its API or its token needs a proof of possession.
@@ -30,7 +30,7 @@ pub enum GrantError {
     /// The code or the refresh token is bound to another key than the request has proved.
     #[error("the grant is bound to a different key than the DPoP proof")]
     OtherKey,
-    /// A pushed request is valid, but not new.
+    /// The pushed request has expired or was already used.
     #[error("the request_uri has expired or was already used; push the request again")]
     UsedRequest,
     /// The client may not use the grant type.
@@ -39,7 +39,7 @@ pub enum GrantError {
     /// The request names something that is not among the client's APIs.
     #[error("the client has no API `{0}` in its calls_api list")]
     UnknownTarget(String),
-    /// The request fits none or several of the client's APIs.
+    /// The request matches none or several of the client's APIs.
     #[error("a token can be issued for only one API; specify it with the resource parameter")]
     NoTarget,
     /// The request names another API than its login did.
@@ -50,16 +50,16 @@ pub enum GrantError {
     /// The API does not have a requested scope.
     #[error("the API has no scope `{0}`")]
     UnknownScope(String),
-    /// A usernames scopes, but none of this API among its several.
+    /// The login request names several APIs and some scopes, but no scope of this API.
     #[error("the request names the API `{0}`, but none of its scopes")]
     NoScopeOf(String),
     /// A login would give the app neither data nor an API.
     #[error("the request has no known scope. Add openid to the app's scopes")]
     NoKnownScope,
-    /// The machine, or the subject of an exchange, has no access to the API.
+    /// The M2M application, or the subject of an exchange, has no access to the API.
     #[error("access to the API is denied: {0}")]
     Api(#[from] Refusal),
-    /// The token that an API wants to exchange is not good for that.
+    /// The token that an API wants to exchange cannot be exchanged.
     #[error("the subject_token was rejected: {0}")]
     SubjectToken(GrantRefusal),
     /// An exchange would give more than its subject token has.
@@ -68,7 +68,7 @@ pub enum GrantError {
         same name"
     )]
     Widened,
-    /// No record stands for the token, so nothing can end it alone.
+    /// The token has no stored record, so it cannot be revoked on its own.
     #[error(
         "this token cannot be revoked on its own: for an M2M token, revoke the secret or key; for an exchanged \
          token, revoke the original token"
@@ -119,10 +119,10 @@ pub enum GrantError {
 /// a token learns it.
 #[derive(Debug, thiserror::Error)]
 pub enum GrantRefusal {
-    /// The text is no token.
+    /// The text is not a token.
     #[error("it is malformed")]
     Malformed,
-    /// The text is no access token of this issuer, or has expired.
+    /// The text is not an access token of this issuer, or has expired.
     #[error("it is not a valid access token, or has expired")]
     Invalid,
     /// The token is for another API.
@@ -158,10 +158,10 @@ pub enum GrantRefusal {
     /// The code is from before its app began to need PKCE.
     #[error("its authorization request had no code_challenge")]
     NoChallenge,
-    /// The login of the device is over.
+    /// The device's login has expired or was already redeemed.
     #[error("it has expired or was already used")]
     Expired,
-    /// The rules have refused the command.
+    /// The state machine rejected the command.
     #[error(transparent)]
     Rules(Box<ServiceError>),
 }

@@ -36,7 +36,8 @@ impl Sso<'_> {
         let refused = GrantError::RefreshToken;
         let sent = RefreshToken::parse(sso, refresh_token.expose())
             .ok_or(refused(GrantRefusal::Malformed))?;
-        // This comes first, so that an earlier token without its key does not count as a reuse.
+        // Check the binding first, so that a rotated token sent without its key does not count as a
+        // reuse.
         client.check_binding(sent.key.as_ref())?;
         let token = sent.presented;
         let mut active = self
@@ -58,7 +59,7 @@ impl Sso<'_> {
         }
         let scopes = narrowed.unwrap_or(granted);
         let allowed = self.target(client, request, active.token.apis())?;
-        // The new token must be good for something: an API or the userinfo endpoint.
+        // The new token must be usable at an API or the userinfo endpoint.
         if scopes.is_empty() && allowed.is_none() {
             return Err(GrantError::Scopes);
         }

@@ -1,5 +1,5 @@
-//! Logins to apps by SAML. Each stores a grant, as a login by OpenID Connect does, so the same
-//! rules admit the user.
+//! SAML logins to apps. Each stores a grant, as an OpenID Connect login does, so the same rules
+//! admit the user.
 
 mod attributes;
 pub(in crate::apps::sso) mod logout;
@@ -176,8 +176,8 @@ impl Sso<'_> {
         let (app_account, now_ms) = (&*active.app, self.service.clock.now().0);
         let attributes = Attributes::new(app_account, &active.user, &account);
         let claimed_until = active.profile.claimed_until(attributes.groups);
-        let relied_until_ms = claimed_until.min(active.valid.admission.until).0;
-        let limit_ms = app_account
+        let access_until_ms = claimed_until.min(active.valid.admission.until).0;
+        let lifetime_end_ms = app_account
             .texts(ID_TOKEN_LIFETIME)
             .next()
             .map(|_| now_ms + app.id_token_lifetime_ms);
@@ -203,10 +203,10 @@ impl Sso<'_> {
             session: &session_index,
             authenticated_at_ms: user.logged_in.0,
             issued_at_ms: now_ms,
-            session_ends_ms: limit_ms
+            session_ends_ms: lifetime_end_ms
                 .into_iter()
                 .chain(session_ends_ms)
-                .chain([relied_until_ms])
+                .chain([access_until_ms])
                 .min()
                 .filter(|limit| *limit < u64::MAX),
         };

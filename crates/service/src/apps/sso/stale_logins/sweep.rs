@@ -12,27 +12,28 @@ use quorid_directory::{
 use quorid_state::ReadView;
 use quorid_storage::Fault;
 
-/// Number of changes, of members and of tokens after which a step ends each kind of work.
+/// Maximum number of changes, of members and of tokens that one step reads.
 const STEP_ROWS: usize = 1_024;
 /// Minimum time between two stored cursors, in ms. A new leader repeats the work since the last
 /// one.
 const NOTE_INTERVAL_MS: u64 = 5_000;
-/// Interval between routine passes, in ms. They find what a wrong clock has hidden from a visit.
+/// Interval between routine passes, in ms. They catch logins that an earlier visit missed because
+/// of a wrong clock.
 const ROUTINE_INTERVAL_MS: u64 = 24 * 60 * 60 * 1_000;
 const START: ObjectId = ObjectId::from_bytes([0; 16]);
 
 /// Progress of the search at one leader.
 pub(super) struct Sweep {
-    /// Its revision is that of the last change that was read.
+    /// Position of the sweep. Its revision is that of the last change that was read.
     cursor: SweepCursor,
     /// The groups whose members are being visited.
     walks: BTreeMap<ObjectId, Walk>,
     /// The last group that had its turn.
     last_group: ObjectId,
     is_routine: bool,
-    noted: Time,
+    cursor_stored_at: Time,
     /// Number of rows that were read since the last stored cursor.
-    unnoted_rows: usize,
+    rows_since_stored: usize,
 }
 
 struct Walk {
@@ -72,8 +73,8 @@ impl Sweep {
             walks: BTreeMap::new(),
             last_group: START,
             is_routine: false,
-            noted: now,
-            unnoted_rows: 0,
+            cursor_stored_at: now,
+            rows_since_stored: 0,
         })
     }
 
@@ -93,7 +94,7 @@ impl Sweep {
             }
         }
         let has_pass = self.cursor.passes > 0;
-        let pace = if has_more_changes || !self.walks.is_empty() || has_pass && !self.is_routine {
+        let pace = if has_more_changes || !self.walks.is_empty() || (has_pass && !self.is_routine) {
             Pace::Urgent
         } else if has_pass {
             Pace::Routine
@@ -128,7 +129,7 @@ impl Sweep {
             self.cursor.revision = revision;
             Ok(rows < STEP_ROWS)
         })?;
-        self.unnoted_rows += rows;
+        self.rows_since_stored += rows;
         Ok(rows >= STEP_ROWS)
     }
 
@@ -148,7 +149,8 @@ impl Sweep {
                     walk.again = Some(walk.again.map_or(cause, |again| again.min(cause)));
                 }
             }
-            // Beginning anew instead would never reach the last accounts while changes keep coming.
+            // Finish the current pass, then run another. Restarting would never reach the last
+            // accounts while changes keep coming.
             Concerned::Everybody => {
                 self.cursor.passes = if self.cursor.account == START { 1 } else { 2 };
                 self.is_routine = false;
@@ -187,7 +189,7 @@ impl Sweep {
                 self.add(Concerned::Members(group), cause, accounts);
             }
         }
-        self.unnoted_rows += rows;
+        self.rows_since_stored += rows;
         Ok(())
     }
 
@@ -210,7 +212,7 @@ impl Sweep {
         }
         let after = (self.cursor.account, TokenId::from_bytes([u8::MAX; 8]));
         let (tokens, next) = view.tokens(Some(after), STEP_ROWS, STEP_ROWS, |_| true)?;
-        self.unnoted_rows += tokens.len();
+        self.rows_since_stored += tokens.len();
         accounts.extend(
             tokens
                 .iter()
@@ -218,7 +220,7 @@ impl Sweep {
                 .map(|token| token.account),
         );
         if let Some((last, _)) = next {
-            // Its grants may be among the tokens that were not read.
+            // This account may have more grants among the tokens that were not read.
             accounts.insert(last);
             self.cursor.account = last;
         } else {
@@ -229,13 +231,13 @@ impl Sweep {
         Ok(())
     }
 
-    /// A cursor is worth a command once it would save the next leader a step.
+    /// Returns the cursor if storing it would save the next leader at least one step.
     fn cursor_to_store(&mut self, now: Time) -> Option<SweepCursor> {
-        if self.unnoted_rows < STEP_ROWS || now.0.abs_diff(self.noted.0) < NOTE_INTERVAL_MS {
+        if self.rows_since_stored < STEP_ROWS || now.0.abs_diff(self.cursor_stored_at.0) < NOTE_INTERVAL_MS {
             return None;
         }
-        self.unnoted_rows = 0;
-        self.noted = now;
+        self.rows_since_stored = 0;
+        self.cursor_stored_at = now;
         let unfinished = self.walks.values().map(|walk| Revision(walk.cause.0 - 1));
         Some(SweepCursor {
             revision: unfinished.fold(self.cursor.revision, Revision::min),

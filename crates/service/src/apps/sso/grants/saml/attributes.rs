@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 use crate::apps::sso::mapped_claims::texts;
 
 /// Claims that an app gets only if it names them.
-const UNUSUAL_CLAIMS: [&str; 3] = ["account_id", "email_verified", "updated_at"];
+const OPT_IN_CLAIMS: [&str; 3] = ["account_id", "email_verified", "updated_at"];
 
 /// The attributes of one assertion.
 pub(super) struct Attributes<'a> {
@@ -29,10 +29,10 @@ impl<'a> Attributes<'a> {
         claims.insert("account_id".to_owned(), account.to_string().into());
         let mut values = BTreeMap::<_, Vec<_>>::new();
         if app.values(SAML_ATTRIBUTE).is_empty() {
-            let usual = claims
+            let defaults = claims
                 .iter()
-                .filter(|(name, _)| !UNUSUAL_CLAIMS.contains(&name.as_str()));
-            values.extend(usual.map(|(name, value)| (name.clone(), texts(value))));
+                .filter(|(name, _)| !OPT_IN_CLAIMS.contains(&name.as_str()));
+            values.extend(defaults.map(|(name, value)| (name.clone(), texts(value))));
         }
         let mut has_groups = app.values(SAML_ATTRIBUTE).is_empty() || user.maps_groups;
         for (name, template) in templates(app) {
@@ -44,8 +44,8 @@ impl<'a> Attributes<'a> {
                     .map_or_else(Vec::new, texts)
             });
             let values = values.entry(name.to_owned()).or_default();
-            let is_usual = app.values(SAML_ATTRIBUTE).is_empty() && *values == filled;
-            if !is_usual {
+            let is_default_value = app.values(SAML_ATTRIBUTE).is_empty() && *values == filled;
+            if !is_default_value {
                 values.extend(filled);
             }
         }
@@ -57,12 +57,13 @@ impl<'a> Attributes<'a> {
     }
 }
 
-/// The attributes that an admin has written, and the well-known ones with other names.
+/// The attribute templates that an admin has configured, plus the default templates of well-known
+/// attributes that are not configured.
 fn templates(app: &DirectoryObject) -> Vec<(&str, String)> {
-    let written = app
+    let configured = app
         .texts(SAML_ATTRIBUTE)
         .filter_map(|pair| pair.split_once('='));
-    let mut templates: Vec<_> = written
+    let mut templates: Vec<_> = configured
         .map(|(name, template)| (name, template.to_owned()))
         .collect();
     for name in app.texts(SAML_REQUESTED_ATTRIBUTE).chain(SCOPED_ATTRIBUTES) {

@@ -1,4 +1,5 @@
-//! SAML single logout: verifies the request of one app, and tells the session's other apps in turn.
+//! SAML single logout: verifies the request of one app, and notifies the session's other apps in
+//! turn.
 //!
 //! No server stores a logout in progress. The browser carries it, encrypted, from app to app.
 
@@ -30,7 +31,7 @@ const BYTES_MAX: usize = 2_800;
 /// The steps that remain after a session has ended.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub struct SamlLogout {
-    /// The apps that are still to be told.
+    /// The apps that remain to be notified.
     apps: Vec<Participant>,
     /// The request to answer at the end.
     origin: Option<Origin>,
@@ -77,7 +78,7 @@ impl SamlLogout {
         }
     }
 
-    /// Whether an app is still to be told.
+    /// Whether any app remains to be notified.
     #[must_use]
     pub fn has_apps(&self) -> bool {
         !self.apps.is_empty()
@@ -99,9 +100,9 @@ impl SamlLogout {
 }
 
 impl Sso<'_> {
-    /// Returns the sessions that an app has provably asked to end: none without a signature that
-    /// can be checked. `url` has received the request. The inner error says why a signed request
-    /// is rejected.
+    /// Returns the sessions that an app's logout request names, if its signature is valid. Returns
+    /// none if the request is unsigned or the app has no key. `url` is the endpoint that received
+    /// the request. The inner error says why a signed request is rejected.
     ///
     /// A replay ends nothing, because the sessions that it names have ended.
     pub fn sessions_to_end(
@@ -155,16 +156,16 @@ impl Sso<'_> {
         Ok(false)
     }
 
-    /// Notes the SAML apps of a session that will not be told of its end.
+    /// Marks the logout as partial if the session has SAML apps, which will not be notified.
     pub(in crate::apps::sso) fn skip_participants(
         self,
         session: &AccountToken,
         logout: &mut SamlLogout,
     ) -> Result<(), ServiceError> {
-        let earlier = logout.apps.len();
+        let len_before = logout.apps.len();
         self.add_participants(session, logout)?;
-        logout.is_partial |= logout.apps.len() > earlier;
-        logout.apps.truncate(earlier);
+        logout.is_partial |= logout.apps.len() > len_before;
+        logout.apps.truncate(len_before);
         Ok(())
     }
 
@@ -343,7 +344,7 @@ pub(super) fn session_index(
     }
 }
 
-/// Hides or reveals the id of a session, so that apps cannot use it to correlate their users.
+/// Masks or unmasks a session id by XOR, so that apps cannot use it to correlate their users.
 fn mask(sso: &CurrentIssuer, app: ObjectId, grant: TokenId, session: TokenId) -> TokenId {
     let key = sso
         .secret
@@ -351,7 +352,8 @@ fn mask(sso: &CurrentIssuer, app: ObjectId, grant: TokenId, session: TokenId) ->
     TokenId::from_bytes(array::from_fn(|at| session.as_bytes()[at] ^ key[at]))
 }
 
-/// The stored sessions that a request of `app` names, each after the app that got its index.
+/// The stored sessions that a request of `app` names, each paired with the app that received its
+/// `SessionIndex`.
 fn named_sessions(
     view: &ReadView,
     sso: &CurrentIssuer,
