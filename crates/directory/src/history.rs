@@ -6,8 +6,9 @@
 //!
 //! These leave no record: logins, wrong codes and logouts in a browser; checklists; membership
 //! requests; password reset links requested by email; email invitations; used client assertions;
-//! the state and secrets of targets; and the day of a token's last use or of an account's last
-//! login. docs/decisions/objects.md and docs/decisions/permissions.md have the reasons.
+//! the state and secrets of provisioning targets; and the day of a token's last use or of an
+//! account's last login. docs/decisions/objects.md and docs/decisions/permissions.md have the
+//! reasons.
 
 pub(crate) mod change_record;
 pub(crate) mod deleted;

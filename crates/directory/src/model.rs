@@ -60,7 +60,7 @@ impl Revision {
 pub struct Time(pub u64);
 
 impl Time {
-    /// The end of something that does not end.
+    /// The expiry time of something that never expires.
     pub const NEVER: Self = Self(u64::MAX);
 
     /// The time that is `ms` milliseconds later.
@@ -99,8 +99,8 @@ pub struct ClientAddress(String);
 impl ClientAddress {
     /// Maximum length of a client address in bytes.
     pub const BYTES_MAX: usize = 64;
-    /// No client has this address, because that of a connection always has a port. Stored records
-    /// depend on the text.
+    /// Marks the server itself. It cannot collide with a client address, which always has a port.
+    /// Stored records depend on the text.
     const SERVER: &str = "127.0.0.1";
 
     /// Parses a client's network address. Checks only its length and characters.
@@ -120,8 +120,8 @@ impl ClientAddress {
         with_port.or_else(|_| self.0.parse()).ok()
     }
 
-    /// The address as people read it. The port tells them nothing, and is 0 behind most reverse
-    /// proxies.
+    /// The address for display. The port is omitted because it is not informative, and is 0 behind
+    /// most reverse proxies.
     pub fn without_port(&self) -> String {
         self.ip()
             .map_or_else(|| self.0.clone(), |ip| ip.to_string())
@@ -141,8 +141,8 @@ impl ClientAddress {
         Self("-".to_owned())
     }
 
-    /// Marks a command that a server proposes for no client. Its principal is unauthenticated, so
-    /// it has no permissions.
+    /// Marks a command that a server proposes on its own. Its principal is unauthenticated, so it
+    /// has no permissions.
     pub fn server() -> Self {
         Self(Self::SERVER.to_owned())
     }
@@ -260,9 +260,9 @@ impl CommonName {
     /// Converts the common name in a certificate. A long name is truncated and control characters
     /// are replaced. That is safe because the name is only displayed and grants no permissions.
     pub fn of_certificate(common_name: &str) -> Self {
-        let shown = common_name.chars().take(Self::CHARS_MAX);
-        let shown = shown.map(|c| if c.is_control() { '\u{fffd}' } else { c });
-        Self(shown.collect())
+        let chars = common_name.chars().take(Self::CHARS_MAX);
+        let chars = chars.map(|c| if c.is_control() { '\u{fffd}' } else { c });
+        Self(chars.collect())
     }
 
     /// The common name of the certificate as text.
@@ -313,17 +313,17 @@ pub struct ChangeMetadata {
 }
 
 impl ChangeMetadata {
-    /// The server as an author, for programs.
+    /// Machine-readable name of the server as an author.
     pub const SERVER: &str = "server";
-    /// The server as an author, for people. It stands among usernames, none of which has a space.
+    /// Display name of the server as an author. The space distinguishes it from any username.
     pub const SERVER_LABEL: &str = "the server";
 
-    /// Whether a server has made the change by itself, for no client.
+    /// Whether a server has made the change on its own, without a client request.
     pub fn is_by_server(&self) -> bool {
         self.actor == ChangeAuthor::Unauthenticated && self.client.as_str() == ClientAddress::SERVER
     }
 
-    /// The author for programs: `server`, `anyone`, `operator ana` or `account 0189...`.
+    /// The machine-readable author: `server`, `anyone`, `operator ana` or `account 0189...`.
     pub fn author(&self) -> String {
         if self.is_by_server() {
             Self::SERVER.to_owned()

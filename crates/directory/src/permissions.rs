@@ -1,6 +1,6 @@
 //! Permissions of clients. Groups grant roles to their members, and roles grant permissions. The
-//! check uses the groups and roles in the state to which a command is applied, so a revoked right
-//! has no effect on later commands.
+//! check uses the groups and roles in the state to which a command is applied, so a revoked
+//! permission has no effect on later commands.
 //!
 //! An object is *privileged* if it is a group with a role, or a member of one, directly or through
 //! other groups. So are the groups that may join a privileged one, their members, and its
@@ -31,7 +31,7 @@
 //! A user manager that provisioned a user via SCIM also adds and lifts its own [hold](crate::Hold)
 //! if the user is privileged.
 //!
-//! An auditor reads changes as a user manager does, and has no other right in this table.
+//! An auditor reads changes as a user manager does, and has no other permission in this table.
 //!
 //! An account with a second factor or a link to a provider counts as having a password. One with a
 //! second factor cannot delete itself. Links are removed like second factors.
@@ -44,15 +44,14 @@
 //!
 //! Only admins change the username of a privileged account, although its owner can change other
 //! attributes of that kind. A directory is open if the server's configuration has
-//! `access = "open"`. In a closed directory, the server itself refuses what needs an open
-//! directory, and what the last column allows, because the state does not contain that
-//! configuration.
+//! `access = "open"`. In a closed directory, the server itself denies what needs an open directory,
+//! and what the last column allows, because the state does not contain that configuration.
 //!
 //! A client with a token has the permissions of the token's account, as far as the token's scope
-//! allows. An API token that a password alone has created carries no role. No token can change the
-//! password of its own account, create other tokens or delete its own account, because the effect
-//! would outlive the token. But a user without a password sets one, and creates tokens, in a
-//! session that has just begun.
+//! allows. An API token created without MFA has no roles. No token can change the password of its
+//! own account, create other tokens or delete its own account, because the effect would outlive the
+//! token. As an exception, a user without a password can set one, and create tokens, in a session
+//! that has just started.
 
 mod admins;
 mod by_token;
@@ -170,14 +169,14 @@ pub enum Action<'a> {
     CreateToken(&'a DirectoryObject, TokenPurpose),
     /// Revoking tokens of this account.
     RevokeTokens(&'a DirectoryObject),
-    /// Remove second factors of this account, or add some to the client's own account.
+    /// Removing second factors of this account, or adding some to the client's own account.
     ChangeFactors(&'a DirectoryObject),
     /// Reading the history of the object with this id, or of all objects if it is `None`.
     ReadHistory(Option<ObjectId>),
-    /// Reading the present access of one account, and the reasons for its refusals.
+    /// Reading the current access of one account, and the reasons why access is denied.
     ExplainAccess,
-    /// Requesting or cancelling invitations. Each account also needs the right to create a password
-    /// link for it.
+    /// Requesting or cancelling invitations. Each account also needs permission to create a
+    /// password reset link for it.
     Invite,
     /// Reading the invitations of all accounts.
     ReadInvitations,
@@ -206,8 +205,8 @@ impl From<&HashChange> for PasswordAction {
     }
 }
 
-/// Checks whether `principal` has the right to do `action` in the current state. `now` is the time
-/// on the directory's clock. The outer error means that the state could not be read; the inner
+/// Checks whether `principal` is permitted to perform `action` in the current state. `now` is the
+/// time on the directory's clock. The outer error means that the state could not be read; the inner
 /// error is the rejection.
 pub fn authorize<O: ObjectView>(
     objects: &O,
@@ -229,9 +228,9 @@ pub fn authorize<O: ObjectView>(
 /// account slow. So for members of many groups, the search starts from the groups with roles and
 /// follows their nested groups. Only admins create groups with roles, so there are few.
 pub fn roles_of<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<Role>, O::Error> {
-    let groups = match few_groups_of(objects, id) {
+    let groups = match groups_within_limit(objects, id) {
         Ok(groups) => groups,
-        Err(GroupRoleLookupError::Many) => return roles_from_above(objects, id),
+        Err(GroupRoleLookupError::TooMany) => return roles_top_down(objects, id),
         Err(GroupRoleLookupError::Unreadable(error)) => return Err(error),
     };
     let mut roles = BTreeSet::new();
@@ -262,8 +261,8 @@ pub fn roles_in_use<O: ObjectView>(
     Ok(roles)
 }
 
-/// Whether an account has any role. Every login asks this, so it reads none of the account's
-/// groups.
+/// Whether an account has any role. This runs on every login, so the search starts from the groups
+/// with roles, not from the account's groups.
 pub(crate) fn has_role<O: ObjectView>(objects: &O, account: &ObjectId) -> Result<bool, O::Error> {
     let mut groups = Vec::new();
     for role in Role::ALL {
@@ -276,36 +275,36 @@ pub(crate) fn has_role<O: ObjectView>(objects: &O, account: &ObjectId) -> Result
 /// Reason why the search for the groups of an object ended early.
 enum GroupRoleLookupError<E> {
     Unreadable(E),
-    Many,
+    TooMany,
 }
 
 /// All groups that contain an object, or an error if there are more than
 /// [`DirectoryLimit::GroupsOfOne`].
-fn few_groups_of<O: ObjectView>(
+fn groups_within_limit<O: ObjectView>(
     objects: &O,
     id: &ObjectId,
 ) -> Result<Vec<ObjectId>, GroupRoleLookupError<O::Error>> {
-    let mut looked_at = 0;
+    let mut groups_read = 0;
     all_groups_of(id, |id| {
         let groups = objects
             .groups_of(id)
             .map_err(GroupRoleLookupError::Unreadable)?;
-        looked_at += groups.len();
-        if looked_at <= DirectoryLimit::GroupsOfOne.max() {
+        groups_read += groups.len();
+        if groups_read <= DirectoryLimit::GroupsOfOne.max() {
             Ok(groups)
         } else {
-            Err(GroupRoleLookupError::Many)
+            Err(GroupRoleLookupError::TooMany)
         }
     })
 }
 
-fn roles_from_above<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<Role>, O::Error> {
-    let near: BTreeSet<_> = objects.groups_of(id)?.into_iter().chain([*id]).collect();
+fn roles_top_down<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<Role>, O::Error> {
+    let direct: BTreeSet<_> = objects.groups_of(id)?.into_iter().chain([*id]).collect();
     let mut roles = BTreeSet::new();
     for role in Role::ALL {
         let value = AttributeValue::Text(role.as_str().to_owned());
         let groups = objects.indexed(&SearchKey::new(ROLE, &value))?;
-        if contain_any_of(objects, groups, &near)? {
+        if contain_any_of(objects, groups, &direct)? {
             roles.insert(role);
         }
     }
@@ -319,23 +318,23 @@ pub(crate) fn is_member_of_any<O: ObjectView>(
     member: &ObjectId,
     groups: Vec<ObjectId>,
 ) -> Result<bool, O::Error> {
-    let near = objects.groups_of(member)?.into_iter().collect();
-    contain_any_of(objects, groups, &near)
+    let direct = objects.groups_of(member)?.into_iter().collect();
+    contain_any_of(objects, groups, &direct)
 }
 
-/// Whether one of the objects in `wanted` is among these groups and the groups nested in them.
+/// Whether one of the objects in `targets` is among these groups and the groups nested in them.
 fn contain_any_of<O: ObjectView>(
     objects: &O,
     mut groups: Vec<ObjectId>,
-    wanted: &BTreeSet<ObjectId>,
+    targets: &BTreeSet<ObjectId>,
 ) -> Result<bool, O::Error> {
-    let mut known: BTreeSet<_> = groups.iter().copied().collect();
+    let mut visited: BTreeSet<_> = groups.iter().copied().collect();
     while let Some(group) = groups.pop() {
-        if wanted.contains(&group) {
+        if targets.contains(&group) {
             return Ok(true);
         }
-        let within = objects.nested_groups(&group)?.into_iter();
-        groups.extend(within.filter(|group| known.insert(*group)));
+        let nested = objects.nested_groups(&group)?.into_iter();
+        groups.extend(nested.filter(|group| visited.insert(*group)));
     }
     Ok(false)
 }
@@ -365,48 +364,48 @@ fn check_roles<O: ObjectView>(
     if let Principal::Token { id, account } = principal {
         check_token(objects, now, (id, account), action)?;
     }
-    let asking = ClientWithRoles::resolve(objects, now, principal)?;
-    let level = |target| asking.level(objects, target);
+    let caller = ClientWithRoles::resolve(objects, now, principal)?;
+    let level = |target| caller.level(objects, target);
     let schema = objects.schema();
     match action {
-        Action::Create(_, edits) if asking.has(Role::UserManager) => {
-            check_edits(schema, asking.most(), edits)
+        Action::Create(_, edits) if caller.has(Role::UserManager) => {
+            check_edits(schema, caller.level_on_new_objects(), edits)
         }
         // A server proposes the creation of an account by an unauthenticated client only if its
         // configuration has `access = "open"`.
-        Action::Create(ObjectKind::User, edits) if asking == ClientWithRoles::Anyone => {
+        Action::Create(ObjectKind::User, edits) if caller == ClientWithRoles::Anyone => {
             check_edits(schema, ObjectAccessLevel::Owner, edits)
         }
         Action::Create(..) => Err(role_needed(Role::UserManager)),
         Action::Change(target, edits, password) => {
             if password == PasswordAction::Keep
-                && asking.has(Role::UserManager)
+                && caller.has(Role::UserManager)
                 && let Some(client) = principal.account()
                 && is_own_hold(objects, &client, target, edits)?
             {
                 return Ok(());
             }
             let level = level(target)?;
-            let least = match password {
+            let required_level = match password {
                 PasswordAction::Set => ObjectAccessLevel::Password,
                 // The lowest access level is enough here, because `check_edits` checks the right to
                 // change each attribute.
                 PasswordAction::Keep if !edits.is_empty() => ObjectAccessLevel::Password,
                 PasswordAction::Keep | PasswordAction::Remove => ObjectAccessLevel::Owner,
             };
-            if level < least {
-                return Err(refused(objects, &asking, target, Role::UserManager)?);
+            if level < required_level {
+                return Err(denial(objects, &caller, target, Role::UserManager)?);
             }
-            let renames = edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
-            if level == ObjectAccessLevel::Owner && renames && is_privileged(objects, &target.id)? {
-                return Err(needed_for(schema.name(LOGIN_NAME), Role::Operator));
+            let is_rename = edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
+            if level == ObjectAccessLevel::Owner && is_rename && is_privileged(objects, &target.id)? {
+                return Err(role_needed_for(schema.name(LOGIN_NAME), Role::Operator));
             }
-            // Groups grant scopes and roles by the name of the service. One that its clients know
-            // by an address or an alias would keep working under the name of another, with the
-            // grants for that one.
+            // Groups grant scopes and roles by service name. If clients identify a service by a URL
+            // or an alias, it would keep working after taking another service's name, and would get
+            // that service's grants.
             let has_other_name = is_api(target) || !target.values(CLIENT_ALIAS).is_empty();
-            if level < ObjectAccessLevel::Admin && renames && has_other_name {
-                return Err(needed_for(schema.name(LOGIN_NAME), Role::Operator));
+            if level < ObjectAccessLevel::Admin && is_rename && has_other_name {
+                return Err(role_needed_for(schema.name(LOGIN_NAME), Role::Operator));
             }
             check_edits(schema, level, edits)
         }
@@ -418,15 +417,15 @@ fn check_roles<O: ObjectView>(
         }
         Action::Delete(target) | Action::ChangeMembers(target) => match level(target)? {
             ObjectAccessLevel::Nothing | ObjectAccessLevel::Password => {
-                Err(refused(objects, &asking, target, Role::UserManager)?)
+                Err(denial(objects, &caller, target, Role::UserManager)?)
             }
             ObjectAccessLevel::Owner | ObjectAccessLevel::Manager | ObjectAccessLevel::Admin => {
                 Ok(())
             }
         },
         Action::CreateToken(target, purpose) => {
-            let is_itself = principal.account() == Some(target.id);
-            let (least, role) = match target.kind {
+            let is_own_account = principal.account() == Some(target.id);
+            let (required_level, role) = match target.kind {
                 ObjectKind::Service => (ObjectAccessLevel::Manager, Role::UserManager),
                 ObjectKind::User | ObjectKind::Group => (ObjectAccessLevel::Admin, Role::Operator),
             };
@@ -434,7 +433,7 @@ fn check_roles<O: ObjectView>(
                 // An unauthenticated client may request a password reset link, but never sees it: a
                 // server sends the link to the account's email address.
                 TokenPurpose::PasswordLink
-                    if asking == ClientWithRoles::Anyone
+                    if caller == ClientWithRoles::Anyone
                         && target.kind == ObjectKind::User
                         && !target.values(MAIL).is_empty() =>
                 {
@@ -446,17 +445,17 @@ fn check_roles<O: ObjectView>(
                 }
                 // Creating a password reset link needs the same right as setting the password.
                 TokenPurpose::PasswordLink => {
-                    let set = Action::Change(target, &[], PasswordAction::Set);
-                    check_permissions(objects, now, principal, set)
+                    let set_password = Action::Change(target, &[], PasswordAction::Set);
+                    check_permissions(objects, now, principal, set_password)
                 }
                 TokenPurpose::Program | TokenPurpose::Session | TokenPurpose::Grant
-                    if is_itself =>
+                    if is_own_account =>
                 {
                     Ok(())
                 }
                 // Only admins create client secrets, because whoever has an app's secret can
-                // receive users's logins to the app.
-                TokenPurpose::ClientSecret if asking.has(Role::Operator) => Ok(()),
+                // receive users' logins to the app.
+                TokenPurpose::ClientSecret if caller.has(Role::Operator) => Ok(()),
                 TokenPurpose::ClientSecret => Err(role_needed(Role::Operator)),
                 // Any client may start an OAuth device login for an app, because the device gets no
                 // access until a user approves it.
@@ -470,22 +469,22 @@ fn check_roles<O: ObjectView>(
                 | TokenPurpose::ProviderSecret => {
                     reject(Rejection::PasswordNeeded { account: target.id })
                 }
-                TokenPurpose::Program if level(target)? >= least => Ok(()),
-                TokenPurpose::Program => Err(refused(objects, &asking, target, role)?),
+                TokenPurpose::Program if level(target)? >= required_level => Ok(()),
+                TokenPurpose::Program => Err(denial(objects, &caller, target, role)?),
             }
         }
         Action::RevokeTokens(target) | Action::ChangeFactors(target) => {
-            if asking != ClientWithRoles::Anyone && level(target)? >= ObjectAccessLevel::Password {
+            if caller != ClientWithRoles::Anyone && level(target)? >= ObjectAccessLevel::Password {
                 return Ok(());
             }
-            Err(refused(objects, &asking, target, Role::HelpDesk)?)
+            Err(denial(objects, &caller, target, Role::HelpDesk)?)
         }
-        Action::Restore(gone) => {
-            let privileged = was_privileged(objects, gone)?;
-            let Ok(level) = asking.level_of(gone, || Ok::<_, Infallible>(privileged));
+        Action::Restore(deleted) => {
+            let privileged = was_privileged(objects, deleted)?;
+            let Ok(level) = caller.level_of(deleted, || Ok::<_, Infallible>(privileged));
             match level {
                 ObjectAccessLevel::Nothing | ObjectAccessLevel::Password => Err(role_needed(
-                    if privileged && asking.may_learn_roles(objects)? {
+                    if privileged && caller.may_learn_roles(objects)? {
                         Role::Operator
                     } else {
                         Role::UserManager
@@ -497,21 +496,21 @@ fn check_roles<O: ObjectView>(
             }
         }
         Action::ReadHistory(_) | Action::ExplainAccess
-            if asking.has(Role::UserManager) || asking.has(Role::Auditor) =>
+            if caller.has(Role::UserManager) || caller.has(Role::Auditor) =>
         {
             Ok(())
         }
-        Action::ExplainAccess if asking.has(Role::HelpDesk) => Ok(()),
+        Action::ExplainAccess if caller.has(Role::HelpDesk) => Ok(()),
         Action::ExplainAccess => Err(role_needed(Role::HelpDesk)),
-        Action::ReadHistory(Some(of)) if asking.is(&of) => Ok(()),
+        Action::ReadHistory(Some(id)) if caller.is(&id) => Ok(()),
         Action::ReadHistory(_) => Err(role_needed(Role::UserManager)),
         Action::Invite | Action::ReadInvitations
-            if asking.has(Role::HelpDesk) || asking.has(Role::UserManager) =>
+            if caller.has(Role::HelpDesk) || caller.has(Role::UserManager) =>
         {
             Ok(())
         }
         Action::Invite | Action::ReadInvitations => Err(role_needed(Role::HelpDesk)),
-        Action::Operate if asking.has(Role::Operator) => Ok(()),
+        Action::Operate if caller.has(Role::Operator) => Ok(()),
         Action::Operate => Err(role_needed(Role::Operator)),
     }
 }
@@ -564,22 +563,22 @@ impl ClientWithRoles {
         now: Time,
         principal: &Principal,
     ) -> Result<Self, ExecutionError<O::Error>> {
-        let (account, ended) = match principal {
+        let (account, rejection) = match principal {
             Principal::Unauthenticated => return Ok(Self::Anyone),
             Principal::Admin(_) => return Ok(Self::Admin),
             Principal::Account { id, .. } => (*id, Rejection::PasswordChanged { account: *id }),
             Principal::Token { id, account } => (*account, Rejection::TokenEnded { token: *id }),
         };
         let object = objects.object(&account)?;
-        let has_password = |object: &DirectoryObject| match principal {
+        let has_same_password = |object: &DirectoryObject| match principal {
             Principal::Account { password, .. } => object.password_version == Some(*password),
             Principal::Unauthenticated | Principal::Admin(_) | Principal::Token { .. } => true,
         };
-        let is_as_checked = |object: &DirectoryObject| {
-            object.kind.is_account() && has_password(object) && object.may_log_in(now)
+        let is_still_valid = |object: &DirectoryObject| {
+            object.kind.is_account() && has_same_password(object) && object.may_log_in(now)
         };
-        if !object.as_ref().is_some_and(is_as_checked) {
-            return reject(ended);
+        if !object.as_ref().is_some_and(is_still_valid) {
+            return reject(rejection);
         }
         Ok(Self::of_account(account, roles_in_use(objects, principal)?))
     }
@@ -608,7 +607,7 @@ impl ClientWithRoles {
     }
 
     /// The access level that the client has on objects that it creates.
-    fn most(&self) -> ObjectAccessLevel {
+    fn level_on_new_objects(&self) -> ObjectAccessLevel {
         match self {
             Self::Admin => ObjectAccessLevel::Admin,
             Self::Anyone | Self::Account(..) => ObjectAccessLevel::Manager,
@@ -623,7 +622,7 @@ impl ClientWithRoles {
         self.level_of(target, || is_privileged(objects, &target.id))
     }
 
-    /// Whether a refusal may reveal that its target has a role, and so is in a group that the
+    /// Whether a rejection may reveal that its target has a role, and so is in a group that the
     /// client may not see.
     fn may_learn_roles<O: ObjectView>(&self, objects: &O) -> Result<bool, O::Error> {
         Ok(match self {
@@ -640,20 +639,20 @@ impl ClientWithRoles {
         target: &DirectoryObject,
         is_privileged: impl FnOnce() -> Result<bool, E>,
     ) -> Result<ObjectAccessLevel, E> {
-        let user = target.kind == ObjectKind::User;
-        let account = target.kind.is_account();
+        let is_user = target.kind == ObjectKind::User;
+        let is_account = target.kind.is_account();
         let by_role = match self {
             Self::Admin => return Ok(ObjectAccessLevel::Admin),
-            // Otherwise the app, or a user manager, could end its deliveries unnoticed, or enable a
-            // provider.
-            _ if is_for_admins(target) && self.is(&target.id) => {
+            // Otherwise the app itself, or a user manager, could silently stop provisioning to it,
+            // or enable an identity provider.
+            _ if is_admin_only(target) && self.is(&target.id) => {
                 return Ok(ObjectAccessLevel::Password);
             }
-            _ if is_for_admins(target) => return Ok(ObjectAccessLevel::Nothing),
+            _ if is_admin_only(target) => return Ok(ObjectAccessLevel::Nothing),
             Self::Account(id, _) if *id == target.id => return Ok(ObjectAccessLevel::Owner),
-            Self::Anyone if user && !has_credential(target) => ObjectAccessLevel::Owner,
+            Self::Anyone if is_user && !has_credential(target) => ObjectAccessLevel::Owner,
             Self::Account(..) if self.has(Role::UserManager) => ObjectAccessLevel::Manager,
-            Self::Account(..) if account && self.has(Role::HelpDesk) => ObjectAccessLevel::Password,
+            Self::Account(..) if is_account && self.has(Role::HelpDesk) => ObjectAccessLevel::Password,
             Self::Anyone | Self::Account(..) => ObjectAccessLevel::Nothing,
         };
         if by_role > ObjectAccessLevel::Nothing && is_privileged()? {
@@ -663,8 +662,8 @@ impl ClientWithRoles {
     }
 }
 
-/// Whether a service is a provider, or has a target.
-fn is_for_admins(object: &DirectoryObject) -> bool {
+/// Whether a service is an identity provider or has a provisioning target.
+fn is_admin_only(object: &DirectoryObject) -> bool {
     is_provider(object) || has_provisioning_target(object)
 }
 
@@ -676,26 +675,26 @@ pub fn is_privileged<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<bool, 
 
 /// Whether a deleted object would have a role after a restore. Roles of its former groups count
 /// even if these groups are deleted, because they may be restored later. An object with too many
-/// former groups is treated as if it had one.
-fn was_privileged<O: ObjectView>(objects: &O, gone: &DirectoryObject) -> Result<bool, O::Error> {
-    let mut next = vec![gone.clone()];
-    let mut known = BTreeSet::from([gone.id]);
-    while let Some(gone) = next.pop() {
-        if own_roles(&gone).next().is_some()
-            || known.len() > DirectoryLimit::GroupsOfOne.max()
-            || is_privileged(objects, &gone.id)?
+/// former groups is treated as privileged.
+fn was_privileged<O: ObjectView>(objects: &O, deleted: &DirectoryObject) -> Result<bool, O::Error> {
+    let mut pending = vec![deleted.clone()];
+    let mut visited = BTreeSet::from([deleted.id]);
+    while let Some(deleted) = pending.pop() {
+        if own_roles(&deleted).next().is_some()
+            || visited.len() > DirectoryLimit::GroupsOfOne.max()
+            || is_privileged(objects, &deleted.id)?
         {
             return Ok(true);
         }
-        for former in objects.former_memberships(&gone.id)? {
+        for former in objects.former_memberships(&deleted.id)? {
             let group = former.group;
-            if former.member != gone.id || !known.insert(group) {
+            if former.member != deleted.id || !visited.insert(group) {
                 continue;
             }
             if is_privileged(objects, &group)? {
                 return Ok(true);
             }
-            next.extend(objects.tombstone(&group)?.map(|tombstone| tombstone.object));
+            pending.extend(objects.tombstone(&group)?.map(|tombstone| tombstone.object));
         }
     }
     Ok(false)
@@ -709,8 +708,8 @@ fn check_edits<E>(
     for edit in edits {
         // An unknown attribute needs only the owner's permissions here, because the schema check
         // rejects the edit later.
-        let row = schema.by_number(edit.attribute);
-        let (least, role) = match row.map(|row| row.changed_by) {
+        let definition = schema.by_number(edit.attribute);
+        let (required_level, role) = match definition.map(|definition| definition.changed_by) {
             None | Some(WriteAccess::Owner) => (ObjectAccessLevel::Owner, Role::UserManager),
             Some(WriteAccess::Manager) => (ObjectAccessLevel::Manager, Role::UserManager),
             Some(WriteAccess::Operator) => (ObjectAccessLevel::Admin, Role::Operator),
@@ -721,8 +720,8 @@ fn check_edits<E>(
                 });
             }
         };
-        if level < least {
-            return Err(needed_for(schema.name(edit.attribute), role));
+        if level < required_level {
+            return Err(role_needed_for(schema.name(edit.attribute), role));
         }
     }
     Ok(())
@@ -731,22 +730,22 @@ fn check_edits<E>(
 /// The rejection for a client without permissions on an object. An unauthenticated client is asked
 /// for the password, if the account has one. For any other client, the rejection names the missing
 /// role.
-fn refused<O: ObjectView>(
+fn denial<O: ObjectView>(
     objects: &O,
-    asking: &ClientWithRoles,
+    caller: &ClientWithRoles,
     target: &DirectoryObject,
     role: Role,
 ) -> Result<ExecutionError<O::Error>, O::Error> {
-    let guarded = target.kind.is_account() && target.password_version.is_some();
-    if *asking == ClientWithRoles::Anyone && guarded {
+    let has_password = target.kind.is_account() && target.password_version.is_some();
+    if *caller == ClientWithRoles::Anyone && has_password {
         let account = target.id;
         return Ok(ExecutionError::Rejected(Rejection::PasswordNeeded {
             account,
         }));
     }
     Ok(
-        if asking.may_learn_roles(objects)?
-            && (is_for_admins(target) || is_privileged(objects, &target.id)?)
+        if caller.may_learn_roles(objects)?
+            && (is_admin_only(target) || is_privileged(objects, &target.id)?)
         {
             role_needed(Role::Operator)
         } else {
@@ -760,7 +759,7 @@ fn role_needed<E>(role: Role) -> ExecutionError<E> {
     ExecutionError::Rejected(Rejection::NotPermitted { attribute, role })
 }
 
-fn needed_for<E>(attribute: AttributeLabel, role: Role) -> ExecutionError<E> {
+fn role_needed_for<E>(attribute: AttributeLabel, role: Role) -> ExecutionError<E> {
     let attribute = Some(attribute);
     ExecutionError::Rejected(Rejection::NotPermitted { attribute, role })
 }

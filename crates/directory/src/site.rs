@@ -1,14 +1,14 @@
-//! Settings that hold for all servers: email, scheduled backups, certificates, and the site's own
+//! Settings that apply to all servers: email, scheduled backups, certificates, and the site's own
 //! texts.
 //!
 //! All but the certificates are stored with single sign-on, whose cluster secret encrypts their
 //! secrets.
 //!
-//! A server tries new settings before it stores them, and reads the present ones at each use.
+//! A server tests new settings before it stores them, and reads the current ones at each use.
 //! docs/decisions/backups.md has the reasons.
 //!
-//! **Invariant:** a server's file wins over the site's settings, and these win over the file's
-//! table `fallback`.
+//! **Invariant:** a server's configuration file overrides the site's settings, which override the
+//! file's `fallback` table.
 
 pub(crate) mod acme;
 pub(crate) mod certificates;
@@ -27,14 +27,14 @@ pub struct Site {
     pub mail: Option<SiteEmail>,
     /// The schedule of backups.
     pub backups: BackupSchedule,
-    /// A backup of an earlier revision is outdated, however young it is.
+    /// A backup of an earlier revision is outdated, regardless of its age.
     pub backup_due: Option<Revision>,
     /// The hosts that the issuer had, the oldest first. At most
     /// [`FORMER_HOSTS_MAX`](Self::FORMER_HOSTS_MAX).
     pub former_hosts: Vec<FormerHost>,
 }
 
-/// An SMTP server, and the login there.
+/// An SMTP server, and its credentials.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SiteEmail {
     /// `host:port`.
@@ -64,7 +64,7 @@ pub struct BackupSchedule {
     pub recipients: Vec<String>,
     /// 0 for the default.
     pub every_minutes: u32,
-    /// Number of backups that each place keeps; 0 for the default.
+    /// Number of backups that each destination keeps; 0 for the default.
     pub keep: u32,
     /// The bucket to which the leader sends backups.
     pub bucket: Option<Bucket>,
@@ -125,7 +125,7 @@ impl Site {
     /// Maximum number of former hosts.
     pub const FORMER_HOSTS_MAX: usize = 32;
 
-    /// The host that the issuer had at a time; `None` if it is the present one.
+    /// The host that the issuer had at a time; `None` if it is the current one.
     pub fn former_host_at(&self, time: Time) -> Option<&str> {
         let mut hosts = self.former_hosts.iter();
         hosts
@@ -133,14 +133,14 @@ impl Site {
             .map(|former| former.host.as_str())
     }
 
-    /// The time at which the issuer first had its present `host`.
+    /// The time at which the issuer first had its current `host`.
     pub fn first_at(&self, host: &str) -> Time {
         let hosts = self.former_hosts.iter();
         let earlier = hosts.take_while(|former| former.host != host).last();
         earlier.map_or(Time(0), |former| former.until)
     }
 
-    /// Records that the issuer leaves a host.
+    /// Records that the issuer no longer uses `host`.
     pub fn leave_host(&mut self, host: &str, now: Time) {
         if self.former_hosts.len() == Self::FORMER_HOSTS_MAX {
             self.former_hosts.remove(0);

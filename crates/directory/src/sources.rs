@@ -22,7 +22,7 @@ use crate::{
 };
 
 const MINUTE_MS: u64 = 60 * 1_000;
-/// Start of the admin name under which the leader syncs a source.
+/// Prefix of the admin name under which the leader syncs a source.
 const AUTHOR_PREFIX: &str = "source:";
 
 /// A stored source, with the state of its syncs.
@@ -36,7 +36,7 @@ pub struct SyncSource {
     pub last_success: Option<Time>,
     /// The last sync, other than dry runs.
     pub last_run: Option<SourceRun>,
-    /// The last dry run with the present settings.
+    /// The last dry run with the current settings.
     pub preview: Option<SourceRun>,
     /// A sync that an admin is waiting for.
     pub request: Option<SyncRequest>,
@@ -182,7 +182,7 @@ impl SourceRun {
     /// Maximum length of each text, in characters.
     const CHARS_MAX: usize = 300;
 
-    /// Cuts the texts to what is stored, and says how many details are left out.
+    /// Truncates the texts to their stored size, and notes how many details are left out.
     #[must_use]
     pub fn shortened(mut self) -> Self {
         if self.details.len() > Self::DETAILS_MAX {
@@ -278,7 +278,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let now = self.stamp.time;
         let name = step.name().to_owned();
         let before = self.view.source(&name)?;
-        let new = || SyncSource {
+        let new_source = || SyncSource {
             settings: SourceSettings {
                 name: name.clone(),
                 ..SourceSettings::default()
@@ -288,7 +288,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let mut source = before.clone();
         match step {
-            SourceStep::Set(settings) => source.get_or_insert_with(new).configure(settings, now),
+            SourceStep::Set(settings) => source.get_or_insert_with(new_source).configure(settings, now),
             SourceStep::Remove(_) => source = None,
             SourceStep::Request { request, .. } => {
                 if let Some(source) = source
@@ -302,9 +302,9 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
             }
             SourceStep::Record { is_file, run, .. } => {
-                source = source.or_else(|| is_file.then(new));
-                let fits = |source: &&mut SyncSource| source.settings.ldap.is_none() == *is_file;
-                if let Some(source) = source.as_mut().filter(fits) {
+                source = source.or_else(|| is_file.then(new_source));
+                let kind_matches = |source: &&mut SyncSource| source.settings.ldap.is_none() == *is_file;
+                if let Some(source) = source.as_mut().filter(kind_matches) {
                     source.record(SourceRun {
                         ended: now,
                         ..run.clone().shortened()
@@ -389,7 +389,8 @@ pub(crate) fn hash_for_link(
     (!link.is_empty() && !before.is_some_and(keeps_password)).then(|| unmatched_hash(revision))
 }
 
-/// A hash that matches no password. It differs for each revision, so that earlier logins end.
+/// A hash that matches no password. It differs for each revision, so that earlier logins become
+/// invalid.
 pub(crate) fn unmatched_hash(revision: Revision) -> StoredHash {
     let text = format!(
         "$argon2id$v=19$m=19456,t=2,p=1${:016x}${NO_DIGEST}",
@@ -398,7 +399,7 @@ pub(crate) fn unmatched_hash(revision: Revision) -> StoredHash {
     StoredHash::parse(&text).expect("the text is a hash")
 }
 
-/// The end of a hash that matches no password: 32 zero bytes.
+/// The digest part of a hash that matches no password: 32 zero bytes.
 const NO_DIGEST: &str = "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA";
 
 /// Whether a user is linked to this source, and would have no password without it.

@@ -1,12 +1,13 @@
-//! Invitations of users who cannot log in yet. An invitation is a password link that the leader
-//! emails, and that holds for a week. `invitation.rs` is about the links for new admins instead.
+//! Invitations of users who cannot log in yet. An invitation is a password reset link that the
+//! leader emails. It is valid for a week. `invitation.rs` is about the links for new admins
+//! instead.
 //!
 //! A client requests an invitation. The leader then issues a link, emails it, and reports the
 //! result. A new leader that finds no report issues another link. The earlier one stays valid, so
 //! it does not matter which email a user opens.
 //!
-//! **Invariant:** a link's secret exists only in the leader's memory and in the email. A link
-//! counts as made by the inviter, whose right the rules check again when they store it.
+//! **Invariant:** a link's secret exists only in the leader's memory and in the email. The inviter
+//! counts as the creator of a link, and their permission is checked again when the link is stored.
 
 mod rules;
 
@@ -27,13 +28,13 @@ use crate::{
 pub struct AccountInvitation {
     /// Id of the invited account.
     pub account: ObjectId,
-    /// Email address at the time of the request. The email goes to no other one.
+    /// Email address at the time of the request. The email is sent only to this address.
     pub address: String,
     /// Time, author and client address of the request. The links count as made by this author.
     pub requested: ChangeMetadata,
     /// Revision of the request.
     pub revision: Revision,
-    /// Links that may have been emailed, the oldest first. Their tokens may have ended.
+    /// Links that may have been emailed, the oldest first. They may have expired or been revoked.
     pub links: Vec<TokenId>,
     /// Progress of the invitation.
     pub state: InvitationState,
@@ -55,7 +56,7 @@ impl AccountInvitation {
 pub enum InvitationState {
     /// The email is in the queue.
     Waiting,
-    /// The SMTP server has not taken the email, which is tried again.
+    /// The SMTP server has not accepted the email, so it will be retried.
     Deferred {
         /// Time of the last attempt.
         time: Time,
@@ -69,7 +70,7 @@ pub enum InvitationState {
         /// Time at which the link in the email expires.
         expires: Time,
     },
-    /// The invitation has ended without an answer.
+    /// The invitation failed before it was accepted.
     Failed {
         /// Time of the failure.
         time: Time,
@@ -113,7 +114,7 @@ pub enum InvitationStage {
 impl InvitationStage {
     /// Stages of invitations whose email is still to be sent.
     pub const QUEUED: [Self; 2] = [Self::Waiting, Self::Deferred];
-    /// Stages of invitations without an answer.
+    /// Stages of invitations that have not been accepted.
     pub const UNANSWERED: [Self; 4] = [Self::Waiting, Self::Deferred, Self::Sent, Self::Failed];
 
     /// Name of the stage in the API and in metrics.
@@ -121,7 +122,7 @@ impl InvitationStage {
         self.into()
     }
 
-    /// Finds a stage without an answer by its name.
+    /// Finds one of the [`UNANSWERED`](Self::UNANSWERED) stages by its name.
     pub fn parse_unanswered(name: &str) -> Option<Self> {
         Self::UNANSWERED
             .into_iter()
@@ -129,7 +130,7 @@ impl InvitationStage {
     }
 }
 
-/// Cause of an invitation's end.
+/// Reason why an invitation failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum InvitationFailure {
     /// The SMTP server has refused the address, or has confirmed none of several emails. The text
@@ -137,7 +138,7 @@ pub enum InvitationFailure {
     Refused(String),
     /// The account was disabled or has expired.
     Inactive,
-    /// The account has lost the address.
+    /// The account's email address was changed or removed.
     AddressLost,
     /// The author of the request may no longer set the account's password.
     NotPermitted,
@@ -175,7 +176,7 @@ pub enum InvitationObstacle {
     NoAddress,
     /// The client may not set the account's password.
     NotPermitted,
-    /// The email is in the queue, or was sent and is not asked for again.
+    /// The email is in the queue, or was sent and no resend was requested.
     AlreadyInvited,
     /// The account has no invitation to cancel.
     NotInvited,
@@ -228,7 +229,7 @@ pub enum InvitationStep {
         /// Whether accounts that were sent an email get another one.
         again: bool,
     },
-    /// Removes invitations without an answer, and ends their links.
+    /// Removes invitations that have not been accepted, and revokes their links.
     Cancel(Vec<ObjectSelector>),
     /// Stores a link for each of these queued invitations. Only servers propose this step; clients
     /// cannot.
@@ -259,7 +260,7 @@ pub struct InvitationDelivery {
     pub outcome: DeliveryOutcome,
 }
 
-/// Result of an attempt to email a link, with the error as text for people.
+/// Result of an attempt to email a link, with the error as human-readable text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DeliveryOutcome {
     /// The SMTP server has accepted the email.
@@ -268,7 +269,7 @@ pub enum DeliveryOutcome {
     Refused(String),
     /// The email was not delivered, and a later attempt may succeed.
     Deferred(String),
-    /// The SMTP server has got the text, and has not answered. The email may have arrived, and is
-    /// tried again up to [`AccountInvitation::UNKNOWN_MAX`].
+    /// The SMTP server received the message but did not respond. The email may have arrived.
+    /// Attempts are limited by [`AccountInvitation::UNKNOWN_MAX`].
     Unknown(String),
 }

@@ -12,7 +12,7 @@ use crate::{
 pub enum AccountType {
     /// A user.
     User,
-    /// An account with which a program logs in to Quorid, for example via LDAP or the API.
+    /// An account with which an application logs in to Quorid, for example via LDAP or the API.
     ServiceAccount,
     /// An OAuth or SAML client, an API, a SCIM target or a webhook endpoint.
     App,

@@ -4,8 +4,8 @@
 //! the manual hold, and unsetting it lifts all holds. An automatic writer never edits `disabled`:
 //! it adds and removes its own value of `holds`.
 //!
-//! The manual hold is stored only beside others. An account that only admins have disabled thus
-//! looks as it did below feature level 15.
+//! The manual hold is stored only together with other holds. An account that only admins have
+//! disabled thus looks as it did below feature level 15.
 
 use std::{borrow::Cow, fmt};
 
@@ -32,9 +32,9 @@ use crate::{
     sources::is_source,
 };
 
-/// Maximum number of holds on one account. One place is reserved for the manual hold.
+/// Maximum number of holds on one account. One slot is reserved for the manual hold.
 pub(crate) const HOLDS_MAX: usize = 16;
-/// Start of the name of a Keycloak migration, in `managed_by` and in holds. The realm follows.
+/// Prefix of the name of a Keycloak migration, in `managed_by` and in holds. The realm follows.
 pub const KEYCLOAK_SOURCE: &str = "keycloak:";
 
 /// A reason why an account is disabled.
@@ -148,7 +148,7 @@ impl DirectoryObject {
             EditAction::Remove(_) if edit.attribute == DISABLED => had_manual,
             _ if edit.attribute == DISABLED => true,
             EditAction::Remove(lifted) => had_manual && !lifted.contains(&Hold::Manual.value()),
-            EditAction::Replace(stated) if !stated.is_empty() => false,
+            EditAction::Replace(values) if !values.is_empty() => false,
             EditAction::Add(_)
             | EditAction::Replace(_)
             | EditAction::Clear
@@ -157,12 +157,12 @@ impl DirectoryObject {
         if has_manual && !holds.contains(&Hold::Manual) {
             holds.push(Hold::Manual);
         }
-        let automatic = holds.iter().filter(|hold| **hold != Hold::Manual).count();
-        if automatic >= HOLDS_MAX {
+        let automatic_count = holds.iter().filter(|hold| **hold != Hold::Manual).count();
+        if automatic_count >= HOLDS_MAX {
             let values_max = HOLDS_MAX - 1;
             return Err(SchemaViolation::TooMany { values_max });
         }
-        match automatic {
+        match automatic_count {
             0 => self.attributes.remove(&HOLDS),
             _ => self
                 .attributes
@@ -205,8 +205,9 @@ pub(crate) fn is_own_hold<O: ObjectView>(
         }))
 }
 
-/// Prepares authorized edits of an account that is disabled without a stored hold: the flag first
-/// gets the owner that the history shows. This upgrades flags from below feature level 15.
+/// If an account is disabled without a stored hold, prepends an edit that stores the hold of the
+/// writer that disabled it, according to the history. This migrates accounts disabled below feature
+/// level 15. `edits` must already be authorized.
 pub(crate) fn assign_owner<'a, V: StateView>(
     view: &V,
     account: &DirectoryObject,
@@ -218,7 +219,7 @@ pub(crate) fn assign_owner<'a, V: StateView>(
             .values()
             .iter()
             .filter_map(AttributeValue::as_text);
-        edit.attribute == HOLDS || edit.attribute == DISABLED && texts.any(is_true)
+        edit.attribute == HOLDS || (edit.attribute == DISABLED && texts.any(is_true))
     };
     if !edits.iter().any(needs_owner)
         || account.holds() != [Hold::Manual]
@@ -226,7 +227,7 @@ pub(crate) fn assign_owner<'a, V: StateView>(
     {
         return Ok(Cow::Borrowed(edits));
     }
-    // A record that names `holds` has left the manual hold alone, knowingly.
+    // If the last relevant record changed `holds`, the remaining manual hold is intentional.
     let concerns_flag = |record: &ChangeRecord| {
         record.attributes.contains_key(&DISABLED) || record.attributes.contains_key(&HOLDS)
     };
@@ -238,8 +239,8 @@ pub(crate) fn assign_owner<'a, V: StateView>(
     };
     Ok(match owner {
         Some(owner) => {
-            let stated = AttributeEdit::set(HOLDS, owner.value());
-            Cow::Owned([&[stated], edits].concat())
+            let set_owner = AttributeEdit::set(HOLDS, owner.value());
+            Cow::Owned([&[set_owner], edits].concat())
         }
         None => Cow::Borrowed(edits),
     })
@@ -263,7 +264,7 @@ fn writer_of<O: ObjectView>(
     let source = account.text(MANAGED_BY);
     let is_by_sync =
         source.starts_with("import:") && state.is_some_and(|state| is_marked(&state.after));
-    // A restore brings the flag back along with everything else, whoever had set it.
+    // A restore record lists all attributes, so it does not show who disabled the account.
     let is_by_migration = source.starts_with(KEYCLOAK_SOURCE)
         && state.is_some()
         && record.done != ObjectChangeKind::Restored;

@@ -1,11 +1,11 @@
 //! Inactive accounts: users who have not logged in for the time in the setting `dormant_after`.
 //!
-//! A warning stores `dormancy_deadline`, and the account is disabled then. Each step removes or
-//! sets that attribute, so an account that somebody enables again gets a new warning.
+//! A warning stores `dormancy_deadline`, and the account is disabled at that time. Each step
+//! removes or sets that attribute, so an account that somebody enables again gets a new warning.
 //!
-//! **Invariant:** the leader only names accounts that may be inactive, and holds back if they are
-//! many. The rules decide on each: none is disabled without a stored warning, and no admin without
-//! another active one.
+//! **Invariant:** the leader only proposes accounts that may be inactive, and proposes none if
+//! there are too many. The state machine decides on each one. No account is disabled without a
+//! stored warning, and no admin unless another active admin remains.
 
 use crate::{
     accounts::holds::Hold,
@@ -36,23 +36,23 @@ const GRACE_MS: u64 = 14 * DAY_MS;
 /// Reason in the record of the change that disables an account. Stored records depend on the text.
 pub(crate) const REASON: &str = "the account is dormant";
 
-/// The state of an account.
+/// The state of an account with respect to inactivity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum InactivityState {
-    /// It is in use, is exempt, or cannot log in anyway.
+    /// The account is in use, is exempt, or cannot log in anyway.
     Unaffected,
-    /// It is inactive, and needs a warning.
+    /// The account is inactive and needs a warning.
     Unwarned,
-    /// Its deadline has not passed.
+    /// The account was warned, and its deadline has not passed.
     Warned,
-    /// Its deadline has passed.
+    /// The deadline has passed, so the account is to be disabled.
     Due,
-    /// It has a warning that no longer applies.
+    /// The account has a warning that no longer applies.
     Reprieved,
 }
 
 impl InactivityState {
-    /// Judges an object for a value of `dormant_after`.
+    /// Determines the state of an account. `after_ms` is the value of `dormant_after`.
     pub fn judge<V: StateView>(
         view: &V,
         account: &DirectoryObject,
@@ -70,11 +70,11 @@ impl InactivityState {
                 Self::Unaffected
             });
         };
-        // With a short `dormant_after`, somebody who has heeded the warning can be inactive again
-        // before its deadline.
-        let warned = Time(deadline.0.saturating_sub(GRACE_MS));
+        // A login since the warning cancels it. This needs its own check: with a short
+        // `dormant_after`, the user can be inactive again before the deadline.
+        let warned_at = Time(deadline.0.saturating_sub(GRACE_MS));
         Ok(
-            if !is_inactive || view.last_login(&account.id)? >= Some(warned.day()) {
+            if !is_inactive || view.last_login(&account.id)? >= Some(warned_at.day()) {
                 Self::Reprieved
             } else if now < deadline {
                 Self::Warned
@@ -111,18 +111,19 @@ fn is_unused<V: StateView>(
         .max(valid_from)
         .unwrap_or_default()
         .max(account.created.time);
-    // Only the day of a login is known, so the time counts from its end.
+    // Only the day of a login is stored, so count from the end of that day.
     Ok(last_use.day().after(DAY_MS).after(after_ms) <= now)
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Takes the step that an account needs now. A login since the leader's search counts.
+    /// Warns or disables an inactive account, or clears an obsolete warning. The state is evaluated
+    /// again, because the user may have logged in since the leader's scan.
     pub(crate) fn follow_inactivity(self, account: ObjectId) -> RuleResult<V> {
         let view = self.view;
         let now = self.stamp.time;
         let account = find(view, &ObjectSelector::AccountId(account))?;
         let after_ms = view.setting(DirectorySetting::DormantAfter)?;
-        let end_warning = AttributeEdit {
+        let clear_warning = AttributeEdit {
             attribute: DORMANCY_DEADLINE,
             action: EditAction::Clear,
         };
@@ -132,26 +133,27 @@ impl<V: StateView> OperationExecution<'_, V> {
                 return Ok(Execution::unchanged(account));
             }
             InactivityState::Unwarned => {
-                // Rounded down, so that the day of the warning follows from it.
+                // Round down to seconds, so that the day of the warning can be derived from the
+                // deadline.
                 let deadline = Time(now.0 - now.0 % 1_000).after(GRACE_MS);
                 vec![AttributeEdit::set(DORMANCY_DEADLINE, time_value(deadline))]
             }
             InactivityState::Due if view.level()? >= FeatureLevel::HOLDS => {
-                vec![end_warning, Hold::Inactivity.add()]
+                vec![clear_warning, Hold::Inactivity.add()]
             }
             InactivityState::Due => vec![
-                end_warning,
+                clear_warning,
                 AttributeEdit::set(DISABLED, AttributeValue::Text("true".to_owned())),
             ],
-            InactivityState::Reprieved => vec![end_warning],
+            InactivityState::Reprieved => vec![clear_warning],
         };
         let changes = RequestedObjectChanges::of_attributes(&edits);
-        let mut executed = change(view, self.revision, self.stamp, account, &changes)?;
+        let mut execution = change(view, self.revision, self.stamp, account, &changes)?;
         if inactivity == InactivityState::Due
-            && let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut()
+            && let Some(HistoryRecord::Object(record)) = execution.record.as_deref_mut()
         {
             REASON.clone_into(&mut record.reason);
         }
-        Ok(executed)
+        Ok(execution)
     }
 }

@@ -1,6 +1,6 @@
-//! Accounts that wait for a new admin. The client library creates one with each link for a new
-//! admin, with a random password and names that the invited user replaces. If nobody uses the link,
-//! the account is deleted.
+//! Placeholder accounts for invited admins. The client library creates one for each admin
+//! invitation link, with a random password and with names that the invited user replaces. If nobody
+//! uses the link, the account is deleted.
 
 use crate::{
     authentication::token::TokenPurpose,
@@ -14,16 +14,15 @@ use crate::{
     model::{Time, id::ObjectId, object::DirectoryObject, schema::REAL_NAME},
 };
 
-/// Beginning of the username of an account that waits for a new admin. Eight hexadecimal digits
-/// follow.
+/// Username prefix of a placeholder account. Eight hexadecimal digits follow.
 pub const INVITED_USERNAME_PREFIX: &str = "operator-";
 const INVITED_FULL_NAME: &str = "New operator";
 /// Time that a client has to create the link after it has created the account, in ms.
 const LINK_CREATED_WITHIN_MS: u64 = 10 * 60 * 1_000;
 
-/// Whether an account was created for a new admin, and nobody can use it any more: it has its first
-/// names and password, has never logged in, was not just restored, and its link has expired or was
-/// revoked.
+/// Whether an account was created for a new admin, and nobody can use it any more: it has its
+/// initial names and password, has never logged in, was not just restored, and its link has expired
+/// or was revoked.
 pub fn is_unused_invitation<V: StateView>(
     view: &V,
     account: &DirectoryObject,
@@ -36,14 +35,14 @@ pub fn is_unused_invitation<V: StateView>(
         return Ok(false);
     }
     let tokens = view.tokens_of(&account.id)?;
-    let has_ended = if tokens.is_empty() {
+    let is_link_unusable = if tokens.is_empty() {
         account.changed.time.after(LINK_CREATED_WITHIN_MS) <= now
     } else {
         tokens
             .iter()
             .all(|token| token.purpose == TokenPurpose::PasswordLink && token.is_expired(now))
     };
-    Ok(has_ended
+    Ok(is_link_unusable
         && view.level()? >= FeatureLevel::UNUSED_INVITATIONS
         && view.last_login(&account.id)?.is_none()
         && view
@@ -58,8 +57,8 @@ pub fn is_unused_invitation<V: StateView>(
 pub(crate) fn has_invited_names(account: &DirectoryObject) -> bool {
     let digits = account.username().strip_prefix(INVITED_USERNAME_PREFIX);
     account.text(REAL_NAME) == INVITED_FULL_NAME
-        && digits.is_some_and(|digit| {
-            digit.len() == 8 && digit.bytes().all(|byte| byte.is_ascii_hexdigit())
+        && digits.is_some_and(|suffix| {
+            suffix.len() == 8 && suffix.bytes().all(|byte| byte.is_ascii_hexdigit())
         })
 }
 

@@ -1,5 +1,5 @@
-//! The day of each account's last login. It is stored apart from the account: a login is no change,
-//! so it has neither a record in the history nor an effect on the account's version.
+//! The day of each account's last login. It is stored apart from the account: a login is not a
+//! change, so it has neither a record in the history nor an effect on the account's version.
 
 use crate::{
     engine::{

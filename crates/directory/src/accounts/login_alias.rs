@@ -1,8 +1,8 @@
 //! Login aliases: the other names of a user, such as `user@domain` and `DOMAIN\user` in Active
 //! Directory.
 //!
-//! **Invariant:** an alias never takes a login from a username or an email address, because it is
-//! looked up last. So that a username cannot take one from an alias, it must not be another user's.
+//! **Invariant:** an alias never shadows a username or an email address, because aliases are looked
+//! up last. Conversely, a new username must not be another user's alias, which it would shadow.
 
 use crate::{
     engine::{
@@ -29,8 +29,8 @@ pub fn alias_key(text: &str) -> UniqueValueKey {
     }
 }
 
-/// Rejects a new username that is another user's alias. A source may choose one, because it would
-/// otherwise lose the whole user.
+/// Rejects a new username that is another user's alias. Sources are exempt, because the user could
+/// otherwise not be synced at all.
 pub(crate) fn check_username<O: ObjectView>(
     objects: &O,
     author: &ChangeAuthor,

@@ -1,9 +1,9 @@
-//! Usernames that a stranger has chosen, at a provider or in an open directory. Hosts may have a
-//! local account with such a name, so it gets no SSH keys until a manager has confirmed it. Nor
-//! does it open an app that identifies users by name.
+//! Usernames that a stranger has chosen, at an identity provider or in an open directory. Hosts may
+//! have a local account with such a name, so it gets no SSH keys until a manager has confirmed it.
+//! Nor does it get access to apps that identify users by name.
 //!
-//! The attribute `confirmed_login_name` has the name itself, so a confirmation does not pass to the
-//! next one.
+//! The attribute `confirmed_login_name` contains the confirmed name, so a confirmation does not
+//! carry over to a new name.
 
 use std::borrow::Cow;
 
@@ -102,8 +102,8 @@ pub(crate) fn confirm_rename<'a, O: ObjectView>(
     Ok(Cow::Borrowed(edits))
 }
 
-/// Refuses a change that brings an SSH key and an unconfirmed name together. Keys from a lower
-/// feature level stay.
+/// Rejects a change that would combine an SSH key with an unconfirmed name. Keys added at a lower
+/// feature level are kept.
 pub(crate) fn check_ssh_keys<O: ObjectView>(
     objects: &O,
     author: &ChangeAuthor,
@@ -120,18 +120,18 @@ pub(crate) fn check_ssh_keys<O: ObjectView>(
                 .iter()
                 .all(|key| before.values(SSH_PUBLIC_KEY).contains(key))
     });
-    let is_refused = match unchanged {
+    let is_rejected = match unchanged {
         Some(before) => {
             has_unconfirmed_name(objects, after)? && !has_unconfirmed_name(objects, before)?
         }
-        // In an open directory, a stranger can also edit an account without a password, which
-        // leaves no mark.
+        // In an open directory, a stranger can also edit an account without a password, which does
+        // not set `is_vouched`.
         None if before.is_some() && *author == ChangeAuthor::Unauthenticated => {
             after.text(CONFIRMED_LOGIN_NAME) != after.username()
         }
         None => has_unconfirmed_name(objects, after)?,
     };
-    if is_refused {
+    if is_rejected {
         return reject(Rejection::Provider(Refusal::UnconfirmedName));
     }
     Ok(())

@@ -74,11 +74,11 @@ pub enum Operation {
         members: Vec<ObjectSelector>,
     },
     /// Changes attributes, the password or the members of an object: everything, or nothing if a
-    /// part is refused. Attributes that are not named keep their values.
+    /// part is rejected. Attributes that are not named keep their values.
     Change {
         /// The account or group to change.
         target: ObjectSelector,
-        /// Refuse the change unless the object has this version; `None` accepts any version.
+        /// Reject the change unless the object has this version; `None` accepts any version.
         expected_version: Option<Revision>,
         /// Changes of the object's attributes: either all of them are applied, or none.
         edits: Vec<AttributeEdit>,
@@ -98,15 +98,15 @@ pub enum Operation {
     /// Does the task of the first deadline, if it is due. Only servers propose this operation;
     /// clients cannot.
     PassDeadline,
-    /// Pauses, resumes or otherwise changes the deliveries to an app.
+    /// Pauses, resumes or otherwise controls provisioning or webhooks for an app.
     ControlTarget(ControlRequest),
-    /// Stores the progress of the deliveries to an app. Only servers propose this operation;
-    /// clients cannot.
+    /// Stores the progress of provisioning or webhooks for an app. Only servers propose this
+    /// operation; clients cannot.
     ReportDeliveries(Box<Report>),
-    /// Lets the leader ask apps whether a user is out. Only servers propose this operation; clients
-    /// cannot.
+    /// Lets the leader ask apps whether a user has been deprovisioned. Only servers propose this
+    /// operation; clients cannot.
     AskTargets(Question),
-    /// States that a user who has left is out of an app, or takes that back.
+    /// Marks an offboarded user as deprovisioned in an app, or undoes that.
     MarkDone(Tick),
     /// Stores accounts that a group will get and lose when their staged change is committed.
     StageMembers {
@@ -116,7 +116,7 @@ pub enum Operation {
         members: GroupMemberEdits,
     },
     /// Creates or changes a group together with its staged members: everything, or nothing if a
-    /// part is refused.
+    /// part is rejected.
     CommitStaged(StagedChangeCommit),
     /// Settles some members of a committed change. Abandons a change that is not committed, and
     /// removes some of its members. Only servers propose this operation; clients cannot.
@@ -137,7 +137,7 @@ pub enum Operation {
     Delete {
         /// The account or group to delete.
         target: ObjectSelector,
-        /// Refuse the deletion unless the object has this version; `None` accepts any version.
+        /// Reject the deletion unless the object has this version; `None` accepts any version.
         expected_version: Option<Revision>,
     },
     /// Restores a deleted object.
@@ -230,8 +230,9 @@ pub enum Operation {
         /// Id of the grant.
         grant: TokenId,
     },
-    /// Ends the sessions and grants of an account that time, a change of groups or new keys have
-    /// made invalid, and tells their apps. Only servers propose this operation; clients cannot.
+    /// Revokes an account's sessions and grants that became invalid through expiry, a change of
+    /// groups or new keys, and notifies their apps. Only servers propose this operation; clients
+    /// cannot.
     EndStaleLogins {
         /// Id of the account.
         account: ObjectId,
@@ -239,7 +240,7 @@ pub enum Operation {
     /// Stores how far the leader has searched for stale logins. Only servers propose this
     /// operation.
     NoteSweep(SweepCursor),
-    /// Uses up a client assertion whose signature a server has verified. Only servers propose this
+    /// Consumes a client assertion whose signature a server has verified. Only servers propose this
     /// operation; clients cannot.
     UseAssertion(Assertion),
     /// Replaces the configuration of single sign-on, unless it has changed since it was read. The
@@ -262,28 +263,29 @@ pub enum Operation {
     },
     /// Adds second factors to the account of the client's session.
     AddFactors(Vec<NewSecondFactor>),
-    /// Uses up the client's password link: gives its account a passkey instead of a first password,
-    /// and begins a session.
+    /// Consumes the client's password reset link: gives its account a passkey instead of a first
+    /// password, and begins a session.
     AddFirstPasskey(Box<FirstPasskey>),
     /// Removes one second factor of an account, or all of them.
     RemoveFactors {
         /// The account that loses second factors.
         account: ObjectSelector,
-        /// Id of the token that stores the factor to remove. `None` removes all factors and ends
+        /// Id of the token that stores the factor to remove. `None` removes all factors and revokes
         /// the account's sessions.
         factor: Option<TokenId>,
     },
     /// Gives a user the credentials of another identity server.
     Import(Box<Import>),
-    /// Changes a provider's secret or a link, or acts on a login by a provider.
+    /// Changes an identity provider's secret or a link, or handles a login via an identity
+    /// provider.
     Provider(Box<providers::Step>),
-    /// Lists an address that an app has sent in vain. Only servers propose this operation; clients
-    /// cannot.
+    /// Records a URL that an app has sent and that was rejected. Only servers propose this
+    /// operation; clients cannot.
     ListAddress(TriedAddress),
     /// Raises the feature level of the directory: from then on, commands may use the features of
     /// that level.
     RaiseLevel {
-        /// The new feature level of the directory. A level below the current one is refused.
+        /// The new feature level of the directory. A level below the current one is rejected.
         to: FeatureLevel,
     },
 }
@@ -305,7 +307,7 @@ pub struct GroupMemberEdits {
 pub struct GroupMemberEditOperation<'a> {
     /// The group to change.
     pub group: &'a ObjectSelector,
-    /// Refuse the change unless the group has this version; `None` accepts any version.
+    /// Reject the change unless the group has this version; `None` accepts any version.
     pub expected_version: Option<Revision>,
     /// Accounts and groups to add to the group and to remove from it.
     pub members: &'a GroupMemberEdits,
@@ -404,7 +406,7 @@ impl ObjectSelector {
             Self::GroupName(name) => {
                 let key = UniqueValueKey::group_name(name);
                 let mut keys = object.values(GROUP_NAME).iter();
-                keys.any(|has| AttributeSyntax::GroupName.key(has) == key.key)
+                keys.any(|value| AttributeSyntax::GroupName.key(value) == key.key)
             }
         }
     }
@@ -505,7 +507,7 @@ pub enum TokenSelector {
 }
 
 /// The identity that a client has proved, and the proof. The state machine looks up its permissions
-/// when it applies the command, so a right that was revoked earlier has no effect.
+/// when it applies the command, so a permission that was revoked earlier has no effect.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Principal {
     /// An unauthenticated client. The access settings may allow such clients to read or write.

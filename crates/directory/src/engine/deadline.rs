@@ -1,7 +1,7 @@
-//! Work that becomes due with time, in an index by that time.
+//! Scheduled tasks, indexed by the time at which they are due.
 //!
-//! The leader proposes a command when the first deadline has passed. So the end of a membership is
-//! an ordinary change, and no reader needs a clock.
+//! The leader proposes a command when the first deadline has passed. So the expiry of a membership
+//! is an ordinary change, and no reader needs a clock.
 
 use crate::{
     apps::grant::Logins,
@@ -53,11 +53,13 @@ pub enum DueTask {
     /// Adds the deadlines of the accounts after this id, which were stored below the feature level
     /// of deadlines.
     ScheduleAccounts(ObjectId),
-    /// Removes the copies of the SCIM target that was added at this revision, and no longer exists.
+    /// Removes the copies of the SCIM target that was added at this revision and has since been
+    /// removed.
     ForgetCopies(Revision),
-    /// Removes this session at the end of its lifetime, and tells its apps.
+    /// Removes this session at the end of its lifetime, and notifies its apps.
     EndSession(TokenId),
-    /// Brings the tokens after this id up to the present feature level, and schedules the sessions.
+    /// Upgrades the tokens after this id to the current feature level, and schedules the expiry of
+    /// sessions.
     ScheduleSessions(TokenId),
     /// Removes this request for membership.
     ExpireRequest(RequestKey),
@@ -88,7 +90,7 @@ impl DueTask {
     }
 }
 
-/// The events that keep the deadlines of an account in step with a change of `valid_from` or
+/// The events that keep the deadlines of an account consistent with a change of `valid_from` or
 /// `expires`.
 pub(crate) fn follow_validity(
     record: &ChangeRecord,
@@ -101,7 +103,8 @@ pub(crate) fn follow_validity(
         .clone()
         .flat_map(|change| deadlines(record.id, &change.before));
     let mut events: Vec<_> = before.map(StateChangeEvent::DeadlineRemoved).collect();
-    // Both attributes may have had one time, and a deleted account is given with its last values.
+    // Reschedule both attributes, because they may have shared a removed deadline. Skip deletions
+    // (`origin` is set), where `account` still has its last values.
     if changed.count() > 0 && record.origin.is_none() {
         events.extend(schedule(account, record.stamp.time));
     }
@@ -137,15 +140,15 @@ pub(crate) fn upgrade_tokens<V: StateView>(
     level: FeatureLevel,
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     let tokens = view.tokens_after(after, STEP_ROWS)?;
-    let rest = tokens
+    let next_step = tokens
         .get(STEP_ROWS - 1)
         .map(|last| DueTask::ScheduleSessions(last.id).at(now));
-    // Sessions that have ended long ago must not hold up the memberships that end now.
-    let ends = tokens
+    // Schedule expired sessions for now, so that they do not delay memberships that are due.
+    let expiries = tokens
         .iter()
         .filter_map(session_deadline)
         .map(|end| end.task.at(end.time.max(now)));
-    let deadlines = ends.chain(rest).map(StateChangeEvent::DeadlineStored);
+    let deadlines = expiries.chain(next_step).map(StateChangeEvent::DeadlineStored);
     let mut events: Vec<_> = deadlines.collect();
     if level >= FeatureLevel::SAFE_DEFAULTS {
         for token in &tokens {
@@ -161,10 +164,11 @@ pub(crate) fn upgrade_tokens<V: StateView>(
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Does the task of the first deadline, if it is due. Memberships of one group that end
+    /// Does the task of the first deadline, if it is due. Memberships of one group that expire
     /// together share a command.
     pub(crate) fn pass_deadline(self) -> RuleResult<V> {
-        let (view, now) = (self.view, self.stamp.time);
+        let view = self.view;
+        let now = self.stamp.time;
         let Some(first) = view
             .deadlines(1)?
             .pop()
@@ -174,20 +178,20 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let mut events = vec![StateChangeEvent::DeadlineRemoved(first)];
         // The rest of a long task waits behind the deadlines that have passed meanwhile.
-        let later = |task: DueTask| StateChangeEvent::DeadlineStored(task.at(now));
+        let requeue = |task: DueTask| StateChangeEvent::DeadlineStored(task.at(now));
         match first.task {
             DueTask::EndMembership(GroupMembership { group, .. }) => {
                 let due = view
                     .deadlines(STEP_ROWS)?
                     .into_iter()
                     .take_while(|deadline| deadline.time <= now);
-                let mut ended = Vec::new();
+                let mut expired = Vec::new();
                 for deadline in due {
                     if let DueTask::EndMembership(membership) = deadline.task {
-                        ended.extend((membership.group == group).then_some(membership));
+                        expired.extend((membership.group == group).then_some(membership));
                     }
                 }
-                return self.end_memberships(group, &ended);
+                return self.end_memberships(group, &expired);
             }
             DueTask::PassValidity(account) => {
                 if let Some(account) = view.object(&account)? {
@@ -198,7 +202,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 let objects = view.objects_after(&after, STEP_ROWS)?;
                 events.extend(objects.iter().flat_map(|object| schedule(object, now)));
                 let last = objects.get(STEP_ROWS - 1);
-                events.extend(last.map(|last| later(DueTask::ScheduleAccounts(last.id))));
+                events.extend(last.map(|last| requeue(DueTask::ScheduleAccounts(last.id))));
             }
             DueTask::EndSession(id) => {
                 if let Some(session) = view.token(&id)? {
@@ -215,7 +219,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             DueTask::ApplyRule(pass) => return self.apply_rule(pass, events),
             DueTask::ForgetCopies(since) => {
                 let items = view.first_copies(since, STEP_ROWS)?;
-                events.extend((items.len() == STEP_ROWS).then(|| later(first.task)));
+                events.extend((items.len() == STEP_ROWS).then(|| requeue(first.task)));
                 let forget = |item| StateChangeEvent::CopySet {
                     since,
                     item,
@@ -227,14 +231,15 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.directory_result(None, events))
     }
 
-    /// Gives an account a new version with the same attributes, so that followers of the history
-    /// learn of the time.
+    /// Gives an account a new version with the same attributes, so that readers of the history
+    /// learn that it has become valid or has expired.
     fn pass_validity(
         self,
         before: DirectoryObject,
         mut events: Vec<StateChangeEvent>,
     ) -> RuleResult<V> {
-        let (mut after, now) = (before.clone(), self.stamp.time);
+        let mut after = before.clone();
+        let now = self.stamp.time;
         set_version(&mut after, self.revision, self.stamp);
         events.push(StateChangeEvent::ObjectStored(after.clone()));
         let has_expired = unix_ms(after.text(EXPIRES)).is_some_and(|ms| ms <= now.0);

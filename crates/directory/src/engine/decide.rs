@@ -1,5 +1,5 @@
-//! Executes commands: each request once. The outcome is stored and returned to every retry of the
-//! request.
+//! Executes commands, each request at most once. The outcome is stored and returned to every retry
+//! of the request.
 
 use crate::{
     accounts::account_invitation::follow_account,
@@ -76,11 +76,9 @@ pub fn decide<V: StateView>(
 ) -> Result<Decision, V::Error> {
     let mut retention = Retention::STANDARD;
     if has_small_steps() {
-        (
-            retention.ended_memberships_max,
-            retention.redacted_bytes_max,
-            retention.settled_members_max,
-        ) = (0, 0, 1);
+        retention.ended_memberships_max = 0;
+        retention.redacted_bytes_max = 0;
+        retention.settled_members_max = 1;
     }
     decide_with(&retention, view, revision, command)
 }
@@ -101,34 +99,34 @@ pub fn decide_with<V: StateView>(
     }
     let fingerprint = command.fingerprint();
     let (now, mut events) = set_clock(retention, view, command.time)?;
-    let answer = |result| CommandOutcome {
+    let to_outcome = |result| CommandOutcome {
         fingerprint,
         revision,
         result,
     };
 
-    if let Some(known) = view.outcome(&command.request)?
+    if let Some(stored) = view.outcome(&command.request)?
         && !is_planted(PlantedBug::RequestActsAgain)
     {
-        let outcome = if known.fingerprint == fingerprint {
-            known
+        let outcome = if stored.fingerprint == fingerprint {
+            stored
         } else {
-            answer(Err(reused(command)))
+            to_outcome(Err(request_reused(command)))
         };
         return Ok(Decision::without_execution(outcome, events));
     }
     let made_at = command.request.made_at();
-    let in_time = match made_at {
+    let age_check = match made_at {
         RequestEpoch::Revision(seen) => retention.check_revision(seen, revision),
         RequestEpoch::Time(time) => retention.check_time(time, view.timed_requests_floor()?, now),
     };
-    if let Err(rejection) = in_time {
-        let outcome = answer(Err(rejection));
+    if let Err(rejection) = age_check {
+        let outcome = to_outcome(Err(rejection));
         return Ok(Decision::without_execution(outcome, events));
     }
 
     if id_is_in_use(view, command)? {
-        let outcome = answer(Err(reused(command)));
+        let outcome = to_outcome(Err(request_reused(command)));
         return Ok(Decision::without_execution(outcome, events));
     }
 
@@ -144,7 +142,8 @@ pub fn decide_with<V: StateView>(
         principal: &command.principal,
         retention,
     };
-    let (mut object, mut recorded) = (None, None);
+    let mut object = None;
+    let mut recorded = None;
     let executed = execution
         .execute(&command.operation)
         .and_then(|executed| follow_rules(view, &command.principal, &command.operation, executed));
@@ -157,8 +156,8 @@ pub fn decide_with<V: StateView>(
             }
             Ok(match executed.object {
                 None => Effect::Directory,
-                Some((done, changed)) => {
-                    events.extend(follow_account(view, (now, revision), done, &changed)?);
+                Some((change_kind, changed)) => {
+                    events.extend(follow_account(view, (now, revision), change_kind, &changed)?);
                     if let Some(record) = recorded.as_ref().and_then(|record| record.object())
                         && view.level()? >= FeatureLevel::DEADLINES
                     {
@@ -168,7 +167,7 @@ pub fn decide_with<V: StateView>(
                         events.extend(follow_departure(view, revision, record, &changed, &events)?);
                         events.extend(follow_rename(view, record, &events)?);
                     }
-                    let change = ObjectChangeSummary::new(done, &changed);
+                    let change = ObjectChangeSummary::new(change_kind, &changed);
                     object = Some(changed);
                     Effect::Object(change)
                 }
@@ -176,14 +175,14 @@ pub fn decide_with<V: StateView>(
         }
         Err(ExecutionError::ReadFailed(error)) => return Err(error),
         // This rejection is not stored as the request's outcome: a retry may succeed, for example
-        // with the right password or from a client that has the right.
+        // with the right password or from a client that has the permission.
         Err(ExecutionError::Rejected(rejection)) if rejection.may_succeed_later() => {
-            let outcome = answer(Err(rejection));
+            let outcome = to_outcome(Err(rejection));
             return Ok(Decision::without_execution(outcome, events));
         }
         Err(ExecutionError::Rejected(rejection)) => Err(rejection),
     };
-    let outcome = answer(result);
+    let outcome = to_outcome(result);
     remove_expired(view, now, &mut events)?;
     remove_unrestorable(view, &mut events)?;
     events.extend(forget_origins(view, &events)?);
@@ -248,17 +247,17 @@ fn set_clock<V: StateView>(
     time: Time,
 ) -> Result<(Time, Vec<StateChangeEvent>), V::Error> {
     let clock = view.clock()?;
-    let behind = clock.0.saturating_sub(time.0);
-    let now = if behind > retention.behind_max_ms {
+    let behind_ms = clock.0.saturating_sub(time.0);
+    let now = if behind_ms > retention.behind_max_ms {
         time
     } else {
         clock.max(time)
     };
-    let set = (now != clock).then_some(StateChangeEvent::ClockSet { now });
-    Ok((now, set.into_iter().collect()))
+    let event = (now != clock).then_some(StateChangeEvent::ClockSet { now });
+    Ok((now, event.into_iter().collect()))
 }
 
-fn reused(command: &Command) -> Rejection {
+fn request_reused(command: &Command) -> Rejection {
     Rejection::RequestReused {
         request: command.request,
     }
@@ -269,41 +268,41 @@ fn reused(command: &Command) -> Rejection {
 /// another id.
 fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Error> {
     let client = command.principal.account();
-    let is_taken = |new: &NewTokenSpec, owner| -> Result<bool, V::Error> {
+    let is_token_id_taken = |new: &NewTokenSpec, owner| -> Result<bool, V::Error> {
         Ok(match view.token(&new.id)? {
             Some(stored) => !continues_session(view, owner, &stored, new)?,
             None => false,
         })
     };
-    let is_object = |id| -> Result<bool, V::Error> {
+    let is_object_id_taken = |id| -> Result<bool, V::Error> {
         Ok(view.object(id)?.is_some()
             || view.tombstone(id)?.is_some()
             || view.suspended_groups()?.contains(id))
     };
     match &command.operation {
-        Operation::Create { id, .. } => is_object(id),
+        Operation::Create { id, .. } => is_object_id_taken(id),
         Operation::CommitStaged(commit) => {
-            Ok(commit.creates_group && is_object(&commit.step.group)?)
+            Ok(commit.creates_group && is_object_id_taken(&commit.step.group)?)
         }
-        Operation::CreateToken { token, .. } => is_taken(token, client),
+        Operation::CreateToken { token, .. } => is_token_id_taken(token, client),
         Operation::LogIn(login) => {
             let device = login.device.iter().map(|token| token.id);
             let owner = login.link.as_ref().map_or(client, |_| Some(login.account));
-            Ok(is_taken(&login.session, owner)? || has_any_token(view, device)?)
+            Ok(is_token_id_taken(&login.session, owner)? || has_any_token(view, device)?)
         }
         Operation::Import(import) => {
             let factors = import.credentials.factors.iter().map(|factor| factor.id);
             Ok(
-                matches!(&import.account, ImportedAccount::New { id, .. } if is_object(id)?)
+                matches!(&import.account, ImportedAccount::New { id, .. } if is_object_id_taken(id)?)
                     || has_any_token(view, factors)?,
             )
         }
         Operation::Provider(step) => match &**step {
             Step::SetSecret { token, .. } => has_any_token(view, [*token]),
-            Step::Create { id, .. } => is_object(id),
+            Step::Create { id, .. } => is_object_id_taken(id),
             Step::LogIn {
                 account, session, ..
-            } => is_taken(session, Some(*account)),
+            } => is_token_id_taken(session, Some(*account)),
             Step::Link(_)
             | Step::Adopt { .. }
             | Step::Follow { .. }

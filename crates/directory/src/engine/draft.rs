@@ -19,8 +19,9 @@ use crate::{
 const LOWEST: ObjectId = ObjectId::from_bytes([0; 16]);
 const HIGHEST: ObjectId = ObjectId::from_bytes([u8::MAX; 16]);
 
-/// A state with other objects, unique values and memberships. Tokens, tombstones, the history and
-/// all else stay as they are, so a draft is not for restores or settings.
+/// An overlay on a state that overrides objects, unique values and memberships. Everything else,
+/// such as tokens, tombstones and the history, is read from the base, so a draft cannot preview
+/// restores or settings.
 pub struct Draft<'a, V> {
     base: &'a V,
     objects: BTreeMap<ObjectId, Option<DirectoryObject>>,
@@ -29,13 +30,13 @@ pub struct Draft<'a, V> {
     owners: BTreeMap<UniqueValueKey, Option<ObjectId>>,
     /// Whether a membership exists.
     memberships: BTreeMap<GroupMembership, bool>,
-    /// The same by member and group.
+    /// `memberships`, keyed by member and group.
     groups: BTreeMap<(ObjectId, ObjectId), bool>,
     ends: BTreeMap<(ObjectId, ObjectId), Option<Time>>,
     /// The memberships in `ends`.
     timed: BTreeSet<GroupMembership>,
     origins: BTreeMap<(ObjectId, ObjectId), Vec<crate::Origin>>,
-    /// The next steps of the rules that were set.
+    /// Pending steps of applying new group rules.
     passes: BTreeSet<Deadline>,
     rules: LazyRules,
 }
@@ -59,7 +60,7 @@ impl<'a, V: StateView> Draft<'a, V> {
     }
 
     /// Adds the changes of a command, unless the rules reject it. A group's new rule is applied to
-    /// its end.
+    /// all users before this returns.
     pub fn execute(
         &mut self,
         revision: Revision,
@@ -190,9 +191,8 @@ impl<V: StateView> ObjectView for Draft<'_, V> {
             changes.map(|((_, group), exists)| (*group, *exists)),
         );
         // The deletion of a large group leaves its memberships stored.
-        Ok(groups
-            .filter(|group| self.objects.get(group) != Some(&None))
-            .collect())
+        let is_deleted = |group: &ObjectId| self.objects.get(group).is_some_and(Option::is_none);
+        Ok(groups.filter(|group| !is_deleted(group)).collect())
     }
 
     fn nested_groups(&self, group: &ObjectId) -> Result<Vec<ObjectId>, V::Error> {

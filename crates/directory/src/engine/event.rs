@@ -178,7 +178,7 @@ pub enum StateChangeEvent {
         /// The account as it was staged.
         member: GroupMemberChange,
     },
-    /// Marks a purged object whose history is not redacted completely, or moves its mark.
+    /// Marks a purged object whose history is not redacted completely, or updates its progress.
     RedactionDeferred {
         /// Id of the purged object.
         object: ObjectId,
@@ -245,7 +245,7 @@ pub enum StateChangeEvent {
     LastLoginStored {
         /// Id of the account that has logged in.
         account: ObjectId,
-        /// Beginning of the day, in UTC.
+        /// Start of the day, in UTC.
         day: Time,
     },
     /// Removes the last login of an account that is deleted.
@@ -257,11 +257,11 @@ pub enum StateChangeEvent {
     MemberAdded(GroupMembership),
     /// Removes a member from a group.
     MemberRemoved(GroupMembership),
-    /// Sets or removes the end of a membership, together with its deadline.
+    /// Sets or removes the expiry of a membership, together with its deadline.
     MembershipEndSet {
         /// The membership. It may be a former one of a deleted object.
         membership: GroupMembership,
-        /// The new end. `None` removes the stored one, if there is one.
+        /// The new expiry. `None` removes the stored one, if there is one.
         end: Option<Time>,
     },
     /// Replaces the stored origins of a membership.
@@ -271,7 +271,7 @@ pub enum StateChangeEvent {
         /// The new origins. An empty list removes the stored ones, if there are any.
         origins: Vec<crate::Origin>,
     },
-    /// Stores a deadline, unless it is stored.
+    /// Stores a deadline, unless it already exists.
     DeadlineStored(Deadline),
     /// Removes a deadline, if it is stored.
     DeadlineRemoved(Deadline),
@@ -279,7 +279,7 @@ pub enum StateChangeEvent {
     MembershipRequestStored(Request),
     /// Removes a request for membership.
     MembershipRequestRemoved(RequestKey),
-    /// Queues an email about a delegated group, unless it is queued.
+    /// Queues an email about a delegated group, unless it is already queued.
     GroupNoticeStored(Notice),
     /// Removes such an email, if it is queued.
     GroupNoticeRemoved(Notice),
@@ -376,15 +376,15 @@ pub enum StateChangeEvent {
         /// The outcome that every retry of the request gets.
         outcome: CommandOutcome,
     },
-    /// Removes the stored outcome of a request. From then on, retries of the request are refused.
+    /// Removes the stored outcome of a request. From then on, retries of the request are rejected.
     OutcomeForgotten {
         /// Id of the request to which the outcome belongs.
         request: RequestId,
     },
-    /// Raises the time up to which requests with ids of UUID version 7 are refused as expired.
+    /// Raises the time up to which requests with ids of UUID version 7 are rejected as expired.
     TimedRequestsFloorRaised {
         /// New cut-off time, later than the previous one. Requests whose ids contain an earlier
-        /// time are refused as expired.
+        /// time are rejected as expired.
         floor: Time,
     },
     /// Sets the directory's clock, which follows the times of commands.

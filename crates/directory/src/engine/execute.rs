@@ -1,4 +1,4 @@
-//! The rules of each operation: its changes, or the reason why it is refused.
+//! The rules of each operation: its changes, or the reason why it is rejected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -144,7 +144,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// stays unchanged.
     pub(crate) fn execute(self, operation: &Operation) -> RuleResult<V> {
         let view = self.view;
-        let may = |action: Action<'_>| {
+        let authorize = |action: Action<'_>| {
             if is_planted(PlantedBug::RightOutlives) {
                 Ok(())
             } else {
@@ -159,7 +159,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 verifier,
                 members,
             } => {
-                may(Action::Create(*kind, edits))?;
+                authorize(Action::Create(*kind, edits))?;
                 let mut object = self.new_object(*id, *kind);
                 object.password_version = verifier.as_ref().map(|_| self.revision);
                 object.is_vouched = vouched_after(view, self.principal, &object)?;
@@ -180,10 +180,10 @@ impl<V: StateView> OperationExecution<'_, V> {
                     return self.change_as_owner(before, change.members, Term::Usual, "");
                 }
                 if operation.as_members_only().is_none() {
-                    may(Action::Change(&before, edits, verifier.into()))?;
+                    authorize(Action::Change(&before, edits, verifier.into()))?;
                 }
                 if members.is_some() {
-                    may(Action::ChangeMembers(&before))?;
+                    authorize(Action::ChangeMembers(&before))?;
                 }
                 check_version(&before, *expected_version)?;
                 if matches!(verifier, HashChange::Set(_) | HashChange::Remove) {
@@ -221,7 +221,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::Lock { account, until } => {
                 let before = find(view, &ObjectSelector::AccountId(*account))?;
                 if before.is_locked(*until) {
-                    // No change: the present lock ends later than the new one.
+                    // No change: the current lock ends later than the new one.
                     return Ok(Execution::unchanged(before));
                 }
                 let edits = [AttributeEdit::set(LOCKED_UNTIL, time_value(*until))];
@@ -233,40 +233,40 @@ impl<V: StateView> OperationExecution<'_, V> {
                 expected_version,
             } => {
                 let object = find(view, target)?;
-                may(Action::Delete(&object))?;
+                authorize(Action::Delete(&object))?;
                 check_version(&object, *expected_version)?;
                 self.delete(object)
             }
             Operation::Restore { target } => {
                 let tombstone = find_deleted(view, target)?;
-                may(Action::Restore(&tombstone.object))?;
+                authorize(Action::Restore(&tombstone.object))?;
                 self.restore(tombstone)
             }
             Operation::Purge { target } => {
-                may(Action::Operate)?;
+                authorize(Action::Operate)?;
                 self.purge(target)
             }
             Operation::FreeName { name } => {
-                may(Action::Operate)?;
+                authorize(Action::Operate)?;
                 self.free_name(name)
             }
             Operation::Configure(changes) => {
-                may(Action::Operate)?;
+                authorize(Action::Operate)?;
                 self.configure(changes)
             }
-            Operation::Revert { revision: of } => self.revert(*of),
+            Operation::Revert { revision: target_revision } => self.revert(*target_revision),
             Operation::DefineAttribute { definition } => {
-                may(Action::Operate)?;
+                authorize(Action::Operate)?;
                 self.define(definition)
             }
             Operation::Revoke(revocation) => {
-                may(Action::Operate)?;
+                authorize(Action::Operate)?;
                 self.revoke(revocation)
             }
             Operation::CreateToken { account, token } => {
                 let account = find(view, account)?;
                 if token.grant.is_none() || !is_planted(PlantedBug::AppLoginUnchecked) {
-                    may(Action::CreateToken(&account, token.purpose))?;
+                    authorize(Action::CreateToken(&account, token.purpose))?;
                 }
                 if let Some(grant) = &token.grant {
                     check_new_grant(
@@ -280,10 +280,10 @@ impl<V: StateView> OperationExecution<'_, V> {
                 self.create_token(account, token)
             }
             Operation::Invitations(step) => self.change_invitations(step),
-            Operation::RevokeTokens { tokens: named } => {
-                let (account, tokens) = find_tokens(view, named)?;
-                if !revokes_itself(view.level()?, self.principal, named, &tokens) {
-                    may(Action::RevokeTokens(&account))?;
+            Operation::RevokeTokens { tokens: selector } => {
+                let (account, tokens) = find_tokens(view, selector)?;
+                if !revokes_itself(view.level()?, self.principal, selector, &tokens) {
+                    authorize(Action::RevokeTokens(&account))?;
                 }
                 self.revoke_tokens(account, &tokens)
             }
@@ -292,7 +292,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::NoteTokenUse { token } => self.store_token_use(token),
             // Storing a login needs no permissions: the server has verified the password.
             Operation::NoteLogin { account } => self.store_login(*account),
-            // Listing an address needs no permissions: it opens nothing.
+            // Listing an address needs no permissions: it grants no access.
             Operation::ListAddress(tried) => self.list_address(tried),
             Operation::FollowInactivity { account } => self.follow_inactivity(*account),
             Operation::DeleteUnusedInvitation { account } => {
@@ -314,7 +314,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             Operation::UseAssertion(assertion) => self.use_assertion(*assertion),
             Operation::ConfigureSso(sso) => self.configure_sso(sso),
-            Operation::ConfigureCertificates(all) => self.configure_certificates(all),
+            Operation::ConfigureCertificates(certificates) => self.configure_certificates(certificates),
             Operation::Source(step) => self.source_step(step),
             Operation::ForgetBackchannelLogouts(notices) => {
                 self.forget_backchannel_logouts(notices)
@@ -327,7 +327,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::Import(import) => self.import(import),
             Operation::Provider(step) => self.provider_step(step),
             Operation::RaiseLevel { to } => {
-                may(Action::Operate)?;
+                authorize(Action::Operate)?;
                 self.raise_level(*to)
             }
         }
@@ -357,10 +357,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         events.push(StateChangeEvent::ObjectRemoved { id });
         let tombstone = tombstone(view, revision, stamp, &object)?;
         let is_large = is_large_group(view, &object, self.retention.ended_memberships_max)?;
-        let is_marked = is_large && !is_planted(PlantedBug::SuspensionForgotten);
-        events.extend(is_marked.then_some(StateChangeEvent::MembershipsSuspended { group: id }));
-        let left = end_memberships(view, revision, stamp, &object, is_large, unrecorded)?;
-        let memberships = left.memberships;
+        let suspends_memberships = is_large && !is_planted(PlantedBug::SuspensionForgotten);
+        events.extend(suspends_memberships.then_some(StateChangeEvent::MembershipsSuspended { group: id }));
+        let ended = end_memberships(view, revision, stamp, &object, is_large, unrecorded)?;
+        let memberships = ended.memberships;
         if tombstone.is_some() {
             for &membership in &memberships {
                 events.push(StateChangeEvent::FormerMembershipStored {
@@ -375,7 +375,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 .copied()
                 .map(StateChangeEvent::MemberRemoved),
         );
-        events.extend(left.touched);
+        events.extend(ended.touched);
         match tombstone {
             Some(tombstone) => events.push(StateChangeEvent::TombstoneStored(Box::new(tombstone))),
             None => events.extend(free_unique_values(view, stamp.time, stamp.time, &object)?),
@@ -390,7 +390,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         events.extend(backchannel_logouts(view, stamp.time, &id, &tokens)?);
         let tokens = tokens.into_iter();
         events.extend(tokens.map(|token| StateChangeEvent::TokenRemoved { id: token.id }));
-        let mut record = ChangeRecord::of_deletion(self.stamp, &object, left.groups);
+        let mut record = ChangeRecord::of_deletion(self.stamp, &object, ended.groups);
         if object.kind == ObjectKind::Group
             && !is_large
             && view.level()? >= FeatureLevel::LASTING_REPORTS
@@ -440,12 +440,12 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// Adds a custom attribute to the schema. No object has a value for it yet.
     fn define(self, definition: &Definition) -> RuleResult<V> {
         let schema = self.view.schema();
-        // Servers of older versions refuse the names of the built-in attributes that they know.
+        // Servers of older versions reject the names of the built-in attributes that they know.
         let level = self.view.level()?;
         let builtin = schema.by_usual_name(definition.name());
-        let refused =
+        let reserved_builtin =
             builtin.filter(|row| row.level <= level && level < FeatureLevel::YIELDED_NAMES);
-        if let Some(row) = schema.name_holder(definition.name()).or(refused) {
+        if let Some(row) = schema.name_holder(definition.name()).or(reserved_builtin) {
             let attribute = schema.name(row.number);
             return reject(Rejection::AttributeExists { attribute });
         }
@@ -466,9 +466,9 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// than the stored one changes nothing.
     fn revoke(self, revocation: &HolderRevocation) -> RuleResult<V> {
         let before = self.view.revoked_until(&revocation.holder)?;
-        let more = before < Some(revocation.issued_until);
-        let change = more.then(|| DirectoryWideChange::Revoked(revocation.clone()));
-        let event = more.then(|| StateChangeEvent::Revoked(revocation.clone()));
+        let revokes_more = before < Some(revocation.issued_until);
+        let change = revokes_more.then(|| DirectoryWideChange::Revoked(revocation.clone()));
+        let event = revokes_more.then(|| StateChangeEvent::Revoked(revocation.clone()));
         Ok(self.directory_result(change, event.into_iter().collect()))
     }
 
@@ -483,24 +483,24 @@ impl<V: StateView> OperationExecution<'_, V> {
         let (before, after) = (is, to);
         let change = DirectoryWideChange::LevelRaised { before, after };
         let change = raised.is_some().then_some(change);
-        let mut kept: Vec<_> = SettingChange::for_existing_directory(is, to).collect();
+        let mut setting_changes: Vec<_> = SettingChange::for_existing_directory(is, to).collect();
         for former in SettingChange::former_defaults(is, to) {
             if self.view.stored_setting(former.setting())?.is_none() {
-                kept.push(former);
+                setting_changes.push(former);
             }
         }
-        let kept = kept.into_iter().map(StateChangeEvent::SettingChanged);
-        let mut events: Vec<_> = raised.into_iter().chain(kept).collect();
+        let setting_changes = setting_changes.into_iter().map(StateChangeEvent::SettingChanged);
+        let mut events: Vec<_> = raised.into_iter().chain(setting_changes).collect();
         if is < FeatureLevel::DEADLINES && FeatureLevel::DEADLINES <= to {
             let first = DueTask::ScheduleAccounts(ObjectId::from_bytes([0; 16]));
             events.push(StateChangeEvent::DeadlineStored(first.at(self.stamp.time)));
         }
-        let passes = |level| is < level && level <= to;
-        if passes(FeatureLevel::BOUNDED_WORK) || passes(FeatureLevel::SAFE_DEFAULTS) {
+        let crosses = |level| is < level && level <= to;
+        if crosses(FeatureLevel::BOUNDED_WORK) || crosses(FeatureLevel::SAFE_DEFAULTS) {
             let first = TokenId::from_bytes([0; 8]);
             events.extend(upgrade_tokens(self.view, self.stamp.time, &first, to)?);
         }
-        if passes(FeatureLevel::SAFE_DEFAULTS) {
+        if crosses(FeatureLevel::SAFE_DEFAULTS) {
             for setting in DirectorySetting::ON_SINCE_SAFE_DEFAULTS {
                 if self.view.stored_setting(setting)? == Some(0) {
                     events.push(StateChangeEvent::SettingChanged(SettingChange::reset(
@@ -512,7 +512,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.directory_result(change, events))
     }
 
-    /// Rejects the operation unless the client has the right to do `action`.
+    /// Rejects the operation unless the client is permitted to perform `action`.
     pub(crate) fn check_permissions(
         &self,
         action: Action<'_>,
@@ -544,18 +544,18 @@ pub(crate) fn create<V: StateView>(
     verifier: Option<StoredHash>,
     members: &[ObjectSelector],
 ) -> Result<Execution, ExecutionError<V::Error>> {
-    let next = next_number(view, &object, edits)?;
-    edit(view, &mut object, edits, next.as_ref())?;
+    let next_posix_number = next_number(view, &object, edits)?;
+    edit(view, &mut object, edits, next_posix_number.as_ref())?;
     check_ssh_keys(view, &object.created.actor, None, &object)?;
     check_username(view, &object.created.actor, None, &object)?;
-    let linked = hash_for_link(None, &object, object.version);
-    if linked.is_some() {
+    let source_hash = hash_for_link(None, &object, object.version);
+    if source_hash.is_some() {
         object.password_version = Some(object.version);
     }
-    let verifier = linked.or(verifier);
+    let verifier = source_hash.or(verifier);
     let id = object.id;
     let mut events = vec![StateChangeEvent::ObjectStored(object.clone())];
-    events.extend(advance_counter(view, &object, next.as_ref())?);
+    events.extend(advance_counter(view, &object, next_posix_number.as_ref())?);
     events.extend(unique_value_events(view, None, &object)?);
     events.extend(verifier.map(|verifier| StateChangeEvent::VerifierStored { id, verifier }));
     let members = change_members(view, &object, members, &[], &NO_ENDS, &Origin::Manual)?;
@@ -575,8 +575,8 @@ pub(crate) struct RequestedObjectChanges<'a> {
     pub(crate) verifier: &'a HashChange,
     /// Requested changes of a group's members. `None` leaves the members as they are.
     pub(crate) members: Option<&'a GroupMemberEdits>,
-    /// Ends of added members, or `None` for a permanent membership. Other members keep the end that
-    /// they have.
+    /// Expiry times of added members, or `None` for a permanent membership. Other members keep
+    /// their expiry.
     pub(crate) ends: &'a BTreeMap<ObjectId, Option<Time>>,
     /// The writer that adds and removes the members.
     pub(crate) origin: &'a Origin,
@@ -608,22 +608,22 @@ pub(crate) fn change<V: StateView>(
 ) -> Result<Execution, ExecutionError<V::Error>> {
     let RequestedObjectChanges {
         edits,
-        verifier: asked,
+        verifier: hash_change,
         members,
         ends,
         origin,
         password_by,
     } = changes;
     let id = before.id;
-    let kept = verifier(view, &before)?;
-    let verifier = match asked {
-        HashChange::Keep => kept.clone(),
+    let old_verifier = verifier(view, &before)?;
+    let verifier = match hash_change {
+        HashChange::Keep => old_verifier.clone(),
         HashChange::Set(verifier) | HashChange::Rehash(verifier) => Some(verifier.clone()),
         HashChange::Remove => None,
     };
     let mut after = before.clone();
-    let next = next_number(view, &before, edits)?;
-    edit(view, &mut after, edits, next.as_ref())?;
+    let next_posix_number = next_number(view, &before, edits)?;
+    edit(view, &mut after, edits, next_posix_number.as_ref())?;
     check_ssh_keys(view, &stamp.actor, Some(&before), &after)?;
     check_username(view, &stamp.actor, Some(&before), &after)?;
     let verifier = hash_for_link(Some(&before), &after, revision).or(verifier);
@@ -632,7 +632,7 @@ pub(crate) fn change<V: StateView>(
     {
         edit(view, &mut after, &[home], None)?;
     }
-    if matches!(asked, HashChange::Set(_)) {
+    if matches!(hash_change, HashChange::Set(_)) {
         // A new password unlocks the account, because the wrong guesses were aimed at the old
         // password.
         after.attributes.remove(&LOCKED_UNTIL);
@@ -645,16 +645,16 @@ pub(crate) fn change<V: StateView>(
     };
     // A new hash of the same password changes nothing for the account: sessions that were opened
     // with it stay valid, and the history has no record.
-    let keeps_password = matches!(asked, HashChange::Rehash(_))
-        && kept.is_some()
+    let keeps_password = matches!(hash_change, HashChange::Rehash(_))
+        && old_verifier.is_some()
         && view.level()? >= FeatureLevel::REHASH_KEEPS_VERSION;
-    let verifier_changed = verifier != kept;
+    let verifier_changed = verifier != old_verifier;
     let keeps_members = members.changes.is_empty() && members.ends.is_empty();
     if after == before && keeps_members && (keeps_password || !verifier_changed) {
         let stored = if verifier_changed { verifier } else { None };
         let stored = stored.map(|verifier| StateChangeEvent::VerifierStored { id, verifier });
         return Ok(Execution {
-            // Origins are no part of the group, so they can change alone.
+            // Origins can change without a new version of the group.
             events: stored.into_iter().chain(members.events).collect(),
             ..Execution::unchanged(before)
         });
@@ -665,10 +665,10 @@ pub(crate) fn change<V: StateView>(
         after.password_version = verifier.as_ref().map(|_| revision);
     }
     // A first passkey from a link has the effects of a new password.
-    let is_new_password = verifier_changed && !matches!(asked, HashChange::Rehash(_));
+    let is_new_password = verifier_changed && !matches!(hash_change, HashChange::Rehash(_));
     let is_first_factor = has_second_factor(&after) && !has_second_factor(&before);
-    let is_another = is_new_password || is_first_factor;
-    if is_another && let Some(principal) = password_by {
+    let credential_changed = is_new_password || is_first_factor;
+    if credential_changed && let Some(principal) = password_by {
         after.is_vouched = vouched_after(view, principal, &before)?;
     }
     if is_planted(PlantedBug::UuidChanges) {
@@ -677,7 +677,7 @@ pub(crate) fn change<V: StateView>(
     }
     let mut events = vec![StateChangeEvent::ObjectStored(after.clone())];
     if before.values(POSIX_NUMBER) != after.values(POSIX_NUMBER) {
-        events.extend(advance_counter(view, &after, next.as_ref())?);
+        events.extend(advance_counter(view, &after, next_posix_number.as_ref())?);
     }
     events.extend(unique_value_events(view, Some(&before), &after)?);
     events.extend(members.events);
@@ -688,24 +688,24 @@ pub(crate) fn change<V: StateView>(
         });
     }
     let now = after.changed.time;
-    let keeps_sessions = is_another && is_own_session(view, *password_by, &id)?;
-    let loses_address = before
+    let keeps_sessions = credential_changed && is_own_session(view, *password_by, &id)?;
+    let loses_email = before
         .values(MAIL)
         .iter()
         .any(|email| !after.has_address(email));
-    if is_another && !keeps_sessions {
+    if credential_changed && !keeps_sessions {
         events.extend(Remedy::PasswordChanged.apply(view, now, &id, None)?);
     } else if !after.may_log_in(now) {
         events.extend(Remedy::Disabled.apply(view, now, &id, None)?);
     } else if keeps_sessions {
-        // The links were made for an account without a password.
+        // Revoke reset links, which were issued while the account had no password.
         events.extend(end_tokens(view, now, &id, |token| {
             token.purpose == TokenPurpose::PasswordLink
         })?);
-    } else if loses_address && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS {
+    } else if loses_email && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS {
         events.extend(Remedy::EmailRemoved.apply(view, now, &id, None)?);
     }
-    // Below level 16, a new password ends only the API tokens of a stranger.
+    // Below level 16, a new password revokes only the API tokens of a stranger.
     if (before.is_vouched, after.is_vouched) == (Some(false), Some(true))
         && view.level()? < FeatureLevel::SAFE_DEFAULTS
     {
@@ -721,8 +721,8 @@ pub(crate) fn change<V: StateView>(
     Ok(Execution::object(after, record, events))
 }
 
-/// Whether a password is set in a session of its account. Only a first one can be, so no session
-/// began with an older one.
+/// Whether the password is being set in a session of the same account. That is only possible for a
+/// first password, so no session depends on an older one.
 fn is_own_session<V: StateView>(
     view: &V,
     principal: Option<&Principal>,
@@ -740,15 +740,16 @@ fn edit<V: StateView>(
     view: &V,
     object: &mut DirectoryObject,
     edits: &[AttributeEdit],
-    next: Option<&AttributeValue>,
+    next_posix_number: Option<&AttributeValue>,
 ) -> Result<(), ExecutionError<V::Error>> {
-    let (mut edits, level) = (resolve(view, object, edits)?, view.level()?);
+    let mut edits = resolve(view, object, edits)?;
+    let level = view.level()?;
     if level >= FeatureLevel::SPELLINGS {
         respell_removals(view.schema(), object, &mut edits);
     }
     let former_name = object.text(LOGIN_NAME).to_owned();
     let former_service = (object.kind == ObjectKind::Service).then(|| object.clone());
-    let edited = object.edit(view.schema(), level, &edits, next);
+    let edited = object.edit(view.schema(), level, &edits, next_posix_number);
     edited.map_err(|(attribute, violation)| {
         ExecutionError::Rejected(Rejection::SchemaViolation {
             attribute: view.schema().name(attribute),
@@ -774,14 +775,15 @@ pub(crate) fn unique_value_events<V: StateView>(
 ) -> Result<Vec<StateChangeEvent>, ExecutionError<V::Error>> {
     let schema = view.schema();
     let now = after.changed.time;
-    let mut given_up: BTreeSet<_> = before
+    let mut released: BTreeSet<_> = before
         .into_iter()
         .flat_map(|object| object.unique_keys(schema))
         .map(|(key, _)| key)
         .collect();
-    let (mut taken, mut taken_back) = (Vec::new(), 0);
+    let mut assignments = Vec::new();
+    let mut reclaimed = 0;
     for (key, value) in after.unique_keys(schema) {
-        if given_up.remove(&key) {
+        if released.remove(&key) {
             // The object had this unique value before the change, so no other object can own it.
             continue;
         }
@@ -792,9 +794,9 @@ pub(crate) fn unique_value_events<V: StateView>(
             find_owner(view, now, after, &key)?
         };
         if matches!(held, Ownership::Same) {
-            let back = end_own_reservation(view, after, &key)?;
-            taken_back += back.iter().count();
-            taken.extend(back);
+            let reservation_end = end_own_reservation(view, after, &key)?;
+            reclaimed += reservation_end.iter().count();
+            assignments.extend(reservation_end);
             continue;
         }
         let spellings = stored_spellings(view, &key)?.into_iter();
@@ -802,7 +804,7 @@ pub(crate) fn unique_value_events<V: StateView>(
         for held in [Ok(held)].into_iter().chain(others) {
             match held? {
                 Ownership::Nobody | Ownership::Same => {}
-                Ownership::Ended(events) => taken.extend(events),
+                Ownership::Ended(events) => assignments.extend(events),
                 Ownership::Other { id, kind, held } => {
                     return reject(Rejection::ValueTaken {
                         attribute: schema.name(key.attribute),
@@ -815,16 +817,16 @@ pub(crate) fn unique_value_events<V: StateView>(
             }
         }
         let holder = after.id;
-        taken.push(StateChangeEvent::UniqueValueAssigned { key, holder });
+        assignments.push(StateChangeEvent::UniqueValueAssigned { key, holder });
     }
     let mut events = Vec::new();
-    for key in given_up
+    for key in released
         .into_iter()
         .filter(|key| !key.is_never_reused(schema))
     {
-        events.push(free_or_reserve(view, now, after, key, taken_back)?);
+        events.push(free_or_reserve(view, now, after, key, reclaimed)?);
     }
-    events.extend(taken);
+    events.extend(assignments);
     Ok(events)
 }
 
@@ -842,18 +844,18 @@ fn verifier<V: StateView>(
 /// Finds the deleted object that a request names, or returns a rejection.
 fn find_deleted<V: StateView>(
     view: &V,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
 ) -> Result<Tombstone, ExecutionError<V::Error>> {
-    let found = named.find_deleted(view)?;
+    let found = selector.find_deleted(view)?;
     found.map_err(ExecutionError::Rejected)
 }
 
 /// Finds the object that a request names, or returns a rejection.
 pub(crate) fn find<V: StateView>(
     view: &V,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
 ) -> Result<DirectoryObject, ExecutionError<V::Error>> {
-    let found = named.find_in(view, |id| view.object(id))?;
+    let found = selector.find_in(view, |id| view.object(id))?;
     found.map_err(ExecutionError::Rejected)
 }
 

@@ -1,7 +1,9 @@
-//! Classification of commands by their effect on a server with a read lease that lacks them.
+//! Classifies commands by their effect on a server that holds a read lease and has not applied them
+//! yet.
 //!
-//! **Invariant:** a server that lacks an [`Impact::Login`] accepts nothing that it would refuse
-//! with it. Each operation and event that is not listed here is an [`Impact::Change`].
+//! **Invariant:** a server that has not applied an [`Impact::Login`] accepts nothing that it would
+//! deny after applying it. Each operation and event that is not listed here is an
+//! [`Impact::Change`].
 
 use crate::{
     AccountToken, Command, Decision, Operation, StateChangeEvent, StateView, Time, TokenPurpose,
@@ -10,9 +12,9 @@ use crate::{
 /// The effect of a command on the answers of other servers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Impact {
-    /// The command was refused, or is a retry. Its answer may rest on an earlier change.
+    /// The command was rejected, or is a retry. Its answer may depend on an earlier change.
     Answer,
-    /// The command begins or uses a login, or notes the leader's progress, and ends nothing.
+    /// The command begins or uses a login, or records the leader's progress, and revokes nothing.
     Login,
     /// Any other command.
     Change,
@@ -25,13 +27,13 @@ impl Impact {
         command: &Command,
         decision: &Decision,
     ) -> Result<Self, V::Error> {
-        let is_first = |event: &_| matches!(event, StateChangeEvent::OutcomeRecorded { .. });
-        let is_executed = decision.outcome.result.is_ok() && decision.events.iter().any(is_first);
+        let records_outcome = |event: &_| matches!(event, StateChangeEvent::OutcomeRecorded { .. });
+        let is_executed = decision.outcome.result.is_ok() && decision.events.iter().any(records_outcome);
         if is_executed && !may_be_login(&command.operation) {
             return Ok(Self::Change);
         }
         for event in &decision.events {
-            if !ends_nothing(view, command.time, event)? {
+            if !revokes_nothing(view, command.time, event)? {
                 return Ok(Self::Change);
             }
         }
@@ -62,7 +64,7 @@ fn may_be_login(operation: &Operation) -> bool {
     clippy::wildcard_enum_match_arm,
     reason = "waiting for the holders is always safe"
 )]
-fn ends_nothing<V: StateView>(
+fn revokes_nothing<V: StateView>(
     view: &V,
     now: Time,
     event: &StateChangeEvent,
@@ -70,12 +72,13 @@ fn ends_nothing<V: StateView>(
     Ok(match event {
         StateChangeEvent::TokenStored(token) => match view.token(&token.id)? {
             None => token.purpose.is_login() || token.purpose == TokenPurpose::RememberedDevice,
-            Some(before) => is_over(view, now, &before)? || is_only_used(before, token),
+            Some(before) => is_unusable(view, now, &before)? || differs_only_in_usage(before, token),
         },
         StateChangeEvent::TokenRemoved { id } => view
             .token(id)?
-            .map_or(Ok(true), |before| is_over(view, now, &before))?,
-        // Only the rules accept an assertion, so no other server needs to know that it is used.
+            .map_or(Ok(true), |before| is_unusable(view, now, &before))?,
+        // Only the state machine accepts an assertion, so no other server needs to know that it is
+        // used.
         StateChangeEvent::AssertionStored(_)
         | StateChangeEvent::AssertionRemoved { .. }
         | StateChangeEvent::LastLoginStored { .. }
@@ -96,8 +99,8 @@ fn ends_nothing<V: StateView>(
     })
 }
 
-/// Whether a token opens nothing any more. A login clears such tokens away.
-fn is_over<V: StateView>(view: &V, now: Time, token: &AccountToken) -> Result<bool, V::Error> {
+/// Whether a token no longer grants any access. A login removes such tokens.
+fn is_unusable<V: StateView>(view: &V, now: Time, token: &AccountToken) -> Result<bool, V::Error> {
     if token.has_ended(view, now)? || token.is_ended_grant() {
         return Ok(true);
     }
@@ -113,14 +116,13 @@ fn is_over<V: StateView>(view: &V, now: Time, token: &AccountToken) -> Result<bo
         .is_none_or(|session| session.is_expired(now)))
 }
 
-/// Whether only the time of the last use differs, and the counters by which the rules refuse a
-/// replay.
-fn is_only_used(mut before: AccountToken, after: &AccountToken) -> bool {
+/// Whether the tokens differ only in the time of last use and the replay protection counters.
+fn differs_only_in_usage(mut before: AccountToken, after: &AccountToken) -> bool {
     before.used = after.used;
     if let (Some(before), Some(after)) = (&mut before.credential, &after.credential) {
         before.next_step = after.next_step;
         before.sign_count = after.sign_count;
     }
-    // The use of a device's pending login is its refusal.
+    // For a pending device login, setting `used` means that it was denied.
     before == *after && after.purpose != TokenPurpose::DeviceLogin
 }

@@ -64,15 +64,15 @@ impl FeatureLevel {
     pub(crate) const LAST_LOGINS: Self = Self(12);
     /// The account of an unused link for a new admin is deleted.
     pub(crate) const UNUSED_INVITATIONS: Self = Self(12);
-    /// All spellings of a username or an email address have one owner, and lead to it.
+    /// All spellings of a username or an email address have one owner, and resolve to it.
     pub(crate) const SPELLINGS: Self = Self(13);
     /// Objects with a POSIX number can have `.` in their names.
     pub(crate) const POSIX_DOTS: Self = Self(13);
-    /// Accounts that a stranger has created or taken are marked.
+    /// Accounts that a stranger has created or claimed are marked.
     pub(crate) const VOUCHING: Self = Self(13);
-    /// Links for a new password end when their account loses an email address.
+    /// Password reset links are revoked when their account loses an email address.
     pub(crate) const LINKS_END_WITH_ADDRESS: Self = Self(13);
-    /// Grants have states, apps are told of every end of a session, and new keys end all logins.
+    /// Grants have states, apps are notified whenever a session ends, and new keys end all logins.
     pub(crate) const GRANT_STATES: Self = Self(13);
     /// Restoring an object does not delay the expiry of its deleted groups and members.
     pub(crate) const PUNCTUAL_EXPIRY: Self = Self(13);
@@ -80,16 +80,17 @@ impl FeatureLevel {
     pub(crate) const APIS: Self = Self(13);
     /// A setting requires a second factor of every user.
     pub(crate) const FACTOR_FOR_EVERYBODY: Self = Self(13);
-    /// A link can give a user a passkey instead of a password, and a recent login with it
-    /// does what others confirm with their password.
+    /// A link can give a user a passkey instead of a password, and a recent login with it replaces
+    /// password confirmation.
     pub(crate) const PASSKEY_ACCOUNTS: Self = Self(13);
-    /// Memberships can end, and the history records when an account's validity begins and ends.
+    /// Memberships can expire, and the history records when an account's validity begins and ends.
     pub(crate) const DEADLINES: Self = Self(13);
-    /// Apps can get changes by SCIM and webhooks.
+    /// Apps can get changes via SCIM and webhooks.
     pub(crate) const DELIVERIES: Self = Self(13);
-    /// Users and workloads can log in by other providers.
+    /// Users and workloads can log in via identity providers.
     pub(crate) const PROVIDERS: Self = Self(13);
-    /// Accounts are bound to the provider that created them, and its refusal ends a user's logins.
+    /// Accounts are bound to the provider that created them, and a user's logins are revoked when
+    /// it denies them.
     pub(crate) const BOUND_ACCOUNTS: Self = Self(14);
     /// A username that a stranger chose needs a confirmation before it gets SSH keys.
     pub(crate) const CONFIRMED_NAMES: Self = Self(14);

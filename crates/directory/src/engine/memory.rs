@@ -126,7 +126,7 @@ impl MemoryState {
     /// Applies an event to the in-memory state.
     ///
     /// # Panics
-    /// If the event does not fit the state, because it was computed from another state.
+    /// If the event does not match the state, because it was computed from another state.
     pub fn apply(&mut self, event: &StateChangeEvent) {
         match event {
             StateChangeEvent::ObjectStored(object) => {
@@ -166,12 +166,12 @@ impl MemoryState {
                 assert!(before.is_some(), "no login of {account} to remove");
             }
             StateChangeEvent::MemberAdded(membership) => {
-                let new = self.memberships.insert(*membership);
-                assert!(new, "{membership:?} is there already");
+                let is_new = self.memberships.insert(*membership);
+                assert!(is_new, "{membership:?} is there already");
             }
             StateChangeEvent::MemberRemoved(membership) => {
-                let there = self.memberships.remove(membership);
-                assert!(there, "no {membership:?} to remove");
+                let existed = self.memberships.remove(membership);
+                assert!(existed, "no {membership:?} to remove");
             }
             StateChangeEvent::MembershipEndSet { membership, end } => {
                 self.set_end(*membership, *end)
@@ -214,18 +214,18 @@ impl MemoryState {
                 Some(checklist) => drop(self.checklists.insert(*account, checklist.clone())),
                 None => drop(self.checklists.remove(account)),
             },
-            StateChangeEvent::TombstoneStored(tombstone) => self.bury(tombstone),
+            StateChangeEvent::TombstoneStored(tombstone) => self.store_tombstone(tombstone),
             StateChangeEvent::TombstoneRemoved { id } => {
                 let tombstone = self.tombstones.remove(id).expect("a tombstone to remove");
                 self.remove_expiry(tombstone.until, ExpiringItem::Tombstone(*id));
             }
             StateChangeEvent::FormerMembershipStored { gone, membership } => {
-                let new = self.former.insert((*gone, *membership));
-                assert!(new, "{membership:?} ended before");
+                let is_new = self.former.insert((*gone, *membership));
+                assert!(is_new, "{membership:?} ended before");
             }
             StateChangeEvent::FormerMembershipRemoved { gone, membership } => {
-                let there = self.former.remove(&(*gone, *membership));
-                assert!(there, "no {membership:?} that ended with {gone}");
+                let existed = self.former.remove(&(*gone, *membership));
+                assert!(existed, "no {membership:?} that ended with {gone}");
             }
             StateChangeEvent::MembershipsSuspended { group } => {
                 assert!(
@@ -263,10 +263,10 @@ impl MemoryState {
             StateChangeEvent::NameReserved { reserved, until } => {
                 let before = self.reserved.insert(reserved.clone(), *until);
                 assert!(before.is_none(), "{reserved:?} is reserved already");
-                let ends = ExpiringItem::Reservation(reserved.clone());
+                let expiring = ExpiringItem::Reservation(reserved.clone());
                 self.due.insert(Expiry {
                     time: *until,
-                    item: ends,
+                    item: expiring,
                 });
             }
             StateChangeEvent::ReservationEnded { reserved } => {
@@ -361,12 +361,12 @@ impl MemoryState {
         assert!(self.due.remove(&expiry), "it would have ended");
     }
 
-    fn bury(&mut self, tombstone: &Tombstone) {
+    fn store_tombstone(&mut self, tombstone: &Tombstone) {
         let id = tombstone.object.id;
         let before = self.tombstones.insert(id, tombstone.clone());
         assert!(before.is_none(), "{id} is deleted already");
-        let (time, ends) = (tombstone.until, ExpiringItem::Tombstone(id));
-        self.due.insert(Expiry { time, item: ends });
+        let (time, expiring) = (tombstone.until, ExpiringItem::Tombstone(id));
+        self.due.insert(Expiry { time, item: expiring });
     }
 
     fn record(&mut self, revision: Revision, record: &HistoryRecord) {
@@ -548,8 +548,8 @@ impl ObjectView for MemoryState {
     }
 
     fn former_memberships(&self, gone: &ObjectId) -> Result<Vec<GroupMembership>, Infallible> {
-        let of = self.former.iter().filter(|(of, _)| of == gone);
-        Ok(of.map(|(_, membership)| *membership).collect())
+        let matching = self.former.iter().filter(|(deleted, _)| deleted == gone);
+        Ok(matching.map(|(_, membership)| *membership).collect())
     }
 
     fn nested_groups(&self, group: &ObjectId) -> Result<Vec<ObjectId>, Infallible> {
@@ -557,8 +557,8 @@ impl ObjectView for MemoryState {
     }
 
     fn indexed(&self, key: &SearchKey) -> Result<Vec<ObjectId>, Infallible> {
-        let has_it = |object: &&DirectoryObject| object.index_keys(&self.schema).contains(key);
-        let objects = self.objects.values().filter(has_it);
+        let has_key = |object: &&DirectoryObject| object.index_keys(&self.schema).contains(key);
+        let objects = self.objects.values().filter(has_key);
         Ok(objects.map(|object| object.id).collect())
     }
 
@@ -658,11 +658,11 @@ impl StateView for MemoryState {
         change: StagedChangeId,
         limit: usize,
     ) -> Result<Vec<GroupMemberChange>, Infallible> {
-        let of = self
+        let matching = self
             .staged_members
             .iter()
-            .filter(|((of, _, _), _)| *of == change);
-        Ok(of.map(|(_, member)| *member).take(limit).collect())
+            .filter(|((id, _, _), _)| *id == change);
+        Ok(matching.map(|(_, member)| *member).take(limit).collect())
     }
 
     fn is_member(&self, membership: &GroupMembership) -> Result<bool, Infallible> {
@@ -677,8 +677,8 @@ impl StateView for MemoryState {
     ) -> Result<Vec<ObjectId>, Infallible> {
         let of_kind =
             |membership: &&GroupMembership| membership.group == *group && membership.kind == kind;
-        let of = self.memberships.iter().filter(of_kind);
-        let members = of.map(|membership| membership.member);
+        let matching = self.memberships.iter().filter(of_kind);
+        let members = matching.map(|membership| membership.member);
         Ok(members.take(limit).collect())
     }
 
@@ -726,7 +726,7 @@ impl StateView for MemoryState {
     fn membership_requests(&self, id: &ObjectId) -> Result<Vec<Request>, Infallible> {
         let requests = self.membership_requests.values().filter(|request| {
             request.key.account == *id
-                || request.key.group == *id && request.state == RequestState::Open
+                || (request.key.group == *id && request.state == RequestState::Open)
         });
         Ok(requests.cloned().collect())
     }
@@ -745,13 +745,13 @@ impl StateView for MemoryState {
         object: &ObjectId,
     ) -> Result<BTreeMap<Item, RemoteCopy>, Infallible> {
         let later = self.copies.range((since, Item::from(*object))..);
-        let own = later.take_while(|((of, item), _)| *of == since && item.object == *object);
+        let own = later.take_while(|((added, item), _)| *added == since && item.object == *object);
         Ok(own.map(|((_, item), copy)| (*item, copy.clone())).collect())
     }
 
     fn first_copies(&self, since: Revision, limit: usize) -> Result<Vec<Item>, Infallible> {
-        let of = self.copies.keys().filter(|(of, _)| *of == since);
-        Ok(of.map(|(_, item)| *item).take(limit).collect())
+        let matching = self.copies.keys().filter(|(added, _)| *added == since);
+        Ok(matching.map(|(_, item)| *item).take(limit).collect())
     }
 
     fn verifier(&self, id: &ObjectId) -> Result<Option<StoredHash>, Infallible> {
@@ -759,11 +759,11 @@ impl StateView for MemoryState {
     }
 
     fn tokens_of(&self, account: &ObjectId) -> Result<Vec<AccountToken>, Infallible> {
-        let of = self
+        let matching = self
             .tokens
             .values()
             .filter(|token| token.account == *account);
-        Ok(of.cloned().collect())
+        Ok(matching.cloned().collect())
     }
 
     fn tokens_at(
@@ -794,11 +794,11 @@ impl StateView for MemoryState {
     }
 
     fn reserved_of(&self, owner: &ObjectId) -> Result<Vec<(UniqueValueKey, Time)>, Infallible> {
-        let of = self
+        let matching = self
             .reserved
             .iter()
             .filter(|(reserved, _)| reserved.owner == *owner);
-        Ok(of
+        Ok(matching
             .map(|(reserved, until)| (reserved.key.clone(), *until))
             .collect())
     }

@@ -94,7 +94,7 @@ pub enum PlantedBug {
     RetrySkipsHolders,
     /// Deliberate bug: a new leader does not wait for the read leases of earlier ones.
     EarlierLeasesIgnored,
-    /// Deliberate bug: the holder of a read lease refuses a session that it does not know yet.
+    /// Deliberate bug: the holder of a read lease rejects a session that it does not know yet.
     RefusalIsLocal,
     /// Deliberate bug: a server continues an archive as soon as it has passed its last revision.
     ArchiveTrustsRevisions,

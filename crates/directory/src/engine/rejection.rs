@@ -71,7 +71,7 @@ pub enum Rejection {
         /// The existing attribute with the same name.
         attribute: AttributeLabel,
     },
-    /// The client lacks the right to do the operation.
+    /// The client is not permitted to perform the operation.
     #[error(
         "{} {role} only",
         match attribute {
@@ -83,7 +83,7 @@ pub enum Rejection {
         /// The attribute that the client may not change; `None` if the whole operation is not
         /// allowed.
         attribute: Option<AttributeLabel>,
-        /// The lowest role that has the right to do the operation.
+        /// The lowest role that is permitted to perform the operation.
         role: Role,
     },
     /// No object has the requested id or name.
@@ -293,10 +293,10 @@ pub enum Rejection {
         /// Time at which one-time codes are accepted again.
         until: Time,
     },
-    /// A step that concerns a provider or a link is refused.
+    /// A step that concerns a provider or a link is rejected.
     #[error(transparent)]
     Provider(providers::Refusal),
-    /// A request for membership, its answer, or a change by a group's owner is refused.
+    /// A request for membership, its answer, or a change by a group's owner is rejected.
     #[error(transparent)]
     Delegation(delegation::Refusal),
     /// The command needs a higher feature level than the directory has.
@@ -397,7 +397,7 @@ pub enum RejectionClass {
     NotFound,
     /// The object has changed since the revision that the request is based on.
     Conflict,
-    /// A large membership change is in the way. A retry may succeed.
+    /// A large membership change is in progress. A retry may succeed.
     Busy,
     /// Another precondition fails, such as one on the feature level, the history or the request ID.
     Precondition,
@@ -444,9 +444,9 @@ impl Rejection {
         }
     }
 
-    /// Whether a retry of the rejected request could succeed, because the client lacked a right,
-    /// the directory lacked a feature level, or a staged change was in the way. The outcome of such
-    /// a request is not stored, so that a retry is executed.
+    /// Whether a retry of the rejected request could succeed, because a permission was missing, the
+    /// feature level was too low, or a staged change was in progress. The outcome of such a request
+    /// is not stored, so that a retry is executed.
     ///
     /// Independent of [`Self::class`], so that changing a class cannot affect log replay.
     pub(crate) fn may_succeed_later(&self) -> bool {

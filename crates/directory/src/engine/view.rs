@@ -35,7 +35,7 @@ use crate::{
     site::settings::DirectorySetting,
 };
 
-/// The attributes of groups that tokens may have.
+/// The attributes of groups that can appear in token claims.
 pub const CLAIMED_ATTRIBUTES: [AttributeNumber; 4] = [GROUP_NAME, GRANTS, SHARED_ROLE, GROUP_PATH];
 
 /// Read access to the objects, groups and tokens in the directory's state.
@@ -77,7 +77,7 @@ pub trait ObjectView {
     /// grants are valid only in the epoch in which they began.
     fn login_epoch(&self) -> Result<Revision, Self::Error>;
 
-    /// Beginning of the day (UTC) of an account's last login; `None` if none is recorded.
+    /// Start of the day (UTC) of an account's last login; `None` if none is recorded.
     fn last_login(&self, account: &ObjectId) -> Result<Option<Time>, Self::Error>;
 
     /// Whether single sign-on is set up.
@@ -152,7 +152,7 @@ pub trait StateView: DirectoryHistoryReader {
         limit: usize,
     ) -> Result<Vec<ObjectId>, Self::Error>;
 
-    /// Time at which a direct membership ends; `None` if it is permanent, or does not exist.
+    /// Time at which a direct membership expires; `None` if it is permanent, or does not exist.
     fn membership_end(
         &self,
         group: &ObjectId,
@@ -166,12 +166,14 @@ pub trait StateView: DirectoryHistoryReader {
         member: &ObjectId,
     ) -> Result<Vec<crate::Origin>, Self::Error>;
 
-    /// Whether any membership has an end. If none has, a reader of many need not ask for each.
+    /// Whether any membership has an expiry. If not, callers can skip the lookup for each
+    /// membership.
     fn has_membership_ends(&self) -> Result<bool, Self::Error> {
         Ok(true)
     }
 
-    /// The values of a group that tokens may have: those of [`CLAIMED_ATTRIBUTES`], in this order.
+    /// The values of a group that can appear in token claims: those of [`CLAIMED_ATTRIBUTES`], in
+    /// this order.
     fn claimed_texts(&self, group: &ObjectId) -> Result<[Vec<String>; 4], Self::Error> {
         Ok(claimed_texts(self.object(group)?.as_ref()))
     }
@@ -194,7 +196,7 @@ pub trait StateView: DirectoryHistoryReader {
         limit: usize,
     ) -> Result<Vec<DirectoryObject>, Self::Error>;
 
-    /// The state of the deliveries to an app; `None` if it has no address for the protocol.
+    /// The provisioning state of an app; `None` if it has no URL for the protocol.
     fn provisioning_target(&self, id: &TargetId)
     -> Result<Option<ProvisioningTarget>, Self::Error>;
 
@@ -223,7 +225,7 @@ pub trait StateView: DirectoryHistoryReader {
     fn tokens_of(&self, account: &ObjectId) -> Result<Vec<AccountToken>, Self::Error>;
 
     /// The grants of an account at one app, in the order of their ids. Without an app, its tokens
-    /// that are no grants.
+    /// that are not grants.
     fn tokens_at(
         &self,
         account: &ObjectId,
@@ -330,7 +332,7 @@ pub(crate) fn claimed_texts(group: Option<&DirectoryObject>) -> [Vec<String>; 4]
     CLAIMED_ATTRIBUTES.map(|attribute| texts(attribute).map(str::to_owned).collect())
 }
 
-/// Implements methods of a view by those of a view inside it.
+/// Implements methods of a view by delegating to an inner view.
 macro_rules! forward {
     (|$outer:ident| $inner:expr; $($method:ident($($name:ident: $type:ty),*) -> $result:ty;)*) => {$(
         fn $method(&self, $($name: $type),*) -> Result<$result, Self::Error> {

@@ -1,15 +1,15 @@
 //! Delegated groups: their owners, requests for membership, and reviews.
 //!
-//! **Invariant:** an owner gives nobody a role.
+//! **Invariant:** an owner cannot grant a role.
 //! [`Action::ChangeMembers`](crate::Action::ChangeMembers) is never granted to owners, so an
-//! operation is closed to them unless it calls `change_as_owner`.
+//! operation is denied to them unless it calls `change_as_owner`.
 //!
 //! That function changes no privileged group. `tests/rules/promotion.rs` checks that only admins
 //! give roles.
 //!
-//! Owners are attributes of a group, and requests are rows that a deadline removes. A review is
-//! memberships that end, and a recurring deadline. Emails wait in a replicated queue, from which
-//! the leader sends them.
+//! Owners are attributes of a group, and requests are rows that a deadline removes. A review
+//! consists of expiring memberships and a recurring deadline. Emails wait in a replicated queue,
+//! from which the leader sends them.
 
 mod owners;
 mod requests;
@@ -47,9 +47,9 @@ pub enum Step {
         /// One line for the owners, and after an approval for the history.
         reason: String,
     },
-    /// Takes back the client's open request for this group.
+    /// Withdraws the client's open request for this group.
     Withdraw(ObjectSelector),
-    /// Approves or refuses an open request.
+    /// Approves or denies an open request.
     Answer {
         /// The requested group.
         group: ObjectSelector,
@@ -62,18 +62,18 @@ pub enum Step {
     Emailed(Notice),
 }
 
-/// An entry of the queue of emails. Recipients and text follow from the state when it is sent.
+/// An entry of the queue of emails. Recipients and text are derived from the state when it is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Notice {
-    /// Tells the owners about a request.
+    /// Notifies the owners of a request.
     Asked(RequestKey),
-    /// Tells a user the answer to their request.
+    /// Notifies a user of the decision on their request.
     Answered(RequestKey),
-    /// Tells the owners of this group about memberships that end soon, if there are any.
+    /// Notifies the owners of this group of memberships that expire soon, if there are any.
     Review(ObjectId),
 }
 
-/// Reason why a request for membership, an answer or an owner's change is refused.
+/// Reason why a request for membership, a decision or an owner's change is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum Refusal {
@@ -85,7 +85,7 @@ pub enum Refusal {
     /// An owner would change a privileged group.
     #[error("this group is privileged, so only admins can change its members")]
     Privileged,
-    /// An owner names a group that is no member.
+    /// An owner names a group that is not a member.
     #[error("owners can add accounts, but not groups; ask a user manager")]
     OtherGroup,
     /// An owner would let a membership skip its review.
@@ -100,7 +100,7 @@ pub enum Refusal {
     /// The user is a direct member.
     #[error("you are already a member of this group")]
     AlreadyMember,
-    /// An earlier request for the group still counts.
+    /// An earlier request for the group is pending, or was closed too recently.
     #[error(
         "you have already requested to join this group; wait for a decision, or try again one day after the request \
          was denied or withdrawn"
@@ -136,7 +136,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// The events that keep requests and reminders in step with a change of an object.
+/// The events that keep requests and reminders consistent with a change of an object.
 pub(crate) fn follow<V: StateView>(
     view: &V,
     record: &ChangeRecord,

@@ -175,7 +175,7 @@ pub(crate) struct GroupMemberChanges {
 }
 
 /// Computes which members a group gets and loses. Adding an existing member or removing a missing
-/// one changes nothing, unless `ends` has another end for it.
+/// one changes nothing, unless `ends` has a different expiry for it.
 pub(crate) fn change_members<V: StateView>(
     view: &V,
     group: &DirectoryObject,
@@ -190,16 +190,17 @@ pub(crate) fn change_members<V: StateView>(
     }
     check_is_group(group)?;
     let current = CurrentGroupMembers::read(view, &group.id)?;
-    let mut check = NewGroupMemberValidator::new(view, group.id);
+    let mut validator = NewGroupMemberValidator::new(view, group.id);
     let rule = MemberRule::of_group(view.schema(), group);
     for (membership, added) in requested_memberships(view, group.id, add, remove)? {
-        let (member, is_member) = (membership.member, current.contains(&membership)?);
+        let member = membership.member;
+        let is_member = current.contains(&membership)?;
         let mut origins = Origins::read(view, membership, is_member)?;
-        let is_ruled = rule.is_some() && membership.kind == ObjectKind::User;
-        origins.follow(writer, added, is_ruled);
+        let rule_applies = rule.is_some() && membership.kind == ObjectKind::User;
+        origins.follow(writer, added, rule_applies);
         let added = origins.is_member();
         let origins_changed = origins.into_event();
-        // A staged member has no stored membership yet, to which origins could belong.
+        // Settle a staged member first, because origins belong to a stored membership.
         if is_member != added || origins_changed.is_some() {
             current.settle(&membership, &mut changed.events)?;
         }
@@ -231,7 +232,7 @@ pub(crate) fn change_members<V: StateView>(
             added,
         });
         changed.events.push(if added {
-            check.check_member(&membership)?;
+            validator.check_member(&membership)?;
             StateChangeEvent::MemberAdded(membership)
         } else {
             StateChangeEvent::MemberRemoved(membership)
@@ -286,17 +287,18 @@ pub(crate) struct EndedGroupMemberships {
     pub(crate) groups: Vec<GroupWithChangedMembers>,
 }
 
-/// Refuses the deletion of a group with more than `groups_max` groups as direct members. Unlike the
-/// memberships of accounts, theirs cannot be suspended: restoring them has to check for cycles.
+/// Rejects the deletion of a group with more than `groups_max` groups as direct members. Unlike the
+/// memberships of accounts, those of nested groups cannot be suspended: restoring them has to check
+/// for cycles.
 pub(crate) fn check_nested_groups<V: StateView>(
     view: &V,
-    gone: &DirectoryObject,
+    deleted: &DirectoryObject,
     groups_max: usize,
 ) -> Result<(), ExecutionError<V::Error>> {
-    if gone.kind != ObjectKind::Group || view.level()? < FeatureLevel::BOUNDED_GROUP_DELETION {
+    if deleted.kind != ObjectKind::Group || view.level()? < FeatureLevel::BOUNDED_GROUP_DELETION {
         return Ok(());
     }
-    let nested = view.members(&gone.id, ObjectKind::Group, groups_max + 1)?;
+    let nested = view.members(&deleted.id, ObjectKind::Group, groups_max + 1)?;
     let limit = DirectoryLimit::SubgroupsOfDeleted;
     if nested.len() > groups_max {
         reject(Rejection::LimitExceeded { limit })
@@ -312,16 +314,18 @@ pub(crate) fn end_memberships<V: StateView>(
     view: &V,
     revision: Revision,
     stamp: &ChangeMetadata,
-    gone: &DirectoryObject,
+    deleted: &DirectoryObject,
     keeps_accounts: bool,
     unrecorded: Vec<ObjectId>,
 ) -> Result<EndedGroupMemberships, ExecutionError<V::Error>> {
-    let (mut memberships, mut touched, mut groups) = (Vec::new(), Vec::new(), Vec::new());
-    let current = view.groups_of(&gone.id)?;
+    let mut memberships = Vec::new();
+    let mut touched = Vec::new();
+    let mut groups = Vec::new();
+    let current = view.groups_of(&deleted.id)?;
     memberships.extend(current.iter().map(|&group| GroupMembership {
         group,
-        kind: gone.kind,
-        member: gone.id,
+        kind: deleted.kind,
+        member: deleted.id,
     }));
     for group in current.into_iter().chain(unrecorded) {
         if let Some(mut group) = view.object(&group)? {
@@ -334,8 +338,8 @@ pub(crate) fn end_memberships<V: StateView>(
             touched.push(StateChangeEvent::ObjectStored(group));
         }
     }
-    if gone.kind.is_account() {
-        memberships.extend(suspended_memberships(view, gone)?);
+    if deleted.kind.is_account() {
+        memberships.extend(suspended_memberships(view, deleted)?);
     } else {
         let kinds = if keeps_accounts {
             ObjectKind::GROUPS
@@ -343,9 +347,9 @@ pub(crate) fn end_memberships<V: StateView>(
             ObjectKind::ALL
         };
         for &kind in kinds {
-            let members = view.members(&gone.id, kind, usize::MAX)?;
+            let members = view.members(&deleted.id, kind, usize::MAX)?;
             memberships.extend(members.into_iter().map(|member| GroupMembership {
-                group: gone.id,
+                group: deleted.id,
                 kind,
                 member,
             }));
@@ -365,7 +369,7 @@ pub fn all_groups_of<E>(
     mut groups_of: impl FnMut(&ObjectId) -> Result<Vec<ObjectId>, E>,
 ) -> Result<Vec<ObjectId>, E> {
     let mut found = Vec::new();
-    let mut known = BTreeSet::new();
+    let mut visited = BTreeSet::new();
     let mut next = vec![*member];
     while !next.is_empty() {
         // Sorting a list of groups once is faster than inserting them into a sorted set.
@@ -375,7 +379,7 @@ pub fn all_groups_of<E>(
         }
         outer.sort_unstable();
         outer.dedup();
-        outer.retain(|group| known.insert(*group));
+        outer.retain(|group| visited.insert(*group));
         found.extend(&outer);
         next = outer;
     }
@@ -432,13 +436,13 @@ pub(crate) struct NewGroupMemberValidator<'v, V> {
     group: ObjectId,
     /// All group memberships that the command adds, if it adds members to several groups; otherwise
     /// `None`.
-    joining: Option<&'v AddedGroupMemberships>,
+    added_memberships: Option<&'v AddedGroupMemberships>,
     /// The group with all groups that contain it, and the depth of their nesting. Computed at the
     /// first check that needs it.
     outer: Option<(BTreeSet<ObjectId>, usize)>,
-    looked_at: usize,
+    memberships_read: usize,
     /// Cache of the direct groups of the groups that new members are in.
-    above: BTreeMap<ObjectId, Vec<ObjectId>>,
+    parent_cache: BTreeMap<ObjectId, Vec<ObjectId>>,
 }
 
 impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
@@ -446,10 +450,10 @@ impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
         Self {
             view,
             group,
-            joining: None,
+            added_memberships: None,
             outer: None,
-            looked_at: 0,
-            above: BTreeMap::new(),
+            memberships_read: 0,
+            parent_cache: BTreeMap::new(),
         }
     }
 
@@ -458,10 +462,10 @@ impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
     pub(crate) fn of_restored(
         view: &'v V,
         group: ObjectId,
-        joining: &'v AddedGroupMemberships,
+        added_memberships: &'v AddedGroupMemberships,
     ) -> Self {
         Self {
-            joining: Some(joining),
+            added_memberships: Some(added_memberships),
             ..Self::new(view, group)
         }
     }
@@ -474,10 +478,11 @@ impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
         &mut self,
         membership: &GroupMembership,
     ) -> Result<(), ExecutionError<V::Error>> {
-        let (group, member) = (self.group, membership.member);
+        let group = self.group;
+        let member = membership.member;
         let (outer, height) = match self.outer.take() {
             Some(outer) => outer,
-            None => self.around(group)?,
+            None => self.outer_groups_and_depth(group)?,
         };
         if membership.kind == ObjectKind::Group {
             if outer.contains(&member) {
@@ -485,10 +490,10 @@ impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
             }
             check_limit(
                 DirectoryLimit::GroupDepth,
-                height + self.height_within(member)?,
+                height + self.inner_depth(member)?,
             )?;
         }
-        let groups = self.present_groups(member)?;
+        let groups = self.current_groups(member)?;
         let others = groups.iter().filter(|group| !outer.contains(group)).count();
         check_limit(DirectoryLimit::GroupsOfOne, outer.len() + others)?;
         self.outer = Some((outer, height));
@@ -497,27 +502,27 @@ impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
 
     /// All groups that a new member is in already. [`DirectoryLimit::GroupsOfOne`] bounds this
     /// work, so from feature level 14 it counts against no other limit.
-    fn present_groups(
+    fn current_groups(
         &mut self,
         member: ObjectId,
     ) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
-        if self.joining.is_some() || self.view.level()? < FeatureLevel::BOUNDED_WORK {
+        if self.added_memberships.is_some() || self.view.level()? < FeatureLevel::BOUNDED_WORK {
             return all_groups_of(&member, |id| self.groups_of(id));
         }
         all_groups_of(&member, |id| {
-            if let Some(groups) = self.above.get(id) {
+            if let Some(groups) = self.parent_cache.get(id) {
                 return Ok(groups.clone());
             }
             let groups = self.view.groups_of(id)?;
             if *id != member {
-                self.above.insert(*id, groups.clone());
+                self.parent_cache.insert(*id, groups.clone());
             }
             Ok(groups)
         })
     }
 
     /// The group with all groups that contain it, and the depth of their nesting.
-    fn around(
+    fn outer_groups_and_depth(
         &mut self,
         group: ObjectId,
     ) -> Result<(BTreeSet<ObjectId>, usize), ExecutionError<V::Error>> {
@@ -527,41 +532,41 @@ impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
     }
 
     /// Nesting depth of the groups inside this group, including the group itself.
-    fn height_within(&mut self, group: ObjectId) -> Result<usize, ExecutionError<V::Error>> {
+    fn inner_depth(&mut self, group: ObjectId) -> Result<usize, ExecutionError<V::Error>> {
         nesting_depth(group, |group| {
-            let left = DirectoryLimit::MembershipsLookedAt
+            let remaining = DirectoryLimit::MembershipsLookedAt
                 .max()
-                .saturating_sub(self.looked_at);
-            let limit = match self.joining {
+                .saturating_sub(self.memberships_read);
+            let limit = match self.added_memberships {
                 Some(_) => usize::MAX,
-                None => left + 1,
+                None => remaining + 1,
             };
-            let mut within_it = self.view.members(group, ObjectKind::Group, limit)?;
-            within_it.extend(
-                self.joining
+            let mut subgroups = self.view.members(group, ObjectKind::Group, limit)?;
+            subgroups.extend(
+                self.added_memberships
                     .into_iter()
-                    .flat_map(|joining| joining.groups_within(group)),
+                    .flat_map(|added_memberships| added_memberships.groups_within(group)),
             );
-            self.look_at(within_it.len())?;
-            Ok(within_it)
+            self.count_reads(subgroups.len())?;
+            Ok(subgroups)
         })
     }
 
     fn groups_of(&mut self, id: &ObjectId) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
-        if let Some(joining) = self.joining {
-            return Ok(joining.all_groups_of(self.view, id)?);
+        if let Some(added_memberships) = self.added_memberships {
+            return Ok(added_memberships.all_groups_of(self.view, id)?);
         }
         let groups = self.view.groups_of(id)?;
-        self.look_at(groups.len())?;
+        self.count_reads(groups.len())?;
         Ok(groups)
     }
 
-    fn look_at(&mut self, memberships: usize) -> Result<(), ExecutionError<V::Error>> {
-        if self.joining.is_some() {
+    fn count_reads(&mut self, memberships: usize) -> Result<(), ExecutionError<V::Error>> {
+        if self.added_memberships.is_some() {
             return Ok(());
         }
-        self.looked_at += memberships;
-        check_limit(DirectoryLimit::MembershipsLookedAt, self.looked_at)
+        self.memberships_read += memberships;
+        check_limit(DirectoryLimit::MembershipsLookedAt, self.memberships_read)
     }
 }
 
@@ -583,11 +588,11 @@ fn nesting_depth<E>(
     let mut layer = BTreeSet::from([from]);
     while !layer.is_empty() && height <= DirectoryLimit::GroupDepth.max() {
         height += 1;
-        let mut after = BTreeSet::new();
+        let mut next_layer = BTreeSet::new();
         for id in &layer {
-            after.extend(next(id)?);
+            next_layer.extend(next(id)?);
         }
-        layer = after;
+        layer = next_layer;
     }
     Ok(height)
 }

@@ -3,8 +3,9 @@
 //! **Invariant:** a membership lasts while it has an origin. A source removes only its own origin,
 //! and so does the undo of a rule. Any other removal ends the membership, whatever its origins.
 //!
-//! The manual origin is stored only beside others, so memberships from below feature level 15 count
-//! as manual. Origins survive the deletion of either side for as long as it can be restored.
+//! The manual origin is stored only together with other origins, so memberships from below feature
+//! level 15 count as manual. Origins survive the deletion of either side for as long as it can be
+//! restored.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -105,7 +106,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// Why a direct member is in a group, for people to read. The result is never empty.
+/// Why a direct member is in a group, for display. The result is never empty.
 pub fn origins_of<V: StateView>(
     view: &V,
     group: &DirectoryObject,
@@ -114,7 +115,7 @@ pub fn origins_of<V: StateView>(
 ) -> Result<Vec<Origin>, V::Error> {
     let has_rule = kind == ObjectKind::User && !group.values(MEMBER_RULE).is_empty();
     let stored = view.stored_origins(&group.id, member)?;
-    // An admin who cleared a rule has kept its members.
+    // Clearing a rule keeps the members that it added, which then count as manual.
     let is_kept = stored.contains(&Origin::Rule) && !has_rule;
     let is_manual = stored.is_empty() || stored.contains(&Origin::Manual) || is_kept;
     let named = stored
@@ -129,7 +130,7 @@ pub(crate) struct Origins {
     membership: GroupMembership,
     stored: Vec<Origin>,
     /// Empty if there is no membership.
-    present: Vec<Origin>,
+    current: Vec<Origin>,
     is_recorded: bool,
 }
 
@@ -140,7 +141,7 @@ impl Origins {
         is_member: bool,
     ) -> Result<Self, V::Error> {
         let stored = view.stored_origins(&membership.group, &membership.member)?;
-        let present = match (is_member, stored.is_empty()) {
+        let current = match (is_member, stored.is_empty()) {
             (false, _) => Vec::new(),
             (true, true) => vec![Origin::Manual],
             (true, false) => stored.clone(),
@@ -148,54 +149,54 @@ impl Origins {
         Ok(Self {
             membership,
             stored,
-            present,
+            current,
             is_recorded: view.level()? >= FeatureLevel::ORIGINS,
         })
     }
 
     pub(crate) fn is_member(&self) -> bool {
-        !self.present.is_empty()
+        !self.current.is_empty()
     }
 
-    /// Follows a writer's request to add or remove the member. `is_ruled` tells whether the group's
-    /// rule decides on this member: then a request only does what the rule would do.
-    pub(crate) fn follow(&mut self, writer: &Origin, is_added: bool, is_ruled: bool) {
+    /// Applies a writer's request to add or remove the member. If `rule_applies`, the group's rule
+    /// decides on this member, and a request only does what the rule would do.
+    pub(crate) fn follow(&mut self, writer: &Origin, is_added: bool, rule_applies: bool) {
         let is_source = matches!(writer, Origin::Source(_));
-        match (is_added, is_ruled) {
+        match (is_added, rule_applies) {
             (true, true) if self.is_member() => {}
             (true, true) => self.add(&Origin::Rule),
             (true, false) => self.add(writer),
-            (false, _) if !is_source => self.present.clear(),
-            (false, true) if self.present == [writer.clone()] => self.present = vec![Origin::Rule],
+            (false, _) if !is_source => self.current.clear(),
+            (false, true) if self.current == [writer.clone()] => self.current = vec![Origin::Rule],
             (false, _) => self.remove(writer),
         }
     }
 
     pub(crate) fn add(&mut self, origin: &Origin) {
-        let is_full = self.present.len() >= ORIGINS_MAX - 1 && !self.present.contains(origin);
+        let is_full = self.current.len() >= ORIGINS_MAX - 1 && !self.current.contains(origin);
         let origin = if is_full { &Origin::Manual } else { origin };
-        if !self.present.contains(origin) {
-            self.present.push(origin.clone());
+        if !self.current.contains(origin) {
+            self.current.push(origin.clone());
         }
     }
 
     pub(crate) fn remove(&mut self, origin: &Origin) {
-        self.present.retain(|other| other != origin);
+        self.current.retain(|other| other != origin);
     }
 
     /// The event that stores the origins, if they have changed.
     pub(crate) fn into_event(mut self) -> Option<StateChangeEvent> {
-        if self.present == [Origin::Manual] {
-            self.present.clear();
+        if self.current == [Origin::Manual] {
+            self.current.clear();
         }
-        (self.is_recorded && self.present != self.stored).then_some(StateChangeEvent::OriginsSet {
+        (self.is_recorded && self.current != self.stored).then_some(StateChangeEvent::OriginsSet {
             membership: self.membership,
-            origins: self.present,
+            origins: self.current,
         })
     }
 }
 
-/// The events that remove the origins of the memberships which `events` end for good.
+/// The events that remove the origins of the memberships that `events` remove permanently.
 #[allow(
     clippy::wildcard_enum_match_arm,
     reason = "other events do not concern memberships"
@@ -205,31 +206,31 @@ pub(crate) fn forget_origins<V: StateView>(
     events: &[StateChangeEvent],
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
     #[derive(Default)]
-    struct Fate {
+    struct FinalState {
         is_member: bool,
         is_restorable: bool,
     }
-    let mut fates = BTreeMap::<_, Fate>::new();
+    let mut final_states = BTreeMap::<_, FinalState>::new();
     for event in events {
         match *event {
             StateChangeEvent::MemberAdded(membership) => {
-                fates.entry(membership).or_default().is_member = true;
+                final_states.entry(membership).or_default().is_member = true;
             }
             StateChangeEvent::MemberRemoved(membership) => {
-                fates.entry(membership).or_default().is_member = false;
+                final_states.entry(membership).or_default().is_member = false;
             }
             StateChangeEvent::FormerMembershipStored { membership, .. } => {
-                fates.entry(membership).or_default().is_restorable = true;
+                final_states.entry(membership).or_default().is_restorable = true;
             }
             StateChangeEvent::FormerMembershipRemoved { membership, .. } => {
-                fates.entry(membership).or_default().is_restorable = false;
+                final_states.entry(membership).or_default().is_restorable = false;
             }
             _ => {}
         }
     }
     let mut removals = Vec::new();
-    for (membership, fate) in fates {
-        if !fate.is_member && !fate.is_restorable {
+    for (membership, state) in final_states {
+        if !state.is_member && !state.is_restorable {
             removals.extend(Origins::read(view, membership, false)?.into_event());
         }
     }

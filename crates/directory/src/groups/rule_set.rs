@@ -1,5 +1,5 @@
-//! The parsed rules of all groups. Each new user needs them, so a view may keep them between
-//! commands.
+//! The parsed rules of all groups. They are evaluated for each new user, so a view may cache them
+//! between commands.
 
 use std::{
     cell::OnceCell,
@@ -20,7 +20,7 @@ pub struct RuleSet(Arc<Rules>);
 struct Rules {
     /// In the order of the groups' ids.
     entries: Vec<Entry>,
-    /// Indexes of the rules that demand a value, by its attribute and its text in lower case.
+    /// Indexes of the rules that require a value, by its attribute and its text in lower case.
     by_value: BTreeMap<AttributeNumber, BTreeMap<String, Vec<usize>>>,
     /// Indexes of all other rules.
     others: Vec<usize>,
@@ -121,7 +121,8 @@ impl RuleSet {
             .map(|index| (entries[index].group, &entries[index].rule))
     }
 
-    /// All groups that contain a group, directly or not. The set must be that of `view`.
+    /// All groups that contain a group, directly or not. This rule set must have been read from
+    /// `view`.
     pub fn outer_groups<V: ObjectView>(
         &self,
         view: &V,
@@ -151,13 +152,13 @@ impl RuleSet {
     }
 }
 
-/// The rules of a state that changes. They are read at their first use, and again after a change of
-/// one or of nested groups.
+/// A cache of the rules. They are read on first use, and again after a rule or the nesting of
+/// groups has changed.
 #[derive(Debug, Default)]
 pub struct LazyRules(OnceCell<RuleSet>);
 
 impl LazyRules {
-    /// Begins with the rules that are known already, if any.
+    /// Creates a cache, optionally with rules that were already read.
     pub fn new(known: Option<RuleSet>) -> Self {
         Self(known.map(OnceCell::from).unwrap_or_default())
     }
@@ -172,7 +173,7 @@ impl LazyRules {
         Ok(self.0.get_or_init(|| rules).clone())
     }
 
-    /// Forgets the rules if this event changes them.
+    /// Invalidates the cache if this event changes them.
     pub fn follow(&mut self, event: &StateChangeEvent) {
         if self
             .0
@@ -183,7 +184,7 @@ impl LazyRules {
         }
     }
 
-    /// The rules, unless they would have to be read.
+    /// The cached rules, if any.
     pub fn into_known(self) -> Option<RuleSet> {
         self.0.into_inner()
     }

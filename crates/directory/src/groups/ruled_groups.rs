@@ -1,14 +1,14 @@
-//! Groups whose users follow from a [`MemberRule`]. The members are stored, so no reader knows of
-//! rules.
+//! Groups whose users are determined by a [`MemberRule`]. The members are stored, so readers need
+//! not evaluate rules.
 //!
-//! The command that changes a user also changes her memberships. A new rule is applied by a
+//! The command that changes a user also changes their memberships. A new rule is applied by a
 //! [`RulePass`].
 //!
-//! **Invariant:** a rule adds a user to a privileged group only by an admin's change of the user or
-//! of the rule.
+//! **Invariant:** a rule adds a user to a privileged group only when an admin changes the user or
+//! the rule.
 //!
-//! A user's history record names the groups. Her values select the rules, which the state keeps
-//! parsed (`rule_set.rs`).
+//! The user's history record lists the groups joined and left. The user's attribute values select
+//! the candidate rules, which are cached in parsed form (`rule_set.rs`).
 
 use crate::{
     engine::{
@@ -47,7 +47,7 @@ const REASON: &str = "the rule of the group";
 
 type Checked<T, V> = Result<T, ExecutionError<<V as ObjectView>::Error>>;
 
-/// The rest of a comparison of all users with the present rule of a group.
+/// A scan, over several commands, that applies the current rule of a group to all users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RulePass {
     /// The group.
@@ -76,7 +76,7 @@ impl ChangeRecord {
     }
 }
 
-/// Adds the consequences of rules to an accepted operation, or refuses it.
+/// Adds the consequences of rules to an accepted operation, or rejects it.
 pub(crate) fn follow_rules<V: StateView>(
     view: &V,
     principal: &Principal,
@@ -107,7 +107,7 @@ fn follow_group<V: StateView>(
     group: &DirectoryObject,
     record: &ChangeRecord,
 ) -> Checked<Option<StateChangeEvent>, V> {
-    let begin = |kind| {
+    let begin_pass = |kind| {
         let pass = RulePass {
             group: group.id,
             after: ObjectId::from_bytes([0; 16]),
@@ -119,18 +119,18 @@ fn follow_group<V: StateView>(
     let Some(text) = group.texts(MEMBER_RULE).next() else {
         let is_undone =
             change.is_some() && record.reverts.is_some() && view.level()? >= FeatureLevel::ORIGINS;
-        return Ok(is_undone.then(|| begin(RulePassKind::Withdrawing)));
+        return Ok(is_undone.then(|| begin_pass(RulePassKind::Withdrawing)));
     };
     let mut sources = [FOLLOWS_CLAIM, MAY_JOIN, REVIEW_PERIOD].into_iter();
     if sources.any(|source| !group.values(source).is_empty()) || group.is_set(TAKES_REQUESTS) {
-        return refuse(view, SchemaViolation::RuleAndOtherSource);
+        return reject_for_rule(view, SchemaViolation::RuleAndOtherSource);
     }
     // Members may have been staged before the group got its rule.
     if change.is_none() && !matches!(operation, Operation::CommitStaged(_)) {
         return Ok(None);
     }
     if MemberRule::parse(view.schema(), text).is_err() {
-        return refuse(view, SchemaViolation::InvalidRule);
+        return reject_for_rule(view, SchemaViolation::InvalidRule);
     }
     if change.is_some_and(|change| change.before.is_empty()) {
         check_limit(
@@ -138,16 +138,17 @@ fn follow_group<V: StateView>(
             view.indexed(&MemberRule::index_key())?.len() + 1,
         )?;
     }
-    // While a group is deleted, nothing keeps a user manager from making somebody match its rule.
-    let is_set = change.is_some() && record.done != ObjectChangeKind::Restored;
-    Ok(Some(begin(if is_set && is_admin(view, principal)? {
+    // A restore does not count as setting the rule: while the group was deleted, a user manager
+    // could have edited a user to match it.
+    let is_rule_set = change.is_some() && record.done != ObjectChangeKind::Restored;
+    Ok(Some(begin_pass(if is_rule_set && is_admin(view, principal)? {
         RulePassKind::Promoting
     } else {
         RulePassKind::Ordinary
     })))
 }
 
-/// Lets a new, changed or restored user join and leave groups.
+/// Updates the rule-based memberships of a new, changed or restored user.
 fn follow_user<V: StateView>(
     view: &V,
     principal: &Principal,
@@ -169,11 +170,10 @@ fn follow_user<V: StateView>(
     }
     for (id, rule) in view.rules()?.candidates(before.iter().chain([user])) {
         let matches = rule.matches(&user.attributes);
-        if matches
-            == before
-                .as_ref()
-                .is_some_and(|before| rule.matches(&before.attributes))
-        {
+        let matched_before = before
+            .as_ref()
+            .is_some_and(|before| rule.matches(&before.attributes));
+        if matches == matched_before {
             continue;
         }
         let Some(mut group) = view.object(&id)? else {
@@ -181,7 +181,7 @@ fn follow_user<V: StateView>(
         };
         let membership = membership(id, user.id);
         if matches && !is_admin(view, principal)? && is_privileged(view, &id)? {
-            return refuse(view, SchemaViolation::RulePromotes);
+            return reject_for_rule(view, SchemaViolation::RulePromotes);
         }
         if record.done != ObjectChangeKind::Created {
             let current = CurrentGroupMembers::read(view, &id)?;
@@ -208,7 +208,7 @@ fn follow_user<V: StateView>(
     check_group_count(view, record)
 }
 
-/// Refuses a change by which rules would put a user into too many groups.
+/// Rejects a change by which rules would put a user into too many groups.
 fn check_group_count<V: StateView>(view: &V, record: &ChangeRecord) -> Checked<(), V> {
     if !record.groups.iter().any(|change| change.joined_by_rule) {
         return Ok(());
@@ -227,19 +227,20 @@ fn check_group_count<V: StateView>(view: &V, record: &ChangeRecord) -> Checked<(
     check_limit(DirectoryLimit::GroupsOfOne, groups.len())
 }
 
-/// Refuses to add or remove a user against the rule of her group, and to give her membership an
-/// end.
+/// Rejects adding or removing a user in contradiction to the group's rule, and setting an expiry on
+/// a rule-based membership.
 pub(crate) fn check_agrees<V: StateView>(
     view: &V,
     rule: Option<&MemberRule>,
     membership: &GroupMembership,
     is_added: bool,
-    gets_end: bool,
+    gets_expiry: bool,
 ) -> Checked<(), V> {
     let (Some(rule), ObjectKind::User) = (rule, membership.kind) else {
         return Ok(());
     };
-    // An end from before the rule must be able to pass, or it would hold up all deadlines.
+    // An expiry that was set before the rule must still take effect, or it would block all later
+    // deadlines.
     if !is_added
         && view
             .membership_end(&membership.group, &membership.member)?
@@ -250,14 +251,14 @@ pub(crate) fn check_agrees<V: StateView>(
     let matches = view
         .object(&membership.member)?
         .is_some_and(|user| rule.matches(&user.attributes));
-    if gets_end || matches != is_added {
-        return refuse(view, SchemaViolation::AgainstRule);
+    if gets_expiry || matches != is_added {
+        return reject_for_rule(view, SchemaViolation::AgainstRule);
     }
     Ok(())
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Does one step of a pass. It is never refused: a user who is in too many groups is left out.
+    /// Does one step of a pass. It is never rejected: a user who is in too many groups is skipped.
     pub(crate) fn apply_rule(
         self,
         pass: RulePass,
@@ -271,9 +272,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         if rule.is_none() && pass.kind != RulePassKind::Withdrawing {
             return Ok(self.directory_result(None, events));
         }
-        let step = self.retention.settled_members_max;
-        let objects = view.objects_after(&pass.after, step)?;
-        if objects.len() == step
+        let batch_size = self.retention.settled_members_max;
+        let objects = view.objects_after(&pass.after, batch_size)?;
+        if objects.len() == batch_size
             && let Some(last) = objects.last()
         {
             let rest = DueTask::ApplyRule(RulePass {
@@ -381,7 +382,7 @@ fn push_member<V: StateView>(
     Ok(())
 }
 
-fn refuse<T, V: StateView>(view: &V, violation: SchemaViolation) -> Checked<T, V> {
+fn reject_for_rule<T, V: StateView>(view: &V, violation: SchemaViolation) -> Checked<T, V> {
     reject(Rejection::SchemaViolation {
         attribute: view.schema().name(MEMBER_RULE),
         violation,

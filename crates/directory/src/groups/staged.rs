@@ -74,8 +74,8 @@ pub enum StagedChangePhase {
     Abandoned,
 }
 
-/// Position of a command in a staged change. A command is refused unless all earlier steps are
-/// still stored, so that a part of a change is never committed.
+/// Position of a command in a staged change. A command is rejected unless all earlier steps are
+/// still stored, so that a partial change is never committed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StagedChangeStep {
     /// Id of the staged change.
@@ -93,7 +93,7 @@ pub struct StagedChangeCommit {
     pub step: StagedChangeStep,
     /// Whether the commit creates the group. Otherwise it changes an existing one.
     pub creates_group: bool,
-    /// Refuse the commit unless the existing group has this version; `None` accepts any version.
+    /// Reject the commit unless the existing group has this version; `None` accepts any version.
     pub expected_version: Option<Revision>,
     /// Changes of the group's attributes.
     pub edits: Vec<AttributeEdit>,
@@ -131,7 +131,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         step: &StagedChangeStep,
         members: &GroupMemberEdits,
     ) -> RuleResult<V> {
-        let (view, change, group) = (self.view, step.change, step.group);
+        let view = self.view;
+        let StagedChangeStep { change, group, .. } = *step;
         match view.object(&group)? {
             Some(group) => {
                 self.check_permissions(Action::ChangeMembers(&group))?;
@@ -147,11 +148,11 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
             }
         }
-        let all = view.staged_changes()?;
-        let is_new = step.earlier_steps == 0 && all.iter().all(|staged| staged.id != change);
+        let staged_changes = view.staged_changes()?;
+        let is_new = step.earlier_steps == 0 && staged_changes.iter().all(|staged| staged.id != change);
         if !is_new {
-            check_open(&all, step)?;
-        } else if all.len() >= STAGED_CHANGES_MAX {
+            check_open(&staged_changes, step)?;
+        } else if staged_changes.len() >= STAGED_CHANGES_MAX {
             return reject(Rejection::StagingFailed { group });
         }
         let mut events = vec![StateChangeEvent::StagedChangeStored(StagedChange {
@@ -163,7 +164,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             },
         })];
         let current = CurrentGroupMembers::read(view, &group)?;
-        let mut check = NewGroupMemberValidator::new(view, group);
+        let mut validator = NewGroupMemberValidator::new(view, group);
         let rule = view
             .object(&group)?
             .and_then(|group| MemberRule::of_group(view.schema(), &group));
@@ -188,7 +189,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             check_agrees(view, rule.as_ref(), &membership, added, false)?;
             if added {
-                check.check_member(&membership)?;
+                validator.check_member(&membership)?;
             }
             let member = GroupMemberChange {
                 kind,
@@ -202,7 +203,8 @@ impl<V: StateView> OperationExecution<'_, V> {
 
     /// Creates or changes a group, makes its staged members effective, and settles the first ones.
     pub(crate) fn commit_staged(self, commit: &StagedChangeCommit) -> RuleResult<V> {
-        let (view, StagedChangeStep { change, group, .. }) = (self.view, commit.step);
+        let view = self.view;
+        let StagedChangeStep { change, group, .. } = commit.step;
         let executed = OperationExecution {
             stamp: self.stamp.clone(),
             ..self
@@ -216,18 +218,18 @@ impl<V: StateView> OperationExecution<'_, V> {
             stamp: self.stamp.clone(),
             phase: StagedChangePhase::Committed,
         };
-        let (settled, are_left) = self.remove_next_members(&committed)?;
+        let (settled, has_more) = self.remove_next_members(&committed)?;
         // Readers already see the members that are still staged, so the group needs a new version
         // for them too.
-        let is_changed = are_left || !settled.changes.is_empty();
+        let is_changed = has_more || !settled.changes.is_empty();
         Ok(self.with_settled(executed, settled, is_changed))
     }
 
     /// Processes the next members of a staged change. If it is committed, they move into the stored
     /// memberships. Otherwise they are discarded, and the change can no longer be committed.
     pub(crate) fn finish_staged(mut self, id: StagedChangeId) -> RuleResult<V> {
-        let mut all = self.view.staged_changes()?.into_iter();
-        let Some(mut change) = all.find(|staged| staged.id == id) else {
+        let mut staged_changes = self.view.staged_changes()?.into_iter();
+        let Some(mut change) = staged_changes.find(|staged| staged.id == id) else {
             return Ok(self.directory_result(None, Vec::new()));
         };
         if change.phase != StagedChangePhase::Committed {
@@ -252,11 +254,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         &self,
         change: &StagedChange,
     ) -> Result<(GroupMemberChanges, bool), V::Error> {
-        let step = self.retention.settled_members_max;
-        let members = self.view.staged_members(change.id, step + 1)?;
-        let are_left = members.len() > step;
+        let batch_size = self.retention.settled_members_max;
+        let members = self.view.staged_members(change.id, batch_size + 1)?;
+        let has_more = members.len() > batch_size;
         let mut removed = GroupMemberChanges::default();
-        for member in members.into_iter().take(step) {
+        for member in members.into_iter().take(batch_size) {
             let has_effect = remove_staged_member(self.view, change, member, &mut removed.events)?;
             removed.changes.extend(has_effect.then_some(member));
             let before = self.view.membership_end(&change.group, &member.member)?;
@@ -269,12 +271,12 @@ impl<V: StateView> OperationExecution<'_, V> {
                 });
             }
         }
-        removed.events.push(if are_left {
+        removed.events.push(if has_more {
             StateChangeEvent::StagedChangeStored(change.clone())
         } else {
             StateChangeEvent::StagedChangeRemoved { change: change.id }
         });
-        Ok((removed, are_left))
+        Ok((removed, has_more))
     }
 
     /// Adds settled members to the result of an operation on their group. With `is_changed`, the
@@ -301,13 +303,13 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// Refuses a step unless its change is open and has exactly the earlier steps.
-fn check_open<E>(all: &[StagedChange], step: &StagedChangeStep) -> Result<(), ExecutionError<E>> {
+/// Rejects a step unless its change is open and has exactly the earlier steps.
+fn check_open<E>(staged_changes: &[StagedChange], step: &StagedChangeStep) -> Result<(), ExecutionError<E>> {
     let open = StagedChangePhase::Open {
         steps: step.earlier_steps,
     };
     let expected = (step.change, step.group, open);
-    if all
+    if staged_changes
         .iter()
         .any(|staged| (staged.id, staged.group, staged.phase) == expected)
     {
@@ -367,22 +369,21 @@ pub(crate) fn prepare_deletion<V: StateView>(
     object: &DirectoryObject,
     events: &mut Vec<StateChangeEvent>,
 ) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
-    let mut left = Vec::new();
+    let mut groups_left = Vec::new();
     if !object.kind.is_account() {
         CurrentGroupMembers::read(view, &object.id)?.check_settled()?;
-        return Ok(left);
+        return Ok(groups_left);
     }
     for change in view.staged_changes()? {
         if let Some(member) = view.staged_member(change.id, object.kind, &object.id)? {
             let has_effect = remove_staged_member(view, &change, member, events)?;
-            left.extend((has_effect && !member.added).then_some(change.group));
+            groups_left.extend((has_effect && !member.added).then_some(change.group));
         }
     }
-    Ok(left)
+    Ok(groups_left)
 }
 
-/// Whether a committed change has added or removed this object, which its history does not show
-/// yet.
+/// Whether a committed change has added or removed this object, but is not yet in its history.
 pub(crate) fn is_unsettled_member<V: StateView>(
     view: &V,
     object: &DirectoryObject,
@@ -408,8 +409,8 @@ pub(crate) struct CurrentGroupMembers<'v, V> {
 
 impl<'v, V: StateView> CurrentGroupMembers<'v, V> {
     pub(crate) fn read(view: &'v V, group: &ObjectId) -> Result<Self, V::Error> {
-        let mut all = view.staged_changes()?.into_iter();
-        let committed = all
+        let mut staged_changes = view.staged_changes()?.into_iter();
+        let committed = staged_changes
             .find(|staged| staged.group == *group && staged.phase == StagedChangePhase::Committed);
         Ok(Self { view, committed })
     }

@@ -1,8 +1,8 @@
 //! Suspended memberships: the accounts of a large group that was deleted.
 //!
-//! Ending every membership of a large group would take one command too long, and too much memory.
-//! So its deletion only marks the group. Its memberships stay stored, and `groups_of` leaves them
-//! out. Restoring the group removes the mark. Once the group can no longer be restored, each later
+//! Removing all memberships of a large group in one command would take too much time and memory. So
+//! its deletion only marks the group. Its memberships stay stored, and `groups_of` leaves them out.
+//! Restoring the group removes the mark. Once the group can no longer be restored, each later
 //! command removes a few of them.
 
 use crate::{
@@ -37,7 +37,7 @@ pub(crate) fn suspended_memberships<V: StateView>(
     view: &V,
     account: &DirectoryObject,
 ) -> Result<Vec<GroupMembership>, V::Error> {
-    let mut found = Vec::new();
+    let mut memberships = Vec::new();
     for group in view.suspended_groups()? {
         let (kind, member) = (account.kind, account.id);
         let membership = GroupMembership {
@@ -46,10 +46,10 @@ pub(crate) fn suspended_memberships<V: StateView>(
             member,
         };
         if view.is_member(&membership)? {
-            found.push(membership);
+            memberships.push(membership);
         }
     }
-    Ok(found)
+    Ok(memberships)
 }
 
 /// The events that give a restored account a suspended membership in a group that is still deleted.
@@ -63,7 +63,8 @@ pub(crate) fn rejoin_large_group<V: StateView>(
     if !membership.kind.is_account() || view.level()? < FeatureLevel::SUSPENDED_MEMBERSHIPS {
         return Ok(None);
     }
-    let (group, added) = (membership.group, StateChangeEvent::MemberAdded(membership));
+    let group = membership.group;
+    let added = StateChangeEvent::MemberAdded(membership);
     if view.suspended_groups()?.contains(&group) {
         return Ok(Some(vec![added]));
     }
@@ -72,7 +73,7 @@ pub(crate) fn rejoin_large_group<V: StateView>(
 }
 
 /// Adds events that remove some suspended memberships of a group that can no longer be restored,
-/// and the group's mark with the last ones.
+/// and unmark the group once all are removed.
 pub(crate) fn remove_unrestorable<V: StateView>(
     view: &V,
     events: &mut Vec<StateChangeEvent>,
@@ -82,14 +83,14 @@ pub(crate) fn remove_unrestorable<V: StateView>(
             continue;
         }
         let memberships = first_accounts(view, group, REMOVED_MAX)?;
-        let are_last = memberships.len() < REMOVED_MAX;
+        let is_last_batch = memberships.len() < REMOVED_MAX;
         for removal in memberships.into_iter().map(StateChangeEvent::MemberRemoved) {
             // The command itself removes the membership if it deletes the account.
             if !events.contains(&removal) {
                 events.push(removal);
             }
         }
-        events.extend(are_last.then_some(StateChangeEvent::SuspensionEnded { group }));
+        events.extend(is_last_batch.then_some(StateChangeEvent::SuspensionEnded { group }));
         break;
     }
     Ok(())
@@ -101,14 +102,14 @@ fn first_accounts<V: StateView>(
     group: ObjectId,
     limit: usize,
 ) -> Result<Vec<GroupMembership>, V::Error> {
-    let mut found = Vec::new();
+    let mut memberships = Vec::new();
     for &kind in ObjectKind::ACCOUNTS {
-        let members = view.members(&group, kind, limit - found.len())?.into_iter();
-        found.extend(members.map(|member| GroupMembership {
+        let members = view.members(&group, kind, limit - memberships.len())?.into_iter();
+        memberships.extend(members.map(|member| GroupMembership {
             group,
             kind,
             member,
         }));
     }
-    Ok(found)
+    Ok(memberships)
 }

@@ -1,8 +1,8 @@
-//! Memberships that end, and groups that users may join for a while.
+//! Expiring memberships, and groups that users may join temporarily.
 //!
-//! **Invariant:** only [`TimedMembers`] without a duration makes a membership with an end
-//! permanent. Adding the member again keeps the end. So does a deletion of either side: at that
-//! time, the membership that a restore would add is removed.
+//! **Invariant:** only [`TimedMembers`] without a duration makes an expiring membership permanent.
+//! Adding the member again keeps the expiry. So does deleting the group or the member: once it has
+//! expired, a restore no longer brings the membership back.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -45,16 +45,16 @@ pub(crate) const REASON_BYTES_MAX: usize = 256;
 /// ms.
 const DEFAULT_LONGEST_MS: u64 = 60 * 60 * 1_000;
 
-/// Members that a group gets for a time. Those that it has already get the new end.
+/// Members to add to a group temporarily. Existing members get the new expiry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TimedMembers {
     /// The group to change.
     pub group: ObjectSelector,
-    /// Refuse the change unless the group has this version; `None` accepts any version.
+    /// Reject the change unless the group has this version; `None` accepts any version.
     pub expected_version: Option<Revision>,
     /// Accounts and groups.
     pub members: Vec<ObjectSelector>,
-    /// Time from the command to the end, in ms. `None` makes the memberships permanent.
+    /// Time from the command until expiry, in ms. `None` makes the memberships permanent.
     pub duration_ms: Option<u64>,
     /// Text for the history. It may be empty.
     pub reason: String,
@@ -65,22 +65,22 @@ pub struct TimedMembers {
 pub struct Joining {
     /// A group whose `may_join` names one of the user's groups.
     pub group: ObjectId,
-    /// Time from the command to the end, in ms. It is shortened to [`latest_end`]. With 0, the user
+    /// Time from the command until expiry, in ms. It is capped by [`latest_end`]. With 0, the user
     /// leaves early.
     pub duration_ms: u64,
     /// Text for the history.
     pub reason: String,
 }
 
-/// The end of a membership before and after a change. It is `None` for a permanent member, and for
-/// no member.
+/// The expiry of a membership before and after a change. It is `None` for a permanent member and
+/// for a non-member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct EndChange {
     /// The account or group whose membership it is.
     pub member: ObjectId,
-    /// The end before the change.
+    /// The expiry before the change.
     pub before: Option<Time>,
-    /// The end after the change.
+    /// The expiry after the change.
     pub after: Option<Time>,
 }
 
@@ -133,7 +133,7 @@ pub(crate) fn reached_groups<V: Memberships>(
         }
         Ok(groups)
     })?;
-    // A member comes before its groups, but a longer path to it may be found later.
+    // A member comes before its groups, but a longer-lasting path to it may be found later.
     let mut best = BTreeMap::<ObjectId, Reach>::new();
     let mut is_improved = true;
     while std::mem::take(&mut is_improved) {
@@ -152,8 +152,8 @@ pub(crate) fn reached_groups<V: Memberships>(
     Ok(order.iter().map(|group| best[group]).collect())
 }
 
-/// The latest end of a membership that a user may give themselves now; `None` if they may not join
-/// the group. It is no later than the end of the membership that lets them join.
+/// The latest expiry of a membership that a user may give themselves now; `None` if they may not
+/// join the group. It is no later than the expiry of the membership that lets them join.
 pub fn latest_end<V: StateView>(
     view: &V,
     group: &DirectoryObject,
@@ -208,15 +208,16 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 
     /// Adds the client to a group. A permanent membership stays permanent, and a longer one keeps
-    /// its end.
+    /// its expiry.
     pub(crate) fn join(self, joining: &Joining) -> RuleResult<V> {
-        let (view, now) = (self.view, self.stamp.time);
+        let view = self.view;
+        let now = self.stamp.time;
         let Principal::Token { id, account } = self.principal else {
             return reject(Rejection::OutOfScope { needed: None });
         };
-        let named = ObjectSelector::AccountId(*account);
-        // Every valid session has this right on its own account.
-        self.check_permissions(Action::RevokeTokens(&find(view, &named)?))?;
+        let selector = ObjectSelector::AccountId(*account);
+        // Every valid session has this permission on its own account.
+        self.check_permissions(Action::RevokeTokens(&find(view, &selector)?))?;
         let Some(session) = view
             .token(id)?
             .filter(|token| token.purpose == TokenPurpose::Session)
@@ -231,37 +232,38 @@ impl<V: StateView> OperationExecution<'_, V> {
             let (attribute, role) = (None, Role::UserManager);
             return reject(Rejection::NotPermitted { attribute, role });
         };
-        let present = view.membership_end(&group.id, account)?;
-        if present.is_none() && view.groups_of(account)?.contains(&group.id) {
+        let current_expiry = view.membership_end(&group.id, account)?;
+        if current_expiry.is_none() && view.groups_of(account)?.contains(&group.id) {
             return Ok(Execution::unchanged(group));
         }
-        let (mut members, mut ends) = (GroupMemberEdits::default(), BTreeMap::new());
+        let mut members = GroupMemberEdits::default();
+        let mut ends = BTreeMap::new();
         if joining.duration_ms == 0 {
-            members.remove.push(named);
+            members.remove.push(selector);
         } else if has_fresh_factor(view, (session.created.time, session.login), now)?
             && has_confirmed_factor(&view.tokens_at(account, None)?)
         {
-            members.add.push(named);
-            ends.insert(
-                *account,
-                present.max(Some(latest.min(now.after(joining.duration_ms)))),
-            );
+            members.add.push(selector);
+            let requested_expiry = latest.min(now.after(joining.duration_ms));
+            ends.insert(*account, current_expiry.max(Some(requested_expiry)));
         } else {
             return reject(Rejection::SecondFactorNeeded { account: *account });
         }
         self.change_timed(group, &members, &ends, &joining.reason)
     }
 
-    /// Ends memberships of a group whose time is over. The group or a member may be deleted.
+    /// Removes expired memberships of a group. The group or a member may be deleted.
     pub(crate) fn end_memberships(
         self,
         group: ObjectId,
-        ended: &[GroupMembership],
+        expired: &[GroupMembership],
     ) -> RuleResult<V> {
-        let (view, existing) = (self.view, self.view.object(&group)?);
-        let of_group: BTreeSet<_> = view.former_memberships(&group)?.into_iter().collect();
-        let (mut events, mut members) = (Vec::new(), GroupMemberEdits::default());
-        for &membership in ended {
+        let view = self.view;
+        let existing = view.object(&group)?;
+        let former_of_group: BTreeSet<_> = view.former_memberships(&group)?.into_iter().collect();
+        let mut events = Vec::new();
+        let mut members = GroupMemberEdits::default();
+        for &membership in expired {
             let GroupMembership { kind, member, .. } = membership;
             events.push(StateChangeEvent::MembershipEndSet {
                 membership,
@@ -269,7 +271,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             });
             if existing.is_some() && view.object(&member)?.is_some() {
                 members.remove.push(ObjectSelector::from_id(kind, member));
-            } else if of_group.contains(&membership) {
+            } else if former_of_group.contains(&membership) {
                 events.push(StateChangeEvent::FormerMembershipRemoved {
                     gone: group,
                     membership,

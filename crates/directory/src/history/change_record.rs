@@ -19,7 +19,7 @@ use crate::{
     },
 };
 
-/// The attributes of a group that decide about access.
+/// The attributes of a group that control access.
 const PERMISSIONS: [AttributeNumber; 8] = [
     OPENS_APP,
     GRANTS,
@@ -57,14 +57,15 @@ pub struct ChangeRecord {
     pub was_vouched: Option<bool>,
     /// Members that were added to the group or removed from it.
     pub members: Vec<GroupMemberChange>,
-    /// Members of the group whose membership got an end, another end, or had one.
+    /// Members of the group whose membership expiry was set, changed or removed.
     pub ends: Vec<EndChange>,
     /// The author's reason for a membership, or the deadline that caused the change. Usually it is
     /// empty.
     pub reason: String,
     /// Groups that this object left or joined: by its deletion, its restoration, or their rules.
     pub groups: Vec<GroupWithChangedMembers>,
-    /// Services that got `open_to=groups`, because the changed group began or ceased to open them.
+    /// Services that got `open_to=groups`, because the changed group was assigned to them or
+    /// unassigned from them.
     pub closed_apps: Vec<ClosedApp>,
     /// Tokens of the account that were created or revoked. Tokens that ended because the account
     /// was deleted are not included.
@@ -72,8 +73,8 @@ pub struct ChangeRecord {
     /// For a deletion: time, author and client address of the object's creation and of its last
     /// change, so that the object can be reconstructed.
     pub origin: Option<Box<ObjectStamps>>,
-    /// For the deletion of a group: its members, whom reports need after the group can no longer
-    /// be restored. `None` for a large group, and below feature level 15.
+    /// For the deletion of a group: its members, which reports still need after the group can no
+    /// longer be restored. `None` for a large group, and below feature level 15.
     pub last_members: Option<Vec<GroupMemberChange>>,
     /// Revision of the earlier change that this change undid; `None` for a change that is not a
     /// revert.
@@ -118,8 +119,8 @@ pub struct GroupMemberChange {
     pub added: bool,
 }
 
-/// A group whose members changed because one of them was deleted or restored, or began or ceased to
-/// match its rule.
+/// A group whose members changed because one of them was deleted or restored, or started or stopped
+/// matching its rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupWithChangedMembers {
     /// Id of the group whose members changed.
@@ -131,7 +132,7 @@ pub struct GroupWithChangedMembers {
     pub joined_by_rule: bool,
 }
 
-/// A service that got `open_to=groups`, and a new version, by the change of a group.
+/// A service that got `open_to=groups`, and a new version, because a group changed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClosedApp {
     /// Id of the service.
@@ -241,13 +242,13 @@ impl ChangeRecord {
             return self.previous;
         }
         let mut groups = self.groups.iter();
-        let left = groups.find(|left| left.group == *id);
-        left.map(|left| left.previous)
+        let change = groups.find(|change| change.group == *id);
+        change.map(|change| change.previous)
             .or_else(|| Some(self.closed_app(id)?.previous))
     }
 
-    /// The groups that the changed object has joined (`true`) or left: by its deletion, its
-    /// restoration, or their rules.
+    /// The groups that the changed object joined (`true`) or left (`false`) because it was deleted
+    /// or restored, or because of their rules.
     pub fn own_memberships(&self) -> impl Iterator<Item = (ObjectId, bool)> {
         let is_restored = self.done == ObjectChangeKind::Restored;
         self.groups
@@ -269,16 +270,16 @@ impl ChangeRecord {
     /// were added or removed, and a deleted or purged object.
     pub fn mentions(&self) -> impl Iterator<Item = ObjectId> {
         let members = self.members.iter().map(|change| change.member);
-        let ends = matches!(
+        let is_removal = matches!(
             self.done,
             ObjectChangeKind::Deleted | ObjectChangeKind::Purged
         );
         members
             .chain(self.with_other_end())
-            .chain(ends.then_some(self.id))
+            .chain(is_removal.then_some(self.id))
     }
 
-    /// Members that were neither added nor removed, but got another end.
+    /// Members that were neither added nor removed, but whose expiry changed.
     pub fn with_other_end(&self) -> BTreeSet<ObjectId> {
         let mut members: BTreeSet<_> = self.ends.iter().map(|end| end.member).collect();
         for change in &self.members {
@@ -290,13 +291,13 @@ impl ChangeRecord {
     /// Approximate size of the history record on disk, in bytes. All servers must compute the same
     /// number, because the size limit of the history depends on it.
     pub fn bytes(&self) -> u64 {
-        let of_value = |value: &AttributeValue| match value {
+        let value_bytes = |value: &AttributeValue| match value {
             AttributeValue::Text(text) => 4 + text.len(),
             AttributeValue::Number(_) => 8,
         };
         let attributes = self.attributes.values().flat_map(|change| {
             let values = change.before.iter().chain(&change.after);
-            values.map(of_value).chain([8])
+            values.map(value_bytes).chain([8])
         });
         let members = 24 * (self.members.len() * 2 + self.groups.len() + self.closed_apps.len());
         let origin = self.origin.as_ref().map_or(0, |_| 96);
@@ -306,8 +307,8 @@ impl ChangeRecord {
             .map(|token| 16 + token.label.as_str().len());
         let timed = 40 * self.ends.len() + self.reason.len();
         let members = members + 24 * self.last_members.as_ref().map_or(0, Vec::len);
-        let of_others = members + tokens.sum::<usize>() + origin + timed;
-        let bytes = 96 + self.name.len() + attributes.sum::<usize>() + of_others;
+        let other_bytes = members + tokens.sum::<usize>() + origin + timed;
+        let bytes = 96 + self.name.len() + attributes.sum::<usize>() + other_bytes;
         bytes as u64
     }
 

@@ -4,8 +4,8 @@
 //! object can get the unique values of the deleted one, and the object can be restored with its id,
 //! password, MFA methods, groups and POSIX number. An admin can erase it earlier. A username that
 //! an account gives up also stays reserved for that account for a limited time, so that a new owner
-//! is not mistaken for the former one. The times in commands measure both periods, and later
-//! commands remove expired tombstones and reservations.
+//! is not mistaken for the former one. Both periods are measured by the timestamps of commands, and
+//! later commands remove expired tombstones and reservations.
 
 use crate::{
     apps::client,
@@ -93,7 +93,7 @@ pub enum ExpiringItem {
 
 /// Maximum number of expired tombstones and reservations that one command removes, so that no
 /// command is slow. A maximum of one would never reduce a backlog.
-const ENDED_MAX: usize = 2;
+const EXPIRED_MAX: usize = 2;
 
 /// Creates the tombstone of an object that is being deleted. `None` if the directory keeps no
 /// deleted objects.
@@ -155,8 +155,8 @@ pub(crate) fn free_unique_values<V: StateView>(
     Ok(events)
 }
 
-/// Time until which a unique value stays reserved that an object gave up at `since`; `None` if the
-/// value is free at once.
+/// Time until which a unique value stays reserved after an object gave it up at `since`; `None` if
+/// the value is free at once.
 fn reserved_until<V: StateView>(
     view: &V,
     key: &UniqueValueKey,
@@ -169,15 +169,15 @@ fn reserved_until<V: StateView>(
     Ok((ms > 0).then(|| Time(since.0.saturating_add(ms))))
 }
 
-/// The event that frees or reserves a unique value that an existing object gives up. `taken_back`
-/// is the number of reserved names that the same change assigns to the object again; they do not
-/// count towards the limit of reserved names.
+/// The event that frees or reserves a unique value that an existing object gives up. `reclaimed` is
+/// the number of reserved names that the same change assigns to the object again; they do not count
+/// towards the limit of reserved names.
 pub(crate) fn free_or_reserve<V: StateView>(
     view: &V,
     now: Time,
     object: &DirectoryObject,
     key: UniqueValueKey,
-    taken_back: usize,
+    reclaimed: usize,
 ) -> Result<StateChangeEvent, ExecutionError<V::Error>> {
     let Some(until) = reserved_until(view, &key, now)? else {
         return Ok(StateChangeEvent::UniqueValueFreed { key });
@@ -186,7 +186,7 @@ pub(crate) fn free_or_reserve<V: StateView>(
     let reserved = view.reserved_of(&owner)?.len();
     check_limit(
         DirectoryLimit::ReservedNames,
-        (reserved + 1).saturating_sub(taken_back),
+        (reserved + 1).saturating_sub(reclaimed),
     )?;
     let reserved = UsernameReservation { owner, key };
     Ok(StateChangeEvent::NameReserved { reserved, until })
@@ -201,7 +201,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         object.version = self.revision;
         object.changed = self.stamp.clone();
         let mut verifier = tombstone.verifier;
-        // A tombstone from below feature level 16 has no MFA methods, so nothing else may log in.
+        // A tombstone written below feature level 16 has no MFA methods. Lock the account out, so
+        // that it cannot log in without MFA.
         if tombstone.factors.is_empty()
             && object.attributes.remove(&SECOND_FACTORS).is_some()
             && self.view.level()? >= FeatureLevel::SAFE_DEFAULTS
@@ -212,7 +213,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 object.hold_manually();
             }
         }
-        // Nobody could heed a warning meanwhile.
+        // The user could not respond to an inactivity warning while deleted.
         object.attributes.remove(&DORMANCY_DEADLINE);
         let mut events = vec![
             StateChangeEvent::ObjectStored(object.clone()),
@@ -267,7 +268,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         let key = UniqueValueKey::username(name);
         let exact = self.view.unique_value_owner(&key)?;
         let exact = exact.map(|owner| (name.to_string(), owner));
-        let (mut change, mut events) = (None, Vec::new());
+        let mut change = None;
+        let mut events = Vec::new();
         for (text, owner) in exact.into_iter().chain(aliases(self.view, &key)?) {
             let key = key.with(&text);
             let reserved = UsernameReservation { owner, key };
@@ -300,15 +302,15 @@ fn erase_tombstone<V: StateView>(
     Ok(events)
 }
 
-/// Finds a deleted object that only the history still has, with the revision of its deletion. A
-/// username leads to it for as long as it is reserved.
+/// Finds a deleted object that remains only in the history, and the revision of its deletion. It
+/// can be found by username while that name is reserved.
 fn find_in_history<V: StateView>(
     view: &V,
     target: &ObjectSelector,
 ) -> Result<(DirectoryObject, Revision), ExecutionError<V::Error>> {
     let mut deletion = None;
     let found = target.find_in(view, |id| {
-        // The record of a deletion also outlasts a restore.
+        // The deletion record remains after a restore, so check the current state first.
         if view.object(id)?.is_some() || view.tombstone(id)?.is_some() {
             return Ok(None);
         }
@@ -340,22 +342,24 @@ fn restore_memberships<V: StateView>(
     retention: &Retention,
     revision: Revision,
     stamp: &ChangeMetadata,
-    gone: &ObjectId,
+    restored_id: &ObjectId,
 ) -> Result<RestoredGroupMemberships, ExecutionError<V::Error>> {
-    let (mut events, mut groups) = (Vec::new(), Vec::new());
-    let (mut back, mut joining) = (Vec::new(), AddedGroupMemberships::default());
-    for membership in view.former_memberships(gone)? {
-        let other = if membership.group == *gone {
+    let mut events = Vec::new();
+    let mut groups = Vec::new();
+    let mut restored = Vec::new();
+    let mut added = AddedGroupMemberships::default();
+    for membership in view.former_memberships(restored_id)? {
+        let other = if membership.group == *restored_id {
             membership.member
         } else {
             membership.group
         };
         events.push(StateChangeEvent::FormerMembershipRemoved {
-            gone: *gone,
+            gone: *restored_id,
             membership,
         });
         if let Some(mut other) = view.object(&other)? {
-            // The group's present rule decides whether a restored user joins.
+            // The group's current rule decides whether a restored user joins.
             if membership.kind == ObjectKind::User && !other.values(MEMBER_RULE).is_empty() {
                 events.push(StateChangeEvent::MembershipEndSet {
                     membership,
@@ -363,9 +367,9 @@ fn restore_memberships<V: StateView>(
                 });
                 continue;
             }
-            joining.add(&membership);
-            back.push(membership);
-            if membership.member == *gone {
+            added.add(&membership);
+            restored.push(membership);
+            if membership.member == *restored_id {
                 groups.push(GroupWithChangedMembers {
                     group: other.id,
                     previous: other.version,
@@ -388,15 +392,15 @@ fn restore_memberships<V: StateView>(
             }));
         }
     }
-    let mut judge: Option<NewGroupMemberValidator<'_, V>> = None;
-    for membership in &back {
+    let mut validator: Option<NewGroupMemberValidator<'_, V>> = None;
+    for membership in &restored {
         let group = membership.group;
-        let same = judge.take().filter(|judge| judge.group() == group);
-        let of_group =
-            same.unwrap_or_else(|| NewGroupMemberValidator::of_restored(view, group, &joining));
-        judge.insert(of_group).check_member(membership)?;
+        let reusable = validator.take().filter(|validator| validator.group() == group);
+        let group_validator =
+            reusable.unwrap_or_else(|| NewGroupMemberValidator::of_restored(view, group, &added));
+        validator.insert(group_validator).check_member(membership)?;
     }
-    events.extend(back.into_iter().map(StateChangeEvent::MemberAdded));
+    events.extend(restored.into_iter().map(StateChangeEvent::MemberAdded));
     Ok(RestoredGroupMemberships { events, groups })
 }
 
@@ -421,10 +425,10 @@ pub(crate) fn remove_expired<V: StateView>(
         return Ok(());
     }
     let can_be_delayed = view.level()? < FeatureLevel::PUNCTUAL_EXPIRY;
-    for due in view.next_expirations(ENDED_MAX)? {
-        let is_left =
-            |event| ends(event, &due.item) || can_be_delayed && adds_membership(event, &due.item);
-        if due.time > now || events.iter().any(is_left) {
+    for due in view.next_expirations(EXPIRED_MAX)? {
+        let should_skip =
+            |event| removes_item(event, &due.item) || (can_be_delayed && adds_membership(event, &due.item));
+        if due.time > now || events.iter().any(should_skip) {
             continue;
         }
         match due.item {
@@ -437,10 +441,10 @@ pub(crate) fn remove_expired<V: StateView>(
                 // its group.
                 events.retain(|event| !stores_former_membership(event, &id));
                 events.push(StateChangeEvent::TombstoneRemoved { id });
-                // The command itself may have ticked off a line.
+                // The command itself may have marked a checklist item as done.
                 events.retain(|event| !matches!(event, StateChangeEvent::ChecklistSet { account, .. } if *account == id));
                 events.extend(crate::provisioning::forget_checklist(view, id)?);
-                // The command itself has removed those whose time is over.
+                // The command itself may already have removed expired memberships.
                 events.retain(|event| !removes_former_membership(event, &id));
                 for membership in view.former_memberships(&id)? {
                     let gone = id;
@@ -454,11 +458,11 @@ pub(crate) fn remove_expired<V: StateView>(
     Ok(())
 }
 
-fn ends(event: &StateChangeEvent, item: &ExpiringItem) -> bool {
+fn removes_item(event: &StateChangeEvent, item: &ExpiringItem) -> bool {
     match (event, item) {
-        (StateChangeEvent::TombstoneRemoved { id }, ExpiringItem::Tombstone(of)) => id == of,
-        (StateChangeEvent::ReservationEnded { reserved }, ExpiringItem::Reservation(of)) => {
-            reserved == of
+        (StateChangeEvent::TombstoneRemoved { id }, ExpiringItem::Tombstone(expiring)) => id == expiring,
+        (StateChangeEvent::ReservationEnded { reserved }, ExpiringItem::Reservation(expiring)) => {
+            reserved == expiring
         }
         _ => false,
     }
@@ -528,20 +532,20 @@ pub(crate) fn find_owner<V: StateView>(
         return Ok(Ownership::Same);
     }
     let schema = view.schema();
-    let has = |holder: &DirectoryObject| holder.unique_keys(schema).any(|(has, _)| has == *key);
-    let other = |kind, held| Ownership::Other { id, kind, held };
-    let there = view.object(&id)?;
-    if let Some(holder) = there.as_ref().filter(|holder| has(holder)) {
-        return Ok(other(holder.kind, OwnershipReason::Current));
+    let has_key = |holder: &DirectoryObject| holder.unique_keys(schema).any(|(own, _)| own == *key);
+    let owned_by_other = |kind, held| Ownership::Other { id, kind, held };
+    let existing = view.object(&id)?;
+    if let Some(holder) = existing.as_ref().filter(|holder| has_key(holder)) {
+        return Ok(owned_by_other(holder.kind, OwnershipReason::Current));
     }
     let tombstone = view.tombstone(&id)?;
-    if let Some(tombstone) = tombstone.filter(|tombstone| has(&tombstone.object)) {
+    if let Some(tombstone) = tombstone.filter(|tombstone| has_key(&tombstone.object)) {
         if is_planted(PlantedBug::TombstoneFreesName) {
             return Ok(Ownership::Ended(vec![StateChangeEvent::UniqueValueFreed {
                 key: key.clone(),
             }]));
         }
-        return Ok(other(tombstone.object.kind, OwnershipReason::Deleted));
+        return Ok(owned_by_other(tombstone.object.kind, OwnershipReason::Deleted));
     }
     let reserved = UsernameReservation {
         owner: id,
@@ -549,8 +553,8 @@ pub(crate) fn find_owner<V: StateView>(
     };
     Ok(match view.reserved_until(&reserved)? {
         Some(until) if until > now => {
-            let kind = there.map_or(object.kind, |holder| holder.kind);
-            other(kind, OwnershipReason::Reserved(until))
+            let kind = existing.map_or(object.kind, |holder| holder.kind);
+            owned_by_other(kind, OwnershipReason::Reserved(until))
         }
         Some(_) => Ownership::Ended(end_reservation(reserved).to_vec()),
         None if key.is_never_reused(schema) => {
@@ -558,7 +562,7 @@ pub(crate) fn find_owner<V: StateView>(
                 key: key.clone(),
             }])
         }
-        None => other(object.kind, OwnershipReason::Current),
+        None => owned_by_other(object.kind, OwnershipReason::Current),
     })
 }
 

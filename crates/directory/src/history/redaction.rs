@@ -1,8 +1,8 @@
 //! Redaction: removes the names and values of a purged object from its history records.
 //!
-//! A long history would take one command too long. So the purge rewrites only its newest records,
-//! and marks the object. Readers get all records of a marked object in redacted form. Each later
-//! command rewrites a few more.
+//! Redacting a long history in one command would take too long. So the purge rewrites only its
+//! newest records, and marks the object. Readers get all records of a marked object in redacted
+//! form. Each later command rewrites a few more.
 
 use crate::{
     engine::{event::StateChangeEvent, level::FeatureLevel, view::StateView},
@@ -33,8 +33,8 @@ pub(crate) fn begin_redaction<V: StateView>(
     Ok(events)
 }
 
-/// Adds events that redact some more records of a marked object, and remove its mark with the last
-/// ones.
+/// Adds events that redact some more records of a marked object, and unmark it once all are
+/// redacted.
 pub(crate) fn continue_redaction<V: StateView>(
     view: &V,
     events: &mut Vec<StateChangeEvent>,
@@ -59,7 +59,8 @@ fn redact<V: StateView>(
     events: &mut Vec<StateChangeEvent>,
 ) -> Result<Option<Revision>, V::Error> {
     let keeps_permissions = view.level()? >= FeatureLevel::LASTING_REPORTS;
-    let (mut next, mut bytes) = (Some(from), 0);
+    let mut next = Some(from);
+    let mut bytes = 0;
     while let Some(revision) = next
         && bytes <= bytes_max
     {

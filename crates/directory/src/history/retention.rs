@@ -102,7 +102,7 @@ impl Retention {
     }
 }
 
-/// Removes expired outcomes of requests. Retries of these requests would be refused as expired
+/// Removes expired outcomes of requests. Retries of these requests would be rejected as expired
 /// anyway.
 pub(crate) fn forget_outcomes<V: StateView>(
     retention: &Retention,
@@ -111,22 +111,22 @@ pub(crate) fn forget_outcomes<V: StateView>(
     events: &mut Vec<StateChangeEvent>,
 ) -> Result<(), V::Error> {
     let oldest_kept = retention.oldest(revision);
-    let is_due = |request: &RequestId| match request.made_at() {
+    let is_expired = |request: &RequestId| match request.made_at() {
         RequestEpoch::Revision(seen) => seen < oldest_kept,
         RequestEpoch::Time(_) => false,
     };
     // Usually no outcome of a request has expired, so only the oldest one is read first.
-    if !view.oldest_outcomes(1)?.iter().any(is_due) {
+    if !view.oldest_outcomes(1)?.iter().any(is_expired) {
         return Ok(());
     }
     let oldest = view.oldest_outcomes(retention.forgotten_max)?;
-    let due = oldest.into_iter().filter(is_due);
+    let due = oldest.into_iter().filter(is_expired);
     events.extend(due.map(|request| StateChangeEvent::OutcomeForgotten { request }));
     Ok(())
 }
 
 /// Removes the oldest outcomes of requests with ids of UUID version 7 if too many outcomes are
-/// stored. From then on, requests with ids from these times are refused. This runs for every
+/// stored. From then on, requests with ids from these times are rejected. This runs for every
 /// request with such an id, so the number of outcomes stays close to the limit.
 pub(crate) fn forget_timed_outcomes<V: StateView>(
     retention: &Retention,
@@ -137,10 +137,10 @@ pub(crate) fn forget_timed_outcomes<V: StateView>(
     if surplus == 0 {
         return Ok(());
     }
-    let most = usize::try_from(surplus).unwrap_or(usize::MAX);
+    let surplus = usize::try_from(surplus).unwrap_or(usize::MAX);
     let floor = view.timed_requests_floor()?;
     let mut latest = floor;
-    for request in view.oldest_timed_outcomes(most.min(retention.forgotten_max))? {
+    for request in view.oldest_timed_outcomes(surplus.min(retention.forgotten_max))? {
         if let RequestEpoch::Time(time) = request.made_at() {
             latest = latest.max(time);
         }
@@ -168,15 +168,15 @@ pub(crate) fn forget_changes<V: StateView>(
     let bytes_max = bytes_max.min(retention.history_bytes);
     let oldest_kept = Time(now.0.saturating_sub(age_max));
     let mut bytes = view.changes_bytes()? + added;
-    let is_due =
+    let is_expired =
         |change: &HistoryRecordSummary, bytes| bytes > bytes_max || change.time < oldest_kept;
     // Usually no history record has expired, so only the oldest one is read first.
     let oldest = view.oldest_changes(1)?;
-    if !oldest.iter().any(|change| is_due(change, bytes)) {
+    if !oldest.iter().any(|change| is_expired(change, bytes)) {
         return Ok(());
     }
     for change in view.oldest_changes(retention.forgotten_max)? {
-        if !is_due(&change, bytes) {
+        if !is_expired(&change, bytes) {
             break;
         }
         let revision = change.revision;

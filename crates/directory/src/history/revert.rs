@@ -49,7 +49,7 @@ pub enum Irreversible {
     Directory,
     /// The change created or revoked a token, and only digests of tokens are stored.
     Token,
-    /// The change was caused by time, or moved the end of a membership.
+    /// The change was caused by time, or changed the expiry of a membership.
     Timed,
 }
 
@@ -71,74 +71,74 @@ impl fmt::Display for Irreversible {
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Reverts the change with the revision `of`.
-    pub(crate) fn revert(self, of: Revision) -> RuleResult<V> {
+    /// Reverts the change with the revision `target`.
+    pub(crate) fn revert(self, target: Revision) -> RuleResult<V> {
         let view = self.view;
-        let record = match view.recorded(of)? {
+        let record = match view.recorded(target)? {
             Some(HistoryRecord::Object(record)) => record,
             Some(HistoryRecord::Directory(_)) => {
                 self.check_permissions(Action::Operate)?;
-                return Err(irreversible(of, Irreversible::Directory));
+                return Err(irreversible(target, Irreversible::Directory));
             }
             None => {
-                return reject(Rejection::NoChange { revision: of });
+                return reject(Rejection::NoChange { revision: target });
             }
         };
         if record.done == ObjectChangeKind::Deleted
             && let Some(tombstone) = view.tombstone(&record.id)?
-            && tombstone.revision == of
+            && tombstone.revision == target
         {
             self.check_permissions(Action::Restore(&tombstone.object))?;
-            return Ok(reverting(of, self.restore(tombstone)?));
+            return Ok(mark_as_revert(target, self.restore(tombstone)?));
         }
         let Some(object) = view.object(&record.id)? else {
             // Without the right to read the history, a client must not learn what happened to a
             // deleted object.
             self.check_permissions(Action::ReadHistory(None))?;
-            return Err(irreversible_or_gone(view, of, &record)?);
+            return Err(deleted_object_error(view, target, &record)?);
         };
-        let executed = match record.done {
+        let execution = match record.done {
             ObjectChangeKind::Created | ObjectChangeKind::Restored => {
                 self.check_permissions(Action::Delete(&object))?;
-                check_untouched(view, of, &object)?;
+                check_untouched(view, target, &object)?;
                 self.delete(object)?
             }
             ObjectChangeKind::Changed => {
-                let mut edits = edits_back(&record);
-                // A change of second factors is refused below, with a better reason than its
-                // read-only attribute.
+                let mut edits = inverse_edits(&record);
+                // A change of second factors is rejected below, with a clearer error than
+                // "read-only attribute".
                 edits.retain(|edit| edit.attribute != SECOND_FACTORS);
                 // An inactive account that is enabled again gets a new warning.
                 if record.attributes.contains_key(&DISABLED) {
                     edits.retain(|edit| edit.attribute != DORMANCY_DEADLINE);
                 }
-                // A removed member returns with the end that it had, unless that has passed.
+                // A removed member is added back with its previous expiry, unless that has passed.
                 let ends: BTreeMap<_, _> = record
                     .ends
                     .iter()
                     .map(|end| (end.member, end.before))
                     .collect();
-                let is_over = |id| {
+                let has_expired = |id| {
                     ends.get(&id)
                         .copied()
                         .flatten()
                         .is_some_and(|end| end <= self.stamp.time)
                 };
-                let mut undone = record.members.clone();
-                undone.retain(|change| !is_over(change.member));
-                let members = (!record.members.is_empty()).then(|| opposite(&undone));
+                let mut members_to_revert = record.members.clone();
+                members_to_revert.retain(|change| !has_expired(change.member));
+                let members = (!record.members.is_empty()).then(|| inverse_member_edits(&members_to_revert));
                 if members.is_none() || !edits.is_empty() {
                     self.check_permissions(Action::Change(&object, &edits, PasswordAction::Keep))?;
-                    check_reversible(of, &record)?;
-                    check_attributes(view, of, &object, &record)?;
+                    check_reversible(target, &record)?;
+                    check_attributes(view, target, &object, &record)?;
                 }
                 if members.is_some() {
                     self.check_permissions(Action::ChangeMembers(&object))?;
-                    if undone.is_empty() && edits.is_empty() || !record.with_other_end().is_empty()
-                    {
-                        return Err(irreversible(of, Irreversible::Timed));
+                    let nothing_to_revert = members_to_revert.is_empty() && edits.is_empty();
+                    if nothing_to_revert || !record.with_other_end().is_empty() {
+                        return Err(irreversible(target, Irreversible::Timed));
                     }
-                    check_members(view, of, &object, &undone)?;
+                    check_members(view, target, &object, &members_to_revert)?;
                 }
                 let changes = RequestedObjectChanges {
                     password_by: None,
@@ -151,31 +151,31 @@ impl<V: StateView> OperationExecution<'_, V> {
             ObjectChangeKind::Deleted => {
                 self.check_permissions(Action::Delete(&object))?;
                 let later = Some(object.version);
-                return Err(since(of, object.id, object.kind, None, later));
+                return Err(changed_since_error(target, object.id, object.kind, None, later));
             }
             ObjectChangeKind::Purged => {
-                return Err(irreversible(of, Irreversible::Erased));
+                return Err(irreversible(target, Irreversible::Erased));
             }
         };
-        Ok(reverting(of, executed))
+        Ok(mark_as_revert(target, execution))
     }
 }
 
-fn reverting(of: Revision, mut executed: Execution) -> Execution {
-    if let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut() {
-        record.reverts = Some(of);
+fn mark_as_revert(target: Revision, mut execution: Execution) -> Execution {
+    if let Some(HistoryRecord::Object(record)) = execution.record.as_deref_mut() {
+        record.reverts = Some(target);
     }
-    executed
+    execution
 }
 
 fn irreversible<E>(revision: Revision, why: Irreversible) -> ExecutionError<E> {
     ExecutionError::Rejected(Rejection::NotReversible { revision, why })
 }
 
-fn check_reversible<E>(of: Revision, record: &ChangeRecord) -> Result<(), ExecutionError<E>> {
+fn check_reversible<E>(target: Revision, record: &ChangeRecord) -> Result<(), ExecutionError<E>> {
     record
         .irreversible_reason()
-        .map_or(Ok(()), |why| Err(irreversible(of, why)))
+        .map_or(Ok(()), |why| Err(irreversible(target, why)))
 }
 
 impl ChangeRecord {
@@ -191,15 +191,17 @@ impl ChangeRecord {
     }
 
     fn irreversible_reason(&self) -> Option<Irreversible> {
+        if self.is_redacted() {
+            return Some(Irreversible::Erased);
+        }
+        if !self.tokens.is_empty() {
+            return Some(Irreversible::Token);
+        }
+        let is_timed = !self.ends.is_empty() || !self.reason.is_empty();
+        if is_timed && self.members.is_empty() && !self.attributes.contains_key(&DISABLED) {
+            return Some(Irreversible::Timed);
+        }
         match self.password {
-            _ if self.is_redacted() => Some(Irreversible::Erased),
-            _ if !self.tokens.is_empty() => Some(Irreversible::Token),
-            _ if self.members.is_empty()
-                && !self.attributes.contains_key(&DISABLED)
-                && !(self.ends.is_empty() && self.reason.is_empty()) =>
-            {
-                Some(Irreversible::Timed)
-            }
             PasswordEffect::Set { .. } | PasswordEffect::Removed { .. } => {
                 Some(Irreversible::Password)
             }
@@ -209,23 +211,23 @@ impl ChangeRecord {
 }
 
 /// Reason why a change of a deleted object cannot be reverted.
-fn irreversible_or_gone<V: StateView>(
+fn deleted_object_error<V: StateView>(
     view: &V,
-    of: Revision,
+    target: Revision,
     record: &ChangeRecord,
 ) -> Result<ExecutionError<V::Error>, V::Error> {
-    let end = crate::history::versions::last_record_of_deleted(view, &record.id)?;
-    let end = end.map(|(revision, _)| revision);
+    let last_revision = crate::history::versions::last_record_of_deleted(view, &record.id)?;
+    let last_revision = last_revision.map(|(revision, _)| revision);
     if record.is_redacted() {
-        return Ok(irreversible(of, Irreversible::Erased));
+        return Ok(irreversible(target, Irreversible::Erased));
     }
-    if record.done == ObjectChangeKind::Deleted && end.is_none_or(|end| end == of) {
-        return Ok(irreversible(of, Irreversible::Deletion));
+    if record.done == ObjectChangeKind::Deleted && last_revision.is_none_or(|last_revision| last_revision == target) {
+        return Ok(irreversible(target, Irreversible::Deletion));
     }
-    Ok(since(of, record.id, record.kind, None, end))
+    Ok(changed_since_error(target, record.id, record.kind, None, last_revision))
 }
 
-fn since<E>(
+fn changed_since_error<E>(
     revision: Revision,
     id: ObjectId,
     kind: ObjectKind,
@@ -245,55 +247,56 @@ fn since<E>(
 /// changed nor added to a group since its creation.
 fn check_untouched<V: StateView>(
     view: &V,
-    of: Revision,
+    target: Revision,
     object: &DirectoryObject,
 ) -> Result<(), ExecutionError<V::Error>> {
     let later = match object.version {
-        version if version != of => Some(version),
+        version if version != target => Some(version),
         _ => view.mentions(&object.id, None, 1)?.pop(),
     };
-    match later.filter(|later| *later > of) {
+    match later.filter(|later| *later > target) {
         None if !is_unsettled_member(view, object)? => Ok(()),
-        later => Err(since(of, object.id, object.kind, None, later)),
+        later => Err(changed_since_error(target, object.id, object.kind, None, later)),
     }
 }
 
 /// Checks that the object's attributes still have the values that the change to revert gave them.
 fn check_attributes<V: StateView>(
     view: &V,
-    of: Revision,
+    target: Revision,
     object: &DirectoryObject,
     record: &ChangeRecord,
 ) -> Result<(), ExecutionError<V::Error>> {
-    let is_another = |number: &AttributeNumber| {
-        let left = record
+    let has_changed_since = |number: &AttributeNumber| {
+        let after = record
             .attributes
             .get(number)
             .map(|change| change.after.as_slice());
-        left.is_some_and(|left| left != object.values(*number))
+        after.is_some_and(|after| after != object.values(*number))
     };
-    // The flag and the holds are one value: undoing either must not overrule a later writer.
+    // `disabled` and the holds form one value: reverting either must not override a later change of
+    // the other.
     let changed = |number| record.attributes.contains_key(&number);
-    let other_half = match (changed(DISABLED), changed(HOLDS)) {
+    let coupled_attribute = match (changed(DISABLED), changed(HOLDS)) {
         (true, false) if !object.values(HOLDS).is_empty() => Some(&HOLDS),
         (false, true) if !object.is_set(DISABLED) => Some(&DISABLED),
         _ => None,
     };
-    let differing = record.attributes.keys().find(|number| is_another(number));
-    let Some(number) = differing.or(other_half) else {
+    let differing = record.attributes.keys().find(|number| has_changed_since(number));
+    let Some(number) = differing.or(coupled_attribute) else {
         return Ok(());
     };
-    let changes_it = |record: &ChangeRecord| record.attributes.contains_key(number);
-    let later = last_change_where(view, of, object, changes_it)?.map(|(revision, _)| revision);
+    let affects_attribute = |record: &ChangeRecord| record.attributes.contains_key(number);
+    let later = last_change_where(view, target, object, affects_attribute)?.map(|(revision, _)| revision);
     let name = view.schema().name(*number);
-    Err(since(of, object.id, object.kind, Some(name), later))
+    Err(changed_since_error(target, object.id, object.kind, Some(name), later))
 }
 
 /// Checks that no later change touched the members of the group that the change to revert added or
 /// removed, and that the removed ones still exist.
 fn check_members<V: StateView>(
     view: &V,
-    of: Revision,
+    target: Revision,
     group: &DirectoryObject,
     members: &[GroupMemberChange],
 ) -> Result<(), ExecutionError<V::Error>> {
@@ -304,21 +307,21 @@ fn check_members<V: StateView>(
             kind: change.kind,
             member: change.member,
         };
-        let is_there = view.object(&change.member)?.is_some();
-        if is_there && current.contains(&membership)? == change.added {
+        let exists = view.object(&change.member)?.is_some();
+        if exists && current.contains(&membership)? == change.added {
             continue;
         }
-        let moves_it = |record: &ChangeRecord| {
+        let affects_member = |record: &ChangeRecord| {
             let mut members = record.members.iter();
             members.any(|member| member.member == change.member) || record.id == change.member
         };
-        let later = last_change_where(view, of, group, moves_it)?.map(|(revision, _)| revision);
-        return Err(since(of, group.id, group.kind, None, later));
+        let later = last_change_where(view, target, group, affects_member)?.map(|(revision, _)| revision);
+        return Err(changed_since_error(target, group.id, group.kind, None, later));
     }
     Ok(())
 }
 
-fn edits_back(record: &ChangeRecord) -> Vec<AttributeEdit> {
+fn inverse_edits(record: &ChangeRecord) -> Vec<AttributeEdit> {
     let everybody = [AttributeValue::Text(EVERYBODY.to_owned())];
     let attributes = record.attributes.iter();
     attributes
@@ -326,7 +329,8 @@ fn edits_back(record: &ChangeRecord) -> Vec<AttributeEdit> {
             let action = if !change.before.is_empty() {
                 EditAction::Replace(change.before.clone())
             } else if attribute == OPEN_TO && change.after == everybody {
-                // Its groups may have left since, and then no value means everybody too.
+                // Do not clear `open_to`: if no group is assigned any more, an empty value also
+                // admits everyone.
                 EditAction::Replace(vec![AttributeValue::Text(GROUPS.to_owned())])
             } else {
                 EditAction::Clear
@@ -337,15 +341,15 @@ fn edits_back(record: &ChangeRecord) -> Vec<AttributeEdit> {
 }
 
 /// The members to add to a group and to remove from it in order to revert these changes.
-fn opposite(members: &[GroupMemberChange]) -> GroupMemberEdits {
-    let named = |added: bool| {
+fn inverse_member_edits(members: &[GroupMemberChange]) -> GroupMemberEdits {
+    let selectors = |added: bool| {
         let members = members.iter().filter(move |change| change.added == added);
         members
             .map(|change| ObjectSelector::from_id(change.kind, change.member))
             .collect()
     };
     GroupMemberEdits {
-        add: named(false),
-        remove: named(true),
+        add: selectors(false),
+        remove: selectors(true),
     }
 }

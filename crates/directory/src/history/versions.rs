@@ -58,18 +58,18 @@ pub fn object_in_first_answer<H: DirectoryHistoryReader>(
     history: &H,
     change: &ObjectChangeSummary,
 ) -> Result<DirectoryObject, H::Error> {
-    let now = history.object(&change.id)?;
-    let now = match now {
+    let current = history.object(&change.id)?;
+    let current = match current {
         Some(object) => Some(object),
         None => {
             last_record_of_deleted(history, &change.id)?.and_then(|(_, record)| record.last_state())
         }
     };
-    let then = match now.clone() {
+    let original = match current.clone() {
         Some(object) => object_at_version(history, object, change.version)?,
         None => None,
     };
-    Ok(then.or(now).unwrap_or_else(|| placeholder_object(change)))
+    Ok(original.or(current).unwrap_or_else(|| placeholder_object(change)))
 }
 
 /// The object as it was at an earlier version; `None` if the history no longer has all later
@@ -111,8 +111,8 @@ pub fn last_record_of_deleted<H: DirectoryHistoryReader>(
         return Ok(None);
     };
     let record = history.change(revision)?;
-    let its_own = record.filter(|record| record.id == *id);
-    Ok(its_own.map(|record| (revision, record)))
+    let own_record = record.filter(|record| record.id == *id);
+    Ok(own_record.map(|record| (revision, record)))
 }
 
 /// The attributes and the password version that the object with this id had before a change; `None`
@@ -205,7 +205,7 @@ pub(crate) fn placeholder_object(change: &ObjectChangeSummary) -> DirectoryObjec
 }
 
 impl DirectoryObject {
-    /// A service that is not stored, for asking the rules about its attributes.
+    /// A service that is not stored, for evaluating rules against these attributes.
     pub fn draft_service(
         attributes: std::collections::BTreeMap<AttributeNumber, Vec<AttributeValue>>,
     ) -> Self {

@@ -51,29 +51,29 @@ impl Definition {
     const KEY_BYTES_MAX: usize = 512;
 
     /// Checks the properties of a new attribute and returns its definition.
-    pub fn new(asked: AttributeProperties) -> Result<Self, InvalidAttributeDefinition> {
-        if !is_name(&asked.name) {
-            let name = asked.name.chars().take(Self::NAME_BYTES_MAX).collect();
+    pub fn new(properties: AttributeProperties) -> Result<Self, InvalidAttributeDefinition> {
+        if !is_name(&properties.name) {
+            let name = properties.name.chars().take(Self::NAME_BYTES_MAX).collect();
             return Err(InvalidAttributeDefinition::Name { name });
         }
         let syntax =
-            AttributeSyntax::for_site_attributes().find(|syntax| syntax.name() == asked.syntax);
+            AttributeSyntax::for_site_attributes().find(|syntax| syntax.name() == properties.syntax);
         let syntax = syntax.ok_or_else(|| InvalidAttributeDefinition::Syntax {
-            syntax: asked.syntax.chars().take(Self::NAME_BYTES_MAX).collect(),
+            syntax: properties.syntax.chars().take(Self::NAME_BYTES_MAX).collect(),
         })?;
-        if !(1..=Self::VALUES_MAX).contains(&asked.values_max) {
-            let values_max = asked.values_max;
+        if !(1..=Self::VALUES_MAX).contains(&properties.values_max) {
+            let values_max = properties.values_max;
             return Err(InvalidAttributeDefinition::ValuesMax { values_max });
         }
-        if matches!(syntax, AttributeSyntax::Text { .. }) && asked.values_max > 1 {
+        if matches!(syntax, AttributeSyntax::Text { .. }) && properties.values_max > 1 {
             return Err(InvalidAttributeDefinition::ManyTexts);
         }
-        if (asked.unique || asked.indexed) && syntax.bytes_max() > Self::KEY_BYTES_MAX {
+        if (properties.unique || properties.indexed) && syntax.bytes_max() > Self::KEY_BYTES_MAX {
             return Err(InvalidAttributeDefinition::TooLong {
                 syntax: syntax.name(),
             });
         }
-        let kinds = match (asked.accounts, asked.groups) {
+        let kinds = match (properties.accounts, properties.groups) {
             (true, true) => ObjectKind::ALL,
             (true, false) => ObjectKind::ACCOUNTS,
             (false, true) => ObjectKind::GROUPS,
@@ -82,18 +82,18 @@ impl Definition {
         let row = SchemaAttribute {
             number: AttributeNumber(0),
             level: FeatureLevel::SITE_ATTRIBUTES,
-            name: Cow::Owned(asked.name),
+            name: Cow::Owned(properties.name),
             ldap: &[],
             scim: "",
             kinds,
             required: false,
             syntax,
-            values_max: asked.values_max,
-            unique: asked.unique,
-            indexed: asked.indexed,
+            values_max: properties.values_max,
+            unique: properties.unique,
+            indexed: properties.indexed,
             never_reused: false,
-            changed_by: asked.changed_by,
-            read_by: asked.read_by,
+            changed_by: properties.changed_by,
+            read_by: properties.read_by,
         };
         Ok(Self { row })
     }
@@ -159,7 +159,7 @@ pub enum InvalidAttributeDefinition {
         syntaxes()
     )]
     Syntax {
-        /// Name of the refused syntax, truncated if it is long.
+        /// Name of the rejected syntax, truncated if it is long.
         syntax: String,
     },
     /// The highest number of values that an object may have for the attribute is out of range.

@@ -164,35 +164,36 @@ impl SearchFilter {
         // Combines conditions with three-valued logic: a single result equal to `decisive` decides
         // the whole filter. Without such a result, one undefined condition makes the whole filter
         // undefined.
-        let all = |filters: &[Self], decisive: bool| {
-            let mut whole = Some(!decisive);
+        let combine = |filters: &[Self], decisive: bool| {
+            let mut combined = Some(!decisive);
             for filter in filters {
                 match filter.evaluate(objects, object)? {
-                    Some(said) if said == decisive => return Ok(Some(decisive)),
+                    Some(result) if result == decisive => return Ok(Some(decisive)),
                     Some(_) => {}
-                    None => whole = None,
+                    None => combined = None,
                 }
             }
-            Ok(whole)
+            Ok(combined)
         };
         Ok(Some(match self {
-            Self::And(filters) => return all(filters, false),
-            Self::Or(filters) => return all(filters, true),
+            Self::And(filters) => return combine(filters, false),
+            Self::Or(filters) => return combine(filters, true),
             Self::Not(filter) => {
                 return Ok(filter.evaluate(objects, object)?.map(|matches| !matches));
             }
             Self::Undefined => return Ok(None),
             Self::Equal {
                 attribute, folded, ..
-            } => any(object, *attribute, |text| lower(text).eq(folded.chars())),
+            } => any_value(object, *attribute, |text| lower(text).eq(folded.chars())),
             Self::Like { attribute, like } => {
-                // A pattern with a beginning may use an index, which has the stored spelling only.
+                // Try other spellings only without a prefix: a prefix search may use an index,
+                // which has only the stored spelling.
                 let row = if like.begins.is_empty() {
                     objects.schema().by_number(*attribute)
                 } else {
                     None
                 };
-                any(object, *attribute, |text| {
+                any_value(object, *attribute, |text| {
                     let mut others = row.iter().flat_map(|row| row.syntax.respell(text));
                     like.matches(text) || others.any(|other| like.matches(&other))
                 })
@@ -202,8 +203,8 @@ impl SearchFilter {
                 from,
                 to,
             } => object.values(*attribute).iter().any(|value| {
-                let after = from.as_ref().is_none_or(|from| !is_before(value, from));
-                after && to.as_ref().is_none_or(|to| !is_before(to, value))
+                let is_above_min = from.as_ref().is_none_or(|from| !is_before(value, from));
+                is_above_min && to.as_ref().is_none_or(|to| !is_before(to, value))
             }),
             Self::Present { attribute } => !object.values(*attribute).is_empty(),
             Self::Kinds(kinds) => kinds.contains(&object.kind),
@@ -231,13 +232,13 @@ impl SearchFilter {
     /// the ids of the matching groups. After that, the evaluation of an object compares ids only.
     /// Adds other spellings of values.
     pub fn resolved<O: StateView>(self, objects: &O) -> Result<Self, O::Error> {
-        let all = |filters: Vec<Self>| {
+        let resolve_all = |filters: Vec<Self>| {
             let filters = filters.into_iter().map(|filter| filter.resolved(objects));
             filters.collect::<Result<Vec<_>, _>>()
         };
         Ok(match self {
-            Self::And(filters) => Self::And(all(filters)?),
-            Self::Or(filters) => Self::Or(all(filters)?),
+            Self::And(filters) => Self::And(resolve_all(filters)?),
+            Self::Or(filters) => Self::Or(resolve_all(filters)?),
             Self::Not(filter) => Self::Not(Box::new(filter.resolved(objects)?)),
             Self::Equal {
                 attribute,
@@ -245,8 +246,8 @@ impl SearchFilter {
                 folded,
             } => {
                 let row = objects.schema().by_number(attribute);
-                let refers = row.is_some_and(|row| row.syntax == AttributeSyntax::Reference);
-                let id = if refers {
+                let is_reference = row.is_some_and(|row| row.syntax == AttributeSyntax::Reference);
+                let id = if is_reference {
                     referenced_account(objects, &value)?
                 } else {
                     None
@@ -294,8 +295,9 @@ impl SearchFilter {
         })
     }
 
-    /// Conditions for the other spellings of a value. For a unique value they match no second
-    /// object, because programs search for a name or an address and log the user in as the result.
+    /// Conditions for the other spellings of a value. For a unique value they never match a second
+    /// object, because applications search for a name or an email address and log the user in as
+    /// the result.
     fn other_spellings<O: StateView>(
         objects: &O,
         attribute: AttributeNumber,
@@ -368,8 +370,8 @@ impl SearchFilter {
                 return None;
             };
             let row = schema.by_number(*attribute)?;
-            let found = row.has_index_rows() && folded.is_ascii();
-            found.then(|| SearchKey::new(*attribute, value))
+            let can_use_index = row.has_index_rows() && folded.is_ascii();
+            can_use_index.then(|| SearchKey::new(*attribute, value))
         })
     }
 
@@ -412,21 +414,21 @@ impl SearchFilter {
         })
     }
 
-    /// Applies `found` to each condition that every matching object must meet, and returns the
+    /// Applies `extract` to each condition that every matching object must meet, and returns the
     /// first result.
-    fn find_required<'f, T>(&'f self, found: &impl Fn(&'f Self) -> Option<T>) -> Option<T> {
+    fn find_required<'f, T>(&'f self, extract: &impl Fn(&'f Self) -> Option<T>) -> Option<T> {
         if let Self::And(filters) = self {
             return filters
                 .iter()
-                .find_map(|filter| filter.find_required(found));
+                .find_map(|filter| filter.find_required(extract));
         }
-        found(self)
+        extract(self)
     }
 }
 
 /// Whether a stored index has the attribute's values, with their ASCII letters in lower case.
 fn has_text_keys(row: &SchemaAttribute) -> bool {
-    row.has_index_rows() || row.unique && row.syntax.has_lower_case_keys()
+    row.has_index_rows() || (row.unique && row.syntax.has_lower_case_keys())
 }
 
 fn ascii_prefix(text: &str) -> &str {
@@ -446,12 +448,12 @@ fn groups<O: ObjectView>(
     }
 }
 
-fn any(object: &DirectoryObject, attribute: AttributeNumber, fits: impl Fn(&str) -> bool) -> bool {
+fn any_value(object: &DirectoryObject, attribute: AttributeNumber, predicate: impl Fn(&str) -> bool) -> bool {
     object.values(attribute).iter().any(|value| match value {
         AttributeValue::Text(text) => {
-            fits(text) || plain_form(attribute, text).is_some_and(|form| fits(&form))
+            predicate(text) || plain_form(attribute, text).is_some_and(|form| predicate(&form))
         }
-        AttributeValue::Number(number) => fits(&number.to_string()),
+        AttributeValue::Number(number) => predicate(&number.to_string()),
     })
 }
 

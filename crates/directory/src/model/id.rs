@@ -65,8 +65,8 @@ pub struct InvalidObjectId(#[from] InvalidUuid);
 /// request id depends on no clock.
 ///
 /// Clients of version 0.1 generate UUIDs of version 7, which begin with the time on the client's
-/// clock. In order, they follow all UUIDs of version 8, because no log has 2^52 entries and times
-/// before [`EARLIEST`](Self::EARLIEST) are refused.
+/// clock. They sort after all UUIDs of version 8, because no log has 2^52 entries and times before
+/// [`EARLIEST`](Self::EARLIEST) are rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId([u8; 16]);
 
@@ -91,10 +91,10 @@ impl RequestId {
     pub fn new(seen: Revision, random: u64) -> Self {
         let Revision(seen) = seen;
         assert!(seen >> 60 == 0, "no log has {seen} entries");
-        let first = ((seen >> 12) << 16) | (seen & 0xfff);
-        let whole = (u128::from(first) << 64) | u128::from(random);
+        let high_bits = ((seen >> 12) << 16) | (seen & 0xfff);
+        let bits = (u128::from(high_bits) << 64) | u128::from(random);
         Self(
-            uuid::Builder::from_custom_bytes(whole.to_be_bytes())
+            uuid::Builder::from_custom_bytes(bits.to_be_bytes())
                 .into_uuid()
                 .into_bytes(),
         )
@@ -130,12 +130,12 @@ impl RequestId {
     /// The revision or time at which the client generated the request id.
     pub const fn made_at(&self) -> RequestEpoch {
         let [a, b, c, d, e, f, g, h, ..] = self.0;
-        let first = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
-        let (before_version, version) = (first >> 16, (first >> 12) & 0xf);
+        let high_bits = u64::from_be_bytes([a, b, c, d, e, f, g, h]);
+        let (before_version, version) = (high_bits >> 16, (high_bits >> 12) & 0xf);
         if version == 7 {
             return RequestEpoch::Time(Time(before_version));
         }
-        RequestEpoch::Revision(Revision((before_version << 12) | (first & 0xfff)))
+        RequestEpoch::Revision(Revision((before_version << 12) | (high_bits & 0xfff)))
     }
 }
 

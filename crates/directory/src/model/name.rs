@@ -36,9 +36,9 @@ impl Username {
         profile::username(text).map(Self)
     }
 
-    /// Reads back a username that [`Username::parse`] returned earlier, on this server or another.
+    /// Loads a username that [`Username::parse`] returned earlier, on this server or another.
     /// Checks only its length: with the Unicode tables of another program version, a full check
-    /// could refuse stored names, or make servers disagree.
+    /// could reject stored names, or make servers disagree.
     pub fn from_stored(text: String) -> Result<Self, InvalidNameReason> {
         profile::within_bounds(NameKind::Login, &text)?;
         Ok(Self(text))
@@ -77,8 +77,8 @@ impl FullName {
         profile::full_name(text).map(Self)
     }
 
-    /// Reads back a full name that [`FullName::parse`] returned earlier. Like
-    /// [`Username::from_stored`], it checks only the length.
+    /// Loads a full name that [`FullName::parse`] returned earlier. Like [`Username::from_stored`],
+    /// it checks only the length.
     pub fn from_stored(text: String) -> Result<Self, InvalidNameReason> {
         profile::within_bounds(NameKind::Real, &text)?;
         Ok(Self(text))
@@ -110,7 +110,7 @@ impl GroupName {
         group_name(text).map(Self)
     }
 
-    /// Reads back a group name that [`GroupName::parse`] returned earlier. Like
+    /// Loads a group name that [`GroupName::parse`] returned earlier. Like
     /// [`Username::from_stored`], it checks only the length.
     pub fn from_stored(text: String) -> Result<Self, ValueError> {
         AttributeSyntax::GroupName.within_bounds(&text)?;

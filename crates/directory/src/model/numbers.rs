@@ -24,7 +24,7 @@ pub const NUMBERS_FROM: u64 = 65_536;
 
 /// If an admin chooses a POSIX number at most this far above the counter for automatic numbers,
 /// the counter advances past it.
-const NEAR: u64 = 100_000;
+const COUNTER_JUMP_MAX: u64 = 100_000;
 
 /// The next POSIX number that no object has or had. `None` if no edit assigns one.
 pub(crate) fn next_number<V: StateView>(
@@ -33,10 +33,10 @@ pub(crate) fn next_number<V: StateView>(
     edits: &[AttributeEdit],
 ) -> Result<Option<AttributeValue>, ExecutionError<V::Error>> {
     let assigns = |edit: &AttributeEdit| edit.action == EditAction::Assign;
-    let of_number = || edits.iter().filter(|edit| edit.attribute == POSIX_NUMBER);
+    let number_edits = || edits.iter().filter(|edit| edit.attribute == POSIX_NUMBER);
     // The object keeps an existing POSIX number unless another edit removes it.
-    let has_one = !object.values(POSIX_NUMBER).is_empty() && of_number().all(assigns);
-    if has_one || !of_number().any(assigns) {
+    let keeps_number = !object.values(POSIX_NUMBER).is_empty() && number_edits().all(assigns);
+    if keeps_number || !number_edits().any(assigns) {
         return Ok(None);
     }
     let mut next = view.next_number()?.max(NUMBERS_FROM);
@@ -59,16 +59,16 @@ pub(crate) fn next_number<V: StateView>(
 pub(crate) fn advance_counter<V: StateView>(
     view: &V,
     object: &DirectoryObject,
-    given: Option<&AttributeValue>,
+    assigned: Option<&AttributeValue>,
 ) -> Result<Option<StateChangeEvent>, V::Error> {
     let value = object.values(POSIX_NUMBER).first();
     let Some(AttributeValue::Number(number)) = value else {
         return Ok(None);
     };
-    let from = view.next_number()?.max(NUMBERS_FROM);
-    let near = (from..from.saturating_add(NEAR)).contains(number);
-    let counts = near || (value == given && *number >= from);
-    Ok(counts.then_some(StateChangeEvent::NumberCounterAdvanced { next: number + 1 }))
+    let counter = view.next_number()?.max(NUMBERS_FROM);
+    let is_near = (counter..counter.saturating_add(COUNTER_JUMP_MAX)).contains(number);
+    let advances = is_near || (value == assigned && *number >= counter);
+    Ok(advances.then_some(StateChangeEvent::NumberCounterAdvanced { next: number + 1 }))
 }
 
 /// Whether an object has this POSIX number or had it before.

@@ -23,14 +23,14 @@ use crate::{
     },
 };
 
-/// Kind of an object: the account of a user, the account of a program, or a group.
+/// Kind of an object: the account of a user, a service account, or a group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ObjectKind {
     /// An account of a user.
     User,
     /// A group of accounts and other groups.
     Group,
-    /// An account of a program.
+    /// A service account, used by an application.
     Service,
 }
 
@@ -207,7 +207,7 @@ pub enum SchemaViolation {
     /// A reference names a group that does not exist.
     #[error("no group has that name or ID")]
     NoSuchGroup,
-    /// A provider's claim would decide who has a role.
+    /// An identity provider's claim would decide who has a role.
     #[error(
         "the group grants a role, directly or indirectly, so identity providers cannot change its members"
     )]
@@ -222,7 +222,7 @@ pub enum SchemaViolation {
         "an identity provider cannot also be an app, an API or an M2M app; use a different name for one of them"
     )]
     ProviderAndClient,
-    /// The removal of a flow would leave no list, which stands for the default flows.
+    /// Removing a flow would leave an empty list, which means the default flows.
     #[error(
         "an empty list would restore the default flows; set the flows that the client needs, or disable the client"
     )]
@@ -245,8 +245,8 @@ pub enum SchemaViolation {
          owners"
     )]
     OwnerCycle,
-    /// The text is no rule. The cause is not stored, because it depends on the attributes that a
-    /// server's version knows.
+    /// The text is not a valid rule. The cause is not stored, because it depends on the attributes
+    /// that a server's version knows.
     #[error(
         "a rule must be a filter, such as department=Sales, and can refer only to attributes \
          that no one but managers can set"
@@ -275,13 +275,14 @@ pub enum SchemaViolation {
     /// An LDAP source checks the user's password.
     #[error("the password is managed by an external directory; change it there")]
     PasswordAtSource,
-    /// A reset link would be dead until the user is enabled.
+    /// A reset link would be unusable until the user is enabled.
     #[error("the user is disabled or has expired; enable the user before you create a reset link")]
     LinkWhileDisabled,
 }
 
 impl SchemaViolation {
-    /// The message of a rejection. A rule also refuses changes that do not touch it.
+    /// The message of a rejection. Some violations omit the attribute, because they also reject
+    /// changes that do not edit it.
     pub(crate) fn describe(&self, attribute: &AttributeLabel) -> String {
         if matches!(
             self,
@@ -306,25 +307,26 @@ pub enum AccountBar {
     Disabled,
     /// The time in `expires` has passed.
     Expired,
-    /// The time in `valid_from` has not come.
+    /// The time in `valid_from` is in the future.
     NotYetValid,
 }
 
 impl AccountBar {
-    /// Decides for an account of which `text` gives the value of each attribute, or an empty text.
+    /// Returns the reason why an account cannot log in, if any. `text` returns the value of an
+    /// attribute, or an empty string if it has none.
     pub fn evaluate<'a>(text: impl Fn(AttributeNumber) -> &'a str, now: Time) -> Option<Self> {
-        let time = |attribute, none| match text(attribute) {
-            "" => Some(none),
+        let time_or = |attribute, default| match text(attribute) {
+            "" => Some(default),
             text => unix_ms(text),
         };
-        let from = time(VALID_FROM, 0).is_some_and(|from| from <= now.0);
-        let until = time(EXPIRES, u64::MAX).is_some_and(|until| now.0 < until);
+        let has_started = time_or(VALID_FROM, 0).is_some_and(|from| from <= now.0);
+        let has_expired = time_or(EXPIRES, u64::MAX).is_none_or(|expires| expires <= now.0);
         if is_true(text(DISABLED)) {
             Some(Self::Disabled)
-        } else if !until {
+        } else if has_expired {
             Some(Self::Expired)
         } else {
-            (!from).then_some(Self::NotYetValid)
+            (!has_started).then_some(Self::NotYetValid)
         }
     }
 }
@@ -402,18 +404,18 @@ impl DirectoryObject {
 
     /// The edit that stores the default home directory of this account, if `edits` rename it to
     /// `after`. The default follows the username, but the files stay where they are. `None` if the
-    /// edits decide the home directory, as those do that undo a renaming.
+    /// edits set the home directory themselves, as the revert of a rename does.
     pub(crate) fn home_to_keep(
         &self,
         after: &Self,
         edits: &[AttributeEdit],
     ) -> Option<AttributeEdit> {
         let has_default = !self.values(POSIX_NUMBER).is_empty() && self.values(HOME).is_empty();
-        let keeps = has_default
+        let must_keep = has_default
             && self.username() != after.username()
             && edits.iter().all(|edit| edit.attribute != HOME);
         let home = || AttributeValue::Text(format!("{DEFAULT_HOME_PREFIX}{}", self.username()));
-        keeps.then(|| AttributeEdit::set(HOME, home()))
+        must_keep.then(|| AttributeEdit::set(HOME, home()))
     }
 
     /// The object's values of unique attributes, each with its index key.
@@ -421,11 +423,11 @@ impl DirectoryObject {
         &'a self,
         schema: &'a Schema,
     ) -> impl Iterator<Item = (UniqueValueKey, &'a AttributeValue)> {
-        let known = self.attributes.iter().filter_map(|(number, values)| {
+        let unique = self.attributes.iter().filter_map(|(number, values)| {
             let attribute = schema.by_number(*number).filter(|row| row.unique)?;
             Some((attribute, values))
         });
-        known.flat_map(|(attribute, values)| {
+        unique.flat_map(|(attribute, values)| {
             values.iter().map(|value| {
                 let key = UniqueValueKey {
                     attribute: attribute.number,
@@ -481,18 +483,18 @@ impl DirectoryObject {
     /// The first violation of the schema in this object. Edits never cause one. The check is for
     /// objects that were read from a file or a snapshot.
     pub fn violation(&self, schema: &Schema) -> Option<(AttributeNumber, SchemaViolation)> {
-        let of = |(number, values): (&AttributeNumber, &Vec<AttributeValue>)| {
+        let violation_of = |(number, values): (&AttributeNumber, &Vec<AttributeValue>)| {
             let violation = match schema.by_number(*number) {
                 None => values.is_empty().then_some(SchemaViolation::Value),
-                Some(attribute) => self.violates(attribute, values),
+                Some(attribute) => self.attribute_violation(attribute, values),
             };
             violation.map(|violation| (*number, violation))
         };
-        let broken = self.attributes.iter().find_map(of);
-        broken.or_else(|| self.check_combinations(schema, FeatureLevel::SUPPORTED))
+        let first_violation = self.attributes.iter().find_map(violation_of);
+        first_violation.or_else(|| self.check_combinations(schema, FeatureLevel::SUPPORTED))
     }
 
-    fn violates(
+    fn attribute_violation(
         &self,
         attribute: &SchemaAttribute,
         values: &[AttributeValue],
@@ -504,8 +506,8 @@ impl DirectoryObject {
         if values.len() > values_max {
             return Some(SchemaViolation::TooMany { values_max });
         }
-        let fits = |value| attribute.syntax.can_store(value);
-        (values.is_empty() || !values.iter().all(fits)).then_some(SchemaViolation::Value)
+        let is_valid = |value| attribute.syntax.can_store(value);
+        (values.is_empty() || !values.iter().all(is_valid)).then_some(SchemaViolation::Value)
     }
 
     /// Checks the rules that concern several attributes: required attributes, and the name of an
@@ -516,48 +518,48 @@ impl DirectoryObject {
         level: FeatureLevel,
     ) -> Option<(AttributeNumber, SchemaViolation)> {
         self.missing_attribute(schema)
-            .or_else(|| self.has_no_posix_name(level))
+            .or_else(|| self.posix_name_violation(level))
     }
 
-    fn has_no_posix_name(&self, level: FeatureLevel) -> Option<(AttributeNumber, SchemaViolation)> {
+    fn posix_name_violation(&self, level: FeatureLevel) -> Option<(AttributeNumber, SchemaViolation)> {
         let attribute = match self.kind {
             ObjectKind::User | ObjectKind::Service => LOGIN_NAME,
             ObjectKind::Group => GROUP_NAME,
         };
-        let fits =
+        let is_valid =
             self.values(POSIX_NUMBER).is_empty() || is_posix_name(self.text(attribute), level);
-        (!fits).then_some((attribute, SchemaViolation::PosixName))
+        (!is_valid).then_some((attribute, SchemaViolation::PosixName))
     }
 
     /// The first required attribute that the object does not have.
     fn missing_attribute(&self, schema: &Schema) -> Option<(AttributeNumber, SchemaViolation)> {
-        let lacks = |row: &&SchemaAttribute| {
+        let is_missing = |row: &&SchemaAttribute| {
             row.required
                 && row.kinds.contains(&self.kind)
                 && !self.attributes.contains_key(&row.number)
         };
-        let row = schema.rows().iter().find(lacks)?;
+        let row = schema.rows().iter().find(is_missing)?;
         Some((row.number, SchemaViolation::Required))
     }
 
-    /// Applies edits to the object in their order. `next` is the POSIX number for an edit that
-    /// assigns one. After an error, the object is partly edited and must be discarded.
+    /// Applies edits to the object in their order. `next_posix_number` is the POSIX number for an
+    /// edit that assigns one. After an error, the object is partly edited and must be discarded.
     pub(crate) fn edit(
         &mut self,
         schema: &Schema,
         level: FeatureLevel,
         edits: &[AttributeEdit],
-        next: Option<&AttributeValue>,
+        next_posix_number: Option<&AttributeValue>,
     ) -> Result<(), (AttributeNumber, SchemaViolation)> {
         for edit in edits {
             let attribute = self
-                .editable(schema, edit)
-                .map_err(|why| (edit.attribute, why))?;
-            let holds = [DISABLED, HOLDS]
+                .check_editable(schema, edit)
+                .map_err(|violation| (edit.attribute, violation))?;
+            let holds_before = [DISABLED, HOLDS]
                 .contains(&edit.attribute)
                 .then(|| self.holds());
             let mut values = self.attributes.remove(&edit.attribute).unwrap_or_default();
-            apply(attribute, &mut values, &edit.action, next);
+            apply(attribute, &mut values, &edit.action, next_posix_number);
             if values.len() > attribute.values_max {
                 let values_max = attribute.values_max;
                 return Err((edit.attribute, SchemaViolation::TooMany { values_max }));
@@ -565,15 +567,15 @@ impl DirectoryObject {
             if !values.is_empty() {
                 self.attributes.insert(edit.attribute, values);
             }
-            if let Some(holds) = holds {
-                self.settle_holds(holds, edit).map_err(|why| (HOLDS, why))?;
+            if let Some(holds_before) = holds_before {
+                self.settle_holds(holds_before, edit).map_err(|violation| (HOLDS, violation))?;
             }
         }
         check_removed_flows(self, edits)?;
         self.check_combinations(schema, level).map_or(Ok(()), Err)
     }
 
-    fn editable<'s>(
+    fn check_editable<'s>(
         &self,
         schema: &'s Schema,
         edit: &AttributeEdit,
@@ -587,8 +589,8 @@ impl DirectoryObject {
             return Err(SchemaViolation::Value);
         }
         check_claims(schema, edit)?;
-        let fits = |value| attribute.syntax.accepts(value);
-        if edit.action.values().iter().all(fits) {
+        let is_valid = |value| attribute.syntax.accepts(value);
+        if edit.action.values().iter().all(is_valid) {
             Ok(attribute)
         } else {
             Err(SchemaViolation::Value)
@@ -602,13 +604,13 @@ fn apply(
     attribute: &SchemaAttribute,
     values: &mut Vec<AttributeValue>,
     action: &EditAction,
-    next: Option<&AttributeValue>,
+    next_posix_number: Option<&AttributeValue>,
 ) {
-    let same =
+    let is_same =
         |a: &AttributeValue, b: &AttributeValue| attribute.syntax.key(a) == attribute.syntax.key(b);
     let add = |values: &mut Vec<AttributeValue>, added: &[AttributeValue]| {
         for value in added {
-            if !values.iter().any(|there| same(there, value)) {
+            if !values.iter().any(|existing| is_same(existing, value)) {
                 values.push(value.clone());
             }
         }
@@ -616,16 +618,16 @@ fn apply(
     match action {
         EditAction::Add(added) => add(values, added),
         EditAction::Remove(removed) => {
-            values.retain(|there| !removed.iter().any(|value| same(there, value)));
+            values.retain(|existing| !removed.iter().any(|value| is_same(existing, value)));
         }
-        EditAction::Replace(replacing) => {
+        EditAction::Replace(replacements) => {
             values.clear();
-            add(values, replacing);
+            add(values, replacements);
         }
         EditAction::Clear => values.clear(),
         EditAction::Assign => {
             if values.is_empty() {
-                values.extend(next.cloned());
+                values.extend(next_posix_number.cloned());
             }
         }
     }
@@ -633,8 +635,8 @@ fn apply(
 
 pub(crate) fn unix_ms(text: &str) -> Option<u64> {
     let time = humantime::parse_rfc3339(text).ok()?;
-    let since = time.duration_since(std::time::UNIX_EPOCH).ok()?;
-    u64::try_from(since.as_millis()).ok()
+    let since_epoch = time.duration_since(std::time::UNIX_EPOCH).ok()?;
+    u64::try_from(since_epoch.as_millis()).ok()
 }
 
 /// Converts a time to an attribute value, rounded up to whole seconds.
@@ -651,7 +653,7 @@ pub(crate) fn time_value(time: Time) -> AttributeValue {
 /// The rule for the first character excludes `.` and `..`, whose default home directories would be
 /// `/home` and `/`.
 pub fn is_posix_name(name: &str, level: FeatureLevel) -> bool {
-    let marks = if level >= FeatureLevel::POSIX_DOTS {
+    let punctuation = if level >= FeatureLevel::POSIX_DOTS {
         "_-."
     } else {
         "_-"
@@ -659,6 +661,6 @@ pub fn is_posix_name(name: &str, level: FeatureLevel) -> bool {
     let mut characters = name.chars();
     let first = characters.next();
     first.is_some_and(|c| c.is_ascii_lowercase() || c == '_')
-        && characters.all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || marks.contains(c))
+        && characters.all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || punctuation.contains(c))
         && name.len() <= 32
 }

@@ -5,11 +5,11 @@
 //!   sigma becomes ς at the end of a word.
 //! - Cherokee: the crate maps capital letters to small ones that its tables (Unicode 6.3) do not
 //!   have. Here, names keep the capital letters, as in Unicode's case folding.
-//! - The crate checks a name before it maps its case. It would refuse `L·L` but allow `l·l`, and
-//!   refuse the Kelvin sign but allow `k`. Here, the mapped name is checked.
-//! - The crate's bidi rule refuses vocalised Hebrew and Arabic, because a vowel mark ends the name.
+//! - The crate checks a name before it maps its case. It would reject `L·L` but allow `l·l`, and
+//!   reject the Kelvin sign but allow `k`. Here, the mapped name is checked.
+//! - The crate's bidi rule rejects vocalised Hebrew and Arabic, because a vowel mark ends the name.
 //!   Here, such marks are ignored, as RFC 5893 requires.
-//! - The crate refuses Hangul in separate letters, as macOS writes it in file names. Here, the
+//! - The crate rejects Hangul in separate letters, as macOS writes it in file names. Here, the
 //!   letters are composed first.
 //! - The crate does not repeat UsernameCaseMapped until the result is stable (RFC 8264, section 7).
 //!   Here, it is repeated.
@@ -32,18 +32,18 @@ use crate::model::{
     name::Username,
 };
 
-/// Mark in the names of the guests of Microsoft Entra ID:
+/// Marker in the names of the guests of Microsoft Entra ID:
 /// `ana_example.com#EXT#@example.onmicrosoft.com`.
-const GUEST_MARK: &str = "#ext#";
+const GUEST_MARKER: &str = "#ext#";
 const GUEST_PLACEHOLDER: &str = "_ext_";
 
 /// Normalises a username.
 pub(crate) fn username(text: &str) -> Result<String, InvalidNameReason> {
     const KIND: NameKind = NameKind::Login;
     within_input_bounds(KIND, text)?;
-    // The mark of a guest has a reserved character, so a placeholder stands for it while the rest
-    // is checked.
-    let guest = replace_before_domain(text, GUEST_MARK, GUEST_PLACEHOLDER);
+    // The guest marker has a reserved character, so a placeholder stands for it while the rest is
+    // checked.
+    let guest = replace_before_domain(text, GUEST_MARKER, GUEST_PLACEHOLDER);
     let text = guest.as_deref().unwrap_or(text);
     let mut normal = match ascii_username(text) {
         Some(normal) => normal,
@@ -51,7 +51,7 @@ pub(crate) fn username(text: &str) -> Result<String, InvalidNameReason> {
             .ok_or(InvalidNameReason::Unstable { kind: KIND })?,
     };
     if guest.is_some() {
-        normal = replace_before_domain(&normal, GUEST_PLACEHOLDER, GUEST_MARK)
+        normal = replace_before_domain(&normal, GUEST_PLACEHOLDER, GUEST_MARKER)
             .ok_or(InvalidNameReason::Unstable { kind: KIND })?;
     }
     within_bounds(KIND, &normal)?;
@@ -147,7 +147,7 @@ fn enforce_username(text: &str) -> Result<String, InvalidNameReason> {
     let composed = compose_hangul(text);
     let wide = profile
         .width_mapping_rule(composed.as_ref())
-        .map_err(|error| refused(KIND, &composed, error))?;
+        .map_err(|error| to_name_error(KIND, &composed, error))?;
     if wide.is_empty() {
         return Err(InvalidNameReason::Empty { kind: KIND });
     }
@@ -165,13 +165,13 @@ fn enforce_username(text: &str) -> Result<String, InvalidNameReason> {
         // character, not its lower case.
         class
             .allows(&wide)
-            .map_err(|error| refused(KIND, &wide, error))?;
-        return Err(refused(KIND, &lower, error));
+            .map_err(|error| to_name_error(KIND, &wide, error))?;
+        return Err(to_name_error(KIND, &lower, error));
     }
     let normal = profile
         .normalization_rule(lower.as_str())
-        .map_err(|error| refused(KIND, &lower, error))?;
-    if !directions_fit(&profile, &normal) {
+        .map_err(|error| to_name_error(KIND, &lower, error))?;
+    if !satisfies_bidi_rule(&profile, &normal) {
         return Err(InvalidNameReason::Direction { kind: KIND });
     }
     Ok(normal.into_owned())
@@ -184,7 +184,7 @@ fn enforce_full_name(text: &str) -> Result<String, InvalidNameReason> {
     match prepared.and_then(|text| Nickname::new().additional_mapping_rule(text)) {
         Ok(spaced) if !spaced.is_empty() => Ok(spaced.nfc().collect()),
         Ok(_) | Err(Error::Invalid) => Err(InvalidNameReason::Empty { kind: KIND }),
-        Err(error) => Err(refused(KIND, &composed, error)),
+        Err(error) => Err(to_name_error(KIND, &composed, error)),
     }
 }
 
@@ -235,18 +235,14 @@ fn place_sigmas(text: &str) -> String {
 
 /// Checks the bidi rule for usernames (RFC 5893, section 2). Nonspacing marks are ignored, except
 /// at the beginning of the name.
-fn directions_fit(profile: &UsernameCaseMapped, name: &str) -> bool {
+fn satisfies_bidi_rule(profile: &UsernameCaseMapped, name: &str) -> bool {
     if profile.directionality_rule(name).is_ok() {
         return true;
     }
-    let mut seen = false;
     let without_marks: String = name
-        .chars()
-        .filter(|character| {
-            let first = !seen;
-            seen = true;
-            first || !is_nonspacing_mark(profile, *character)
-        })
+        .char_indices()
+        .filter(|&(index, character)| index == 0 || !is_nonspacing_mark(profile, character))
+        .map(|(_, character)| character)
         .collect();
     profile.directionality_rule(without_marks).is_ok()
 }
@@ -257,16 +253,16 @@ fn directions_fit(profile: &UsernameCaseMapped, name: &str) -> bool {
 /// before one only letters.
 fn is_nonspacing_mark(profile: &UsernameCaseMapped, character: char) -> bool {
     const ALEF: char = '\u{5D0}';
-    let fits = |pair: [char; 2]| {
+    let is_allowed = |pair: [char; 2]| {
         profile
             .directionality_rule(pair.into_iter().collect::<String>())
             .is_ok()
     };
-    fits([ALEF, character]) && !fits([character, ALEF]) && !character.is_numeric()
+    is_allowed([ALEF, character]) && !is_allowed([character, ALEF]) && !character.is_numeric()
 }
 
 /// Converts an error of the crate `precis-core` to the reason why a name is invalid.
-fn refused(kind: NameKind, text: &str, error: Error) -> InvalidNameReason {
+fn to_name_error(kind: NameKind, text: &str, error: Error) -> InvalidNameReason {
     let info = match error {
         Error::BadCodepoint(info)
         | Error::Unexpected(

@@ -34,13 +34,13 @@ pub(crate) fn resolve<'e, V: StateView>(
         return Ok(Cow::Borrowed(edits));
     }
     let resolved = edits.iter().map(|edit| {
-        let values = |values: &[AttributeValue], must_be_there| {
+        let values = |values: &[AttributeValue], must_exist| {
             let Some(row) = row(schema, edit.attribute) else {
                 return Ok(values.to_vec());
             };
-            let has = object.values(edit.attribute);
+            let stored = object.values(edit.attribute);
             let values = values.iter().map(|value| {
-                let found = if has.contains(value) {
+                let found = if stored.contains(value) {
                     Some(value.clone())
                 } else if row.syntax == AttributeSyntax::GroupReference {
                     referenced_group(view, value)?
@@ -49,7 +49,7 @@ pub(crate) fn resolve<'e, V: StateView>(
                 };
                 match found {
                     Some(id) => Ok(id),
-                    None if must_be_there && row.syntax == AttributeSyntax::GroupReference => {
+                    None if must_exist && row.syntax == AttributeSyntax::GroupReference => {
                         Err(ExecutionError::Rejected(Rejection::SchemaViolation {
                             attribute: schema.name(row.number),
                             violation: SchemaViolation::NoSuchGroup,
@@ -57,7 +57,7 @@ pub(crate) fn resolve<'e, V: StateView>(
                     }
                     // Report a missing account only for a well-formed reference. The schema check
                     // rejects values of the wrong type or length later.
-                    None if must_be_there && row.syntax.accepts(value) => {
+                    None if must_exist && row.syntax.accepts(value) => {
                         Err(ExecutionError::Rejected(Rejection::ReferenceInvalid {
                             attribute: schema.name(row.number),
                             value: value.clone(),
@@ -92,14 +92,14 @@ pub fn referenced_account<O: StateView>(
     let AttributeValue::Text(text) = value else {
         return Ok(None);
     };
-    let named = match referenced(value) {
+    let selector = match referenced(value) {
         Some(id) => ObjectSelector::AccountId(id),
         None => match Username::from_stored(text.clone()) {
             Ok(name) => ObjectSelector::Username(name),
             Err(_) => return Ok(None),
         },
     };
-    let found = named.find_in(objects, |id| objects.object(id))?;
+    let found = selector.find_in(objects, |id| objects.object(id))?;
     Ok(found
         .ok()
         .map(|found| AttributeValue::Text(found.id.to_string())))
@@ -114,13 +114,13 @@ fn referenced_group<V: StateView>(
             .ok()
             .map(ObjectSelector::GroupName)
     };
-    let Some(named) = referenced(value)
+    let Some(selector) = referenced(value)
         .map(ObjectSelector::GroupId)
         .or_else(by_name)
     else {
         return Ok(None);
     };
-    let found = named.find_in(view, |id| view.object(id))?;
+    let found = selector.find_in(view, |id| view.object(id))?;
     Ok(found
         .ok()
         .map(|object| AttributeValue::Text(object.id.to_string())))

@@ -33,8 +33,8 @@ impl AttributeNumber {
         self >= Self::FIRST_SITE_NUMBER
     }
 
-    /// Whether this is a built-in attribute that gives up its name to a custom one. Only those of
-    /// version 0.1.0 do not: no site could ever use their names.
+    /// Whether this is a built-in attribute that gives up its name to a custom one. All do, except
+    /// those of version 0.1.0, whose names were never available for custom attributes.
     pub fn yields_name(self) -> bool {
         self > LOCKED_UNTIL && !self.is_site_attribute()
     }
@@ -91,7 +91,7 @@ impl Schema {
 
     /// The attribute with this number.
     pub fn by_number(&self, number: AttributeNumber) -> Option<&SchemaAttribute> {
-        // Most numbers have no gaps before them.
+        // Fast path: numbers are mostly contiguous, so try the matching index first.
         let guess = self.rows.get((number.0 as usize).wrapping_sub(1));
         if let Some(row) = guess.filter(|row| row.number == number) {
             return Some(row);
@@ -132,7 +132,7 @@ impl Schema {
         self.by_number(Self::builtin().by_name(name).ok()?.number)
     }
 
-    /// The attribute that keeps a new custom one from having this name.
+    /// The attribute, if any, that prevents a new custom attribute from using this name.
     pub fn name_holder(&self, name: &str) -> Option<&SchemaAttribute> {
         self.by_name(name)
             .ok()
@@ -162,7 +162,7 @@ impl Schema {
     #[must_use]
     pub fn with(&self, row: SchemaAttribute) -> Self {
         assert!(row.number.is_site_attribute());
-        assert!(self.rows.iter().all(|there| there.number < row.number));
+        assert!(self.rows.iter().all(|existing| existing.number < row.number));
         let mut rows: Vec<_> = self.rows.iter().cloned().chain([row]).collect();
         let (builtin, custom) = rows.split_at_mut(self.rows.len() - self.site_attributes().len());
         let is_taken = |name: &str| custom.iter().any(|row| row.name.eq_ignore_ascii_case(name));
@@ -286,9 +286,9 @@ impl SchemaAttribute {
     }
 
     /// Whether the attribute only describes a user. An invalid value of it is left out of an import
-    /// or of a new account, instead of keeping the user out. No attribute that identifies an
-    /// account or limits its logins is descriptive, and neither is a custom one with free text or a
-    /// flag, whose meaning is unknown.
+    /// or of a new account, instead of rejecting the user. No attribute that identifies an account
+    /// or limits its logins is descriptive, and neither is a custom one with free text or a flag,
+    /// whose meaning is unknown.
     pub fn is_descriptive(&self) -> bool {
         use AttributeSyntax::{Gecos, Language, Mail, Phone, SshKey, Zone};
         const NAMES: [&str; 6] = [

@@ -62,9 +62,9 @@ impl AttributeSyntax {
     }
 }
 
-/// The other spellings of a unique value that stand for it, and their owner. The owner of the exact
-/// spelling comes first, even a deleted or former one. Without one, the other spellings count only
-/// if they all have the same owner.
+/// The other stored spellings that count as this unique value, each with its owner. If the exact
+/// spelling has an owner, even a deleted or former one, only that owner's spellings count.
+/// Otherwise they count only if they all have the same owner.
 pub fn aliases<V: StateView>(
     view: &V,
     key: &UniqueValueKey,
@@ -94,8 +94,8 @@ pub(crate) fn stored_spellings<V: StateView>(
     if parts.iter().all(|part| part.other.is_none()) || view.level()? < FeatureLevel::SPELLINGS {
         return Ok(Vec::new());
     }
-    // Each part doubles the possible spellings, so only beginnings that the index has are followed.
-    // The first is `key`.
+    // Each part doubles the possible spellings, so follow only prefixes that exist in the index.
+    // The first branch is `key` itself.
     let mut branches = vec![String::new()];
     for part in &parts {
         for index in 0..branches.len() {
@@ -116,8 +116,8 @@ pub(crate) fn stored_spellings<V: StateView>(
     Ok(found)
 }
 
-/// Makes edits that remove a value remove the object's spelling of it, unless the object has the
-/// given one.
+/// Extends edits that remove an email address so that they also remove the stored spelling, unless
+/// the object has the given spelling.
 pub(crate) fn respell_removals(
     schema: &Schema,
     object: &DirectoryObject,
@@ -139,8 +139,8 @@ pub(crate) fn respell_removals(
                 .iter()
                 .filter(|value| !keys.contains(&syntax.key(value)));
             let missing: Vec<_> = missing.map(|value| syntax.folded_key(value)).collect();
-            let is_meant = |value: &&AttributeValue| missing.contains(&syntax.folded_key(value));
-            removed.extend(stored.iter().filter(is_meant).cloned());
+            let is_other_spelling = |value: &&AttributeValue| missing.contains(&syntax.folded_key(value));
+            removed.extend(stored.iter().filter(is_other_spelling).cloned());
         }
     }
 }
@@ -192,7 +192,7 @@ fn name_parts(mut name: &str) -> Vec<Part<'_>> {
 }
 
 fn address_parts(address: &str) -> Vec<Part<'_>> {
-    // Punycode takes quadratic time, and searches bring texts of any length.
+    // Punycode takes quadratic time, and searches can contain texts of any length.
     if address.len() > AttributeSyntax::Mail.bytes_max() {
         return vec![Part::fixed(address)];
     }

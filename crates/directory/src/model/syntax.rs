@@ -108,7 +108,7 @@ pub enum ValueError {
     /// The text is too long for a value of the attribute.
     #[error("it is {bytes} bytes long; the maximum is {bytes_max}")]
     TooLong {
-        /// Length of the refused text in bytes.
+        /// Length of the rejected text in bytes.
         bytes: usize,
         /// Maximum length of an attribute value in bytes.
         bytes_max: usize,
@@ -319,7 +319,7 @@ impl AttributeSyntax {
 
     /// Checks the length of an attribute value's text.
     pub(crate) fn within_bounds(self, text: &str) -> Result<(), ValueError> {
-        within(text, self.bytes_max())
+        check_length(text, self.bytes_max())
     }
 
     /// Whether the [key](Self::key) of a value is its text with all ASCII letters in lower case.
@@ -369,23 +369,23 @@ fn plain(
     text: &str,
     bytes_max: usize,
     expected: &'static str,
-    fits: impl Fn(char) -> bool,
+    is_allowed: impl Fn(char) -> bool,
 ) -> Result<String, ValueError> {
     let text = text.trim();
-    // Refuse very long text before normalising it: Unicode form C never shortens a text to less
+    // Reject very long text before normalising it: Unicode form C never shortens a text to less
     // than a quarter.
-    within(text, bytes_max.saturating_mul(4))?;
+    check_length(text, bytes_max.saturating_mul(4))?;
     let text: String = if text.is_ascii() {
         text.to_owned()
     } else {
         text.nfc().collect()
     };
-    within(&text, bytes_max)?;
-    all(&text, expected, fits)?;
+    check_length(&text, bytes_max)?;
+    check_chars(&text, expected, is_allowed)?;
     Ok(text)
 }
 
-fn within(text: &str, bytes_max: usize) -> Result<(), ValueError> {
+fn check_length(text: &str, bytes_max: usize) -> Result<(), ValueError> {
     match text.len() {
         0 => Err(ValueError::Empty),
         bytes if bytes <= bytes_max => Ok(()),
@@ -393,9 +393,10 @@ fn within(text: &str, bytes_max: usize) -> Result<(), ValueError> {
     }
 }
 
-/// Returns an error with the position of the first character in `text` for which `fits` is false.
-fn all(text: &str, expected: &'static str, fits: impl Fn(char) -> bool) -> Result<(), ValueError> {
-    match text.chars().position(|c| !fits(c)) {
+/// Returns an error with the position of the first character in `text` for which `is_allowed` is
+/// false.
+fn check_chars(text: &str, expected: &'static str, is_allowed: impl Fn(char) -> bool) -> Result<(), ValueError> {
+    match text.chars().position(|c| !is_allowed(c)) {
         None => Ok(()),
         Some(index) => Err(ValueError::Character {
             position: index + 1,
@@ -404,8 +405,9 @@ fn all(text: &str, expected: &'static str, fits: impl Fn(char) -> bool) -> Resul
     }
 }
 
-fn shape(fits: bool, expected: &'static str) -> Result<(), ValueError> {
-    if !fits {
+/// Returns an error that describes the `expected` form, unless `is_valid`.
+fn check_shape(is_valid: bool, expected: &'static str) -> Result<(), ValueError> {
+    if !is_valid {
         return Err(ValueError::Shape { expected });
     }
     Ok(())
@@ -413,10 +415,10 @@ fn shape(fits: bool, expected: &'static str) -> Result<(), ValueError> {
 
 fn posix_number(text: &str) -> Result<u64, ValueError> {
     let text = text.trim();
-    within(text, 10)?;
-    all(text, POSIX_NUMBER, |c| c.is_ascii_digit())?;
+    check_length(text, 10)?;
+    check_chars(text, POSIX_NUMBER, |c| c.is_ascii_digit())?;
     let number = text.parse().unwrap_or_default();
-    shape(POSIX_NUMBERS.contains(&number), POSIX_NUMBER)?;
+    check_shape(POSIX_NUMBERS.contains(&number), POSIX_NUMBER)?;
     Ok(number)
 }
 
@@ -431,7 +433,7 @@ fn role(text: &str) -> Result<String, ValueError> {
 /// name has one can be found and renamed.
 pub(crate) fn group_name(text: &str) -> Result<String, ValueError> {
     let text = AttributeSyntax::GroupName.line(text)?;
-    shape(text.parse::<ObjectId>().is_err(), GROUP_NAME)?;
+    check_shape(text.parse::<ObjectId>().is_err(), GROUP_NAME)?;
     Ok(text)
 }
 

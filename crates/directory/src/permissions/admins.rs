@@ -1,4 +1,4 @@
-//! The search for an admin who stays, before an automatic writer disables another.
+//! Checks that a permanent admin remains before an automated change disables another admin.
 
 use std::collections::BTreeSet;
 
@@ -17,15 +17,15 @@ use crate::{
 /// Number of members of each group that are searched.
 const MEMBERS_MAX: usize = 256;
 
-/// Whether a user for whom `counts` is true can log in, and is an admin without an expiry.
+/// Whether there is an admin who can log in, has no expiry, and satisfies `is_eligible`.
 pub(crate) fn has_permanent_admin<V: StateView>(
     view: &V,
     now: Time,
-    counts: impl Fn(&DirectoryObject) -> Result<bool, V::Error>,
+    is_eligible: impl Fn(&DirectoryObject) -> Result<bool, V::Error>,
 ) -> Result<bool, V::Error> {
     let role = AttributeValue::Text(Role::Operator.as_str().to_owned());
     let mut groups = view.indexed(&SearchKey::new(ROLE, &role))?;
-    let mut known = BTreeSet::new();
+    let mut visited = BTreeSet::new();
     while let Some(group) = groups.pop() {
         for id in view.members(&group, ObjectKind::User, MEMBERS_MAX)? {
             if let Some(user) = view.object(&id)?
@@ -33,14 +33,14 @@ pub(crate) fn has_permanent_admin<V: StateView>(
                 && user.may_log_in(now)
                 && user.expires() == Time::NEVER
                 && has_credential(&user)
-                && counts(&user)?
+                && is_eligible(&user)?
             {
                 return Ok(true);
             }
         }
-        for inner in view.nested_groups(&group)? {
-            if view.membership_end(&group, &inner)?.is_none() && known.insert(inner) {
-                groups.push(inner);
+        for nested in view.nested_groups(&group)? {
+            if view.membership_end(&group, &nested)?.is_none() && visited.insert(nested) {
+                groups.push(nested);
             }
         }
     }

@@ -33,10 +33,15 @@ pub(super) fn check_token<O: ObjectView>(
         TokenPurpose::Program => check_scope(&token, action),
         TokenPurpose::Session => {
             check_session(objects, &token, action)?;
-            let needs_password = matches!(
+            let creates_secret = matches!(
                 action,
                 Action::CreateToken(_, TokenPurpose::Program | TokenPurpose::ClientSecret)
-            ) || matches!(action, Action::Change(target, _, PasswordAction::Set) if target.id == *account);
+            );
+            let sets_own_password = matches!(
+                action,
+                Action::Change(target, _, PasswordAction::Set) if target.id == *account
+            );
+            let needs_password = creates_secret || sets_own_password;
             if needs_password && replaces_password(objects, &token, now)? {
                 return Ok(());
             }
@@ -84,8 +89,8 @@ fn check_link<O: ObjectView>(
     token: &AccountToken,
     action: Action<'_>,
 ) -> Result<(), ExecutionError<O::Error>> {
-    let sets = matches!(action, Action::Change(target, _, PasswordAction::Set) if target.id == token.account);
-    if !sets {
+    let sets_own_password = matches!(action, Action::Change(target, _, PasswordAction::Set) if target.id == token.account);
+    if !sets_own_password {
         return reject(Rejection::OutOfScope { needed: None });
     }
     if is_creator_still_authorized(objects, token)? {
@@ -121,7 +126,7 @@ fn check_scope<E>(token: &AccountToken, action: Action<'_>) -> Result<(), Execut
         // Creating a password reset link also needs the right to set the password, which is checked
         // separately.
         Action::CreateToken(_, TokenPurpose::PasswordLink) => Some(TokenScope::Write),
-        // Only a browser session can authorize a login to an app; a program's access token cannot.
+        // Only a browser session can authorize a login to an app; an API token cannot.
         Action::CreateToken(_, TokenPurpose::Grant) => {
             (token.purpose == TokenPurpose::Session).then_some(TokenScope::Read)
         }

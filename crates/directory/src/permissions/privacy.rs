@@ -48,8 +48,8 @@ impl VisibleAttributes {
             return true;
         }
         match category(attribute) {
-            // A machine that lets users in by their keys or POSIX data must also learn who may not
-            // log in.
+            // A host that authenticates users with SSH keys or POSIX data must also see which users
+            // cannot log in.
             Some("state") => ["state", "ssh_public_key", "posix"]
                 .iter()
                 .any(|category| self.has(category)),
@@ -58,13 +58,13 @@ impl VisibleAttributes {
         }
     }
 
-    /// These categories, and that of an attribute.
+    /// Returns these categories plus the category of `attribute`.
     #[must_use]
     pub fn with(self, attribute: &SchemaAttribute) -> Self {
         Self(self.0 | category(attribute).and_then(bit).unwrap_or(Self::ALL.0))
     }
 
-    /// Whether groups are visible that the reader is not in.
+    /// Whether the reader also sees groups that they are not a member of.
     pub fn includes_all_groups(self) -> bool {
         self.has("groups")
     }

@@ -1,7 +1,7 @@
-//! Accounts that a stranger has created or taken in an open directory. They open no app until a
-//! manager vouches for them.
+//! Accounts that a stranger (an unauthenticated client) has created or claimed in an open
+//! directory. They have no access to apps until a manager vouches for them.
 //!
-//! The mark is a part of the account, because the history expires, and the stranger can change the
+//! The flag is stored in the account, because the history expires and the stranger can change the
 //! password again.
 
 use crate::{
@@ -12,7 +12,8 @@ use crate::{
     providers::has_link,
 };
 
-/// Number of an account's own changes of its password behind which a stranger is assumed.
+/// Maximum number of an account's own password changes to search through. Beyond it, the account is
+/// assumed to be held by a stranger.
 const OWN_PASSWORDS_MAX: usize = 100;
 
 /// Value of [`DirectoryObject::is_vouched`] after `principal` has created the account or set its
@@ -25,14 +26,15 @@ pub(crate) fn vouched_after<V: StateView>(
     let is_stranger = *principal == Principal::Unauthenticated;
     let is_in_doubt =
         account.is_vouched == Some(false) || account.created.actor == ChangeAuthor::Unauthenticated;
-    if !(is_stranger || is_in_doubt) || view.level()? < FeatureLevel::VOUCHING {
+    let is_affected = is_stranger || is_in_doubt;
+    if !is_affected || view.level()? < FeatureLevel::VOUCHING {
         return Ok(account.is_vouched);
     }
     if is_stranger {
         return Ok(Some(false));
     }
-    // A link counts for its creator. One that was requested without a login went to an address that
-    // a manager has set.
+    // The author of a change via a password reset link is the link's creator. A link requested
+    // without a login was sent to an email address that a manager has set.
     let mut author = principal.actor();
     if let Principal::Token { id, .. } = principal
         && let Some(link) = view
@@ -41,7 +43,8 @@ pub(crate) fn vouched_after<V: StateView>(
     {
         author = link.created.actor;
     }
-    // A passkey or a link of the stranger would outlast the new password.
+    // A passkey or an identity provider link that the stranger added would still work after the
+    // password change.
     let vouches = author != ChangeAuthor::Account(account.id)
         && !has_second_factor(account)
         && !has_link(account);
@@ -52,9 +55,9 @@ pub(crate) fn vouched_after<V: StateView>(
     })
 }
 
-/// Whether a stranger may hold this account. For one without a mark, which is all of them below
-/// feature level 13, its creator decides, and the author of the last password that it has not set
-/// itself.
+/// Whether a stranger may hold this account. If the flag is unset, as it always is below feature
+/// level 13, the result depends on who created the account, and on who last set its password other
+/// than the account itself.
 pub fn is_held_by_stranger<H: DirectoryHistoryReader>(
     history: &H,
     account: &DirectoryObject,

@@ -186,14 +186,15 @@ impl Acme {
         self.order = None;
     }
 
-    /// Makes an order due now, whatever the back-off. One that has failed is replaced.
+    /// Makes an order due now, ignoring the back-off. A failed order is replaced.
     pub fn renew_now(&mut self) {
         if !self.is_interrupted() {
             self.order = None;
         }
         self.attempts = AcmeAttempts {
             host: std::mem::take(&mut self.attempts.host),
-            // It chooses the challenge, and the one that has just failed must not come first again.
+            // This count selects the challenge type. Keep it, so that the type that just failed is
+            // not tried first again.
             failed_validations: self.attempts.failed_validations,
             ..AcmeAttempts::default()
         };

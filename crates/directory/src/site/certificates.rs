@@ -3,7 +3,7 @@
 //! **Invariant:** no server can sign a certificate. The CA key is encrypted to the backup key, and
 //! an admin's command signs all renewals in advance.
 //!
-//! **Invariant:** renewals that leave the state are revoked by the same command.
+//! **Invariant:** a command that removes renewals also revokes them.
 
 use crate::{
     authentication::revocation::{HolderName, HolderRevocation},
@@ -25,12 +25,13 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 pub struct Certificates {
     /// Revision of the last change; 0 before the first.
     pub version: Revision,
-    /// A backup of an earlier revision lacks the CA key, the ACME settings or the first
+    /// A backup of an earlier revision is missing the CA key, the ACME settings or the first
     /// certificate.
     pub backup_due: Revision,
     /// The CA's certificate and key, encrypted once for each backup key.
     pub ca_key: Vec<SealedKey>,
-    /// Whether no file has the CA key. The backup key then cannot change without it.
+    /// Whether this is the only copy of the CA key. If so, the backup key cannot change without the
+    /// CA key.
     pub is_only_ca_key: bool,
     /// At most one entry per server.
     pub renewals: Vec<Renewals>,
@@ -106,12 +107,12 @@ impl Expiring {
     /// Returns the lowest threshold that has been reached, in days. Short-lived items reach none
     /// before the last quarter of their lifetime.
     pub fn threshold(&self, now: Time) -> Option<u32> {
-        let left_ms = self.expires.0.saturating_sub(now.0);
-        if left_ms > self.expires.0.saturating_sub(self.begins.0) / 4 {
+        let remaining_ms = self.expires.0.saturating_sub(now.0);
+        if remaining_ms > self.expires.0.saturating_sub(self.begins.0) / 4 {
             return None;
         }
         let mut thresholds = Self::THRESHOLDS_DAYS.into_iter();
-        thresholds.find(|days| left_ms <= u64::from(*days) * DAY_MS)
+        thresholds.find(|days| remaining_ms <= u64::from(*days) * DAY_MS)
     }
 }
 

@@ -51,20 +51,20 @@ impl RgbColor {
         (a.max(b) + 0.05) / (a.min(b) + 0.05)
     }
 
-    /// Mixes black or white (`with`) into this text colour until it has enough contrast on the
-    /// background `ground`.
+    /// Mixes black or white (`mix_color`) into this text colour until it has enough contrast on
+    /// `background`.
     #[must_use]
-    pub fn readable_on(self, ground: Self, with: Self) -> Self {
+    pub fn readable_on(self, background: Self, mix_color: Self) -> Self {
         let mixed = (0..=20_u16).map(|share| {
             let mut parts = self.0;
-            for (part, other) in parts.iter_mut().zip(with.0) {
+            for (part, other) in parts.iter_mut().zip(mix_color.0) {
                 let sum = u16::from(*part) * (20 - share) + u16::from(other) * share;
                 *part = u8::try_from(sum / 20).unwrap_or(u8::MAX);
             }
             Self(parts)
         });
-        let mut readable = mixed.filter(|color| color.contrast(ground) >= Self::CONTRAST_MIN);
-        readable.next().unwrap_or(with)
+        let mut readable = mixed.filter(|color| color.contrast(background) >= Self::CONTRAST_MIN);
+        readable.next().unwrap_or(mix_color)
     }
 }
 

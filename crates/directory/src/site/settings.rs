@@ -194,7 +194,7 @@ impl DirectorySetting {
 
     /// Value of the setting in a directory of this feature level, if `stored` is its value in the state.
     pub fn value_at(self, level: FeatureLevel, stored: Option<u64>) -> u64 {
-        let mut kept = SettingChange::kept_behavior(level, FeatureLevel::SUPPORTED);
+        let mut kept = SettingChange::behavior_preserving(level, FeatureLevel::SUPPORTED);
         kept.find(|change| change.setting == self)
             .and_then(|change| change.value)
             .or(stored)
@@ -259,12 +259,12 @@ impl SettingChange {
             setting: DirectorySetting::LogArchive,
             value: None,
         });
-        Self::kept_behavior(from, to).chain(archive)
+        Self::behavior_preserving(from, to).chain(archive)
     }
 
     /// For settings that appear between these levels, the values that equal the behavior without
     /// them.
-    fn kept_behavior(from: FeatureLevel, to: FeatureLevel) -> impl Iterator<Item = Self> {
+    fn behavior_preserving(from: FeatureLevel, to: FeatureLevel) -> impl Iterator<Item = Self> {
         let kept = [
             (
                 DirectorySetting::VisibleAttributes,
@@ -331,9 +331,9 @@ pub enum InvalidSettingChangeReason {
     /// The requested value is below the minimum or above the maximum of the setting.
     #[error(
         "{setting} cannot be {}; expected {} to {}",
-        shown(*setting, *value),
-        shown(*setting, setting.min_value()),
-        shown(*setting, setting.max_value())
+        format_value(*setting, *value),
+        format_value(*setting, setting.min_value()),
+        format_value(*setting, setting.max_value())
     )]
     OutOfBounds {
         /// The setting whose change was requested.
@@ -352,7 +352,7 @@ fn names() -> String {
     names.collect::<Vec<_>>().join(", ")
 }
 
-fn shown(setting: DirectorySetting, value: u64) -> String {
+fn format_value(setting: DirectorySetting, value: u64) -> String {
     match setting.unit() {
         SettingValueUnit::Milliseconds => format!("{value} ms"),
         SettingValueUnit::Bytes => format!("{value} bytes"),

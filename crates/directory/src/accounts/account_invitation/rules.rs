@@ -30,8 +30,8 @@ use crate::{
 
 type Events<V> = Result<Vec<StateChangeEvent>, <V as ObjectView>::Error>;
 
-/// The reason why a client cannot invite an account; `None` if it can. With `again`, a sent email
-/// is no reason.
+/// The reason why a client cannot invite an account; `None` if it can. With `again`, an email that
+/// was already sent does not prevent it.
 pub fn invitation_obstacle<V: StateView>(
     view: &V,
     now: Time,
@@ -52,7 +52,7 @@ pub fn invitation_obstacle<V: StateView>(
         Some(InvitationObstacle::Inactive)
     } else if account.text(MAIL).is_empty() {
         Some(InvitationObstacle::NoAddress)
-    } else if !may_make_link(view, now, principal, account)? {
+    } else if !may_create_link(view, now, principal, account)? {
         Some(InvitationObstacle::NotPermitted)
     } else if view.invitation(&account.id)?.is_some_and(is_invited) {
         Some(InvitationObstacle::AlreadyInvited)
@@ -74,7 +74,7 @@ pub fn cancellation_obstacle<V: StateView>(
     Ok(
         if stage.is_none_or(|stage| stage == InvitationStage::Answered) {
             Some(InvitationObstacle::NotInvited)
-        } else if !may_make_link(view, now, principal, account)? {
+        } else if !may_create_link(view, now, principal, account)? {
             Some(InvitationObstacle::NotPermitted)
         } else {
             None
@@ -82,8 +82,8 @@ pub fn cancellation_obstacle<V: StateView>(
     )
 }
 
-/// The event by which an invitation follows a change of its account, whichever operation made that
-/// change. The rules of the change itself have ended the links.
+/// The event that updates an invitation after any change of its account. The change itself has
+/// already revoked the links.
 pub(crate) fn follow_account<V: StateView>(
     view: &V,
     (time, revision): (Time, Revision),
@@ -109,11 +109,11 @@ pub(crate) fn follow_account<V: StateView>(
                 .map(|reason| InvitationState::Failed { time, reason })
         }
     };
-    Ok(state.map(|state| stored(invitation, state)))
+    Ok(state.map(|state| stored_event(invitation, state)))
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Executes a step for each of its accounts, once. The history gets no record.
+    /// Executes a step once for each of its accounts. No history record is written.
     pub(crate) fn change_invitations(self, step: &InvitationStep) -> RuleResult<V> {
         let mut events = Vec::new();
         match step {
@@ -151,15 +151,16 @@ impl<V: StateView> OperationExecution<'_, V> {
 
     fn find_each(&self, accounts: &[ObjectSelector]) -> Result<Vec<DirectoryObject>, V::Error> {
         let mut found = BTreeMap::new();
-        for named in accounts.iter().take(AccountInvitation::BATCH_MAX) {
-            let account = named.find_in(self.view, |id| self.view.object(id))?;
+        for selector in accounts.iter().take(AccountInvitation::BATCH_MAX) {
+            let account = selector.find_in(self.view, |id| self.view.object(id))?;
             found.extend(account.ok().map(|account| (account.id, account)));
         }
         Ok(found.into_values().collect())
     }
 
     fn request_invitation(&self, account: &DirectoryObject, again: bool) -> Events<V> {
-        let (view, now) = (self.view, self.stamp.time);
+        let view = self.view;
+        let now = self.stamp.time;
         if invitation_obstacle(view, now, self.principal, account, again)?.is_some() {
             return Ok(Vec::new());
         }
@@ -184,7 +185,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             return Ok(Vec::new());
         };
         let links = stored_links(self.view, &invitation)?;
-        let mut events: Vec<_> = links.iter().map(|link| removed(link.id)).collect();
+        let mut events: Vec<_> = links.iter().map(|link| removed_event(link.id)).collect();
         let account = account.id;
         events.push(StateChangeEvent::InvitationRemoved { account });
         Ok(events)
@@ -193,7 +194,8 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// Stores a link if the author of the request could still make it, and fails the invitation
     /// otherwise.
     fn issue_link(&self, link: &InvitationLink) -> Events<V> {
-        let (view, time) = (self.view, self.stamp.time);
+        let view = self.view;
+        let time = self.stamp.time;
         let invitation = view.invitation(&link.account)?.filter(is_queued);
         let (Some(mut invitation), Some(account), None) = (
             invitation,
@@ -202,28 +204,28 @@ impl<V: StateView> OperationExecution<'_, V> {
         ) else {
             return Ok(Vec::new());
         };
-        let is_entitled = is_still_entitled(view, time, &invitation.requested, &account)?;
+        let is_authorized = is_inviter_authorized(view, time, &invitation.requested, &account)?;
         let failure = account_failure(&invitation, &account, time)
-            .or((!is_entitled).then_some(InvitationFailure::NotPermitted));
+            .or((!is_authorized).then_some(InvitationFailure::NotPermitted));
         if let Some(reason) = failure {
             let failed = InvitationState::Failed { time, reason };
-            return Ok(vec![stored(invitation, failed)]);
+            return Ok(vec![stored_event(invitation, failed)]);
         }
-        let (mut ended, mut valid): (Vec<_>, Vec<_>) = stored_links(view, &invitation)?
+        let (mut to_remove, mut valid): (Vec<_>, Vec<_>) = stored_links(view, &invitation)?
             .into_iter()
             .partition(|link| link.is_expired(time));
-        let surplus = (valid.len() + 1).saturating_sub(AccountInvitation::LINKS_MAX);
-        ended.extend(valid.drain(..surplus));
+        let excess = (valid.len() + 1).saturating_sub(AccountInvitation::LINKS_MAX);
+        to_remove.extend(valid.drain(..excess));
         invitation.links = valid.iter().map(|link| link.id).chain([link.id]).collect();
         let token = link_token(link, &invitation.requested, time);
-        let mut events: Vec<_> = ended.iter().map(|link| removed(link.id)).collect();
+        let mut events: Vec<_> = to_remove.iter().map(|link| removed_event(link.id)).collect();
         events.push(StateChangeEvent::TokenStored(Box::new(token)));
         events.push(StateChangeEvent::InvitationStored(Box::new(invitation)));
         Ok(events)
     }
 
-    /// Stores the result of an email. A link that has not left the cluster is removed, so that
-    /// retries displace none that has.
+    /// Stores the result of an email. An undelivered link is removed, so that retries do not
+    /// displace links that may have been delivered.
     fn store_delivery(&self, delivery: &InvitationDelivery) -> Events<V> {
         let invitation = self.view.invitation(&delivery.account)?;
         let invitation = invitation.filter(|invitation| {
@@ -232,7 +234,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         let Some(mut invitation) = invitation else {
             return Ok(Vec::new());
         };
-        let (time, token) = (self.stamp.time, self.view.token(&delivery.link)?);
+        let time = self.stamp.time;
+        let token = self.view.token(&delivery.link)?;
         let deferred = |reason: &String| InvitationState::Deferred {
             time,
             reason: reason.clone(),
@@ -250,7 +253,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 (InvitationState::Failed { time, reason }, false)
             }
             DeliveryOutcome::Deferred(error) => (deferred(error), false),
-            DeliveryOutcome::Unknown(error) if has_emailed_enough(self.view, &invitation)? => {
+            DeliveryOutcome::Unknown(error) if reached_unconfirmed_limit(self.view, &invitation)? => {
                 let emails = AccountInvitation::UNKNOWN_MAX;
                 let reason = InvitationFailure::Refused(format!(
                     "the mail server has confirmed none of {emails} mails, which may have arrived: {error}"
@@ -262,9 +265,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         let mut events = Vec::new();
         if !keeps_link {
             invitation.links.retain(|id| *id != delivery.link);
-            events.extend(token.map(|token| removed(token.id)));
+            events.extend(token.map(|token| removed_event(token.id)));
         }
-        events.push(stored(invitation, state));
+        events.push(stored_event(invitation, state));
         Ok(events)
     }
 }
@@ -273,9 +276,9 @@ fn is_queued(invitation: &AccountInvitation) -> bool {
     InvitationStage::QUEUED.contains(&invitation.state.stage())
 }
 
-/// Whether the emails of a queued invitation that may have arrived have reached their limit. Only
-/// these keep their links.
-fn has_emailed_enough<V: StateView>(
+/// Whether a queued invitation has reached the limit of emails with an unknown outcome. Only those
+/// emails keep their links, so counting the links is enough.
+fn reached_unconfirmed_limit<V: StateView>(
     view: &V,
     invitation: &AccountInvitation,
 ) -> Result<bool, V::Error> {
@@ -287,7 +290,7 @@ fn has_emailed_enough<V: StateView>(
     Ok(links.len() >= AccountInvitation::UNKNOWN_MAX)
 }
 
-fn may_make_link<V: StateView>(
+fn may_create_link<V: StateView>(
     view: &V,
     now: Time,
     principal: &Principal,
@@ -299,7 +302,7 @@ fn may_make_link<V: StateView>(
 
 /// Whether the author of a request may still set the account's password. The session or token of
 /// the request may have ended since.
-fn is_still_entitled<V: StateView>(
+fn is_inviter_authorized<V: StateView>(
     view: &V,
     now: Time,
     request: &ChangeMetadata,
@@ -361,13 +364,13 @@ fn link_token(link: &InvitationLink, request: &ChangeMetadata, time: Time) -> Ac
     }
 }
 
-fn stored(invitation: AccountInvitation, state: InvitationState) -> StateChangeEvent {
+fn stored_event(invitation: AccountInvitation, state: InvitationState) -> StateChangeEvent {
     StateChangeEvent::InvitationStored(Box::new(AccountInvitation {
         state,
         ..invitation
     }))
 }
 
-fn removed(id: TokenId) -> StateChangeEvent {
+fn removed_event(id: TokenId) -> StateChangeEvent {
     StateChangeEvent::TokenRemoved { id }
 }

@@ -1,4 +1,4 @@
-//! The ends of memberships and the deliveries in the model.
+//! Membership expiry and provisioning state in the in-memory model.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,10 +12,8 @@ use crate::{
 
 impl MemoryState {
     pub(super) fn set_end(&mut self, membership: GroupMembership, end: Option<Time>) {
-        let (key, task) = (
-            (membership.group, membership.member),
-            DueTask::EndMembership(membership),
-        );
+        let key = (membership.group, membership.member);
+        let task = DueTask::EndMembership(membership);
         if let Some(before) = self.ends.remove(&key) {
             assert!(
                 self.deadlines.remove(&task.at(before)),
@@ -28,7 +26,7 @@ impl MemoryState {
         }
     }
 
-    /// The ends of memberships, by group and member.
+    /// The expiry times of memberships, by group and member.
     pub fn ends(&self) -> &BTreeMap<(ObjectId, ObjectId), Time> {
         &self.ends
     }

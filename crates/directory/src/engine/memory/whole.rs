@@ -57,20 +57,20 @@ impl MemoryState {
             assert!(self.tombstones.contains_key(gone), "{gone} is not deleted");
             assert!([membership.group, membership.member].contains(gone));
         }
-        let of_tombstones = self.tombstones.iter().map(|(id, tombstone)| Expiry {
+        let tombstone_expiries = self.tombstones.iter().map(|(id, tombstone)| Expiry {
             time: tombstone.until,
             item: ExpiringItem::Tombstone(*id),
         });
-        let of_names = self.reserved.iter().map(|(reserved, until)| Expiry {
+        let name_expiries = self.reserved.iter().map(|(reserved, until)| Expiry {
             time: *until,
             item: ExpiringItem::Reservation(reserved.clone()),
         });
         assert_eq!(
-            of_tombstones.chain(of_names).collect::<BTreeSet<_>>(),
+            tombstone_expiries.chain(name_expiries).collect::<BTreeSet<_>>(),
             self.due
         );
-        let kept = |key: &UniqueValueKey| key.is_never_reused(&self.schema);
-        for (key, id) in self.unique.iter().filter(|(key, _)| kept(key)) {
+        let is_permanent = |key: &UniqueValueKey| key.is_never_reused(&self.schema);
+        for (key, id) in self.unique.iter().filter(|(key, _)| is_permanent(key)) {
             unique.entry(key.clone()).or_insert(*id);
         }
         assert_eq!(unique, self.unique);

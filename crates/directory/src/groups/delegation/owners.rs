@@ -38,10 +38,10 @@ pub enum Authority {
     Owner,
 }
 
-/// The length of the memberships that an owner gives.
+/// The duration of the memberships that an owner grants.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Term {
-    /// The review period, if the group has one. Present members keep their ends.
+    /// The review period, if the group has one. Existing members keep their expiry.
     Usual,
     /// This time in ms.
     For(u64),
@@ -77,7 +77,8 @@ pub fn is_owner<O: ObjectView>(
     Ok(is_named && can_own(view, account)?)
 }
 
-/// In an open directory, a stranger can take an owner's account that has no password.
+/// In an open directory, a stranger can claim an owner's account if it has no password. Such an
+/// account does not count as an owner.
 fn can_own<O: ObjectView>(view: &O, account: &ObjectId) -> Result<bool, O::Error> {
     Ok(view
         .object(account)?
@@ -89,15 +90,15 @@ pub fn owned_groups<O: ObjectView>(
     view: &O,
     account: &ObjectId,
 ) -> Result<BTreeSet<ObjectId>, O::Error> {
-    let naming = |attribute, id: &ObjectId| {
+    let groups_referencing = |attribute, id: &ObjectId| {
         view.indexed(&SearchKey::new(
             attribute,
             &AttributeValue::Text(id.to_string()),
         ))
     };
-    let mut owned: BTreeSet<_> = naming(OWNED_BY, account)?.into_iter().collect();
+    let mut owned: BTreeSet<_> = groups_referencing(OWNED_BY, account)?.into_iter().collect();
     for group in all_groups_of(account, |member| view.groups_of(member))? {
-        owned.extend(naming(OWNED_BY_GROUP, &group)?);
+        owned.extend(groups_referencing(OWNED_BY_GROUP, &group)?);
     }
     if !owned.is_empty() && !can_own(view, account)? {
         owned.clear();
@@ -113,14 +114,14 @@ pub fn owners<V: StateView>(
     limit: usize,
 ) -> Result<Vec<DirectoryObject>, V::Error> {
     let mut accounts: BTreeSet<_> = references(group, OWNED_BY).into_iter().collect();
-    let mut next = references(group, OWNED_BY_GROUP);
-    let mut known = BTreeSet::new();
+    let mut pending = references(group, OWNED_BY_GROUP);
+    let mut visited = BTreeSet::new();
     while accounts.len() < limit
-        && let Some(owning) = next.pop()
+        && let Some(owning) = pending.pop()
     {
-        if known.insert(owning) {
+        if visited.insert(owning) {
             accounts.extend(view.members(&owning, ObjectKind::User, limit - accounts.len())?);
-            next.extend(view.nested_groups(&owning)?);
+            pending.extend(view.nested_groups(&owning)?);
         }
     }
     let mut owners = Vec::new();
@@ -133,7 +134,7 @@ pub fn owners<V: StateView>(
     Ok(owners)
 }
 
-/// Refuses edits after which a group owns itself. Deleted groups count, because they may be
+/// Rejects edits after which a group owns itself. Deleted groups count, because they may be
 /// restored.
 pub(crate) fn check_cycle<O: ObjectView>(
     view: &O,
@@ -143,21 +144,21 @@ pub(crate) fn check_cycle<O: ObjectView>(
     if edits.iter().all(|edit| edit.attribute != OWNED_BY_GROUP) {
         return Ok(());
     }
-    let mut next = references(group, OWNED_BY_GROUP);
-    let mut known = BTreeSet::new();
-    while let Some(id) = next.pop() {
-        if id == group.id || known.len() > OWNING_GROUPS_MAX {
+    let mut pending = references(group, OWNED_BY_GROUP);
+    let mut visited = BTreeSet::new();
+    while let Some(id) = pending.pop() {
+        if id == group.id || visited.len() > OWNING_GROUPS_MAX {
             return reject(Rejection::SchemaViolation {
                 attribute: view.schema().name(OWNED_BY_GROUP),
                 violation: SchemaViolation::OwnerCycle,
             });
         }
-        if !known.insert(id) {
+        if !visited.insert(id) {
             continue;
         }
         let deleted = view.tombstone(&id)?.map(|tombstone| tombstone.object);
         if let Some(owning) = view.object(&id)?.or(deleted) {
-            next.extend(references(&owning, OWNED_BY_GROUP));
+            pending.extend(references(&owning, OWNED_BY_GROUP));
         }
     }
     Ok(())
@@ -193,22 +194,22 @@ impl<V: StateView> OperationExecution<'_, V> {
             return refuse(Refusal::Privileged);
         }
         let now = self.stamp.time;
-        let latest = Review::for_group(&group).map(|review| now.after(review.period_ms));
+        let latest_expiry = Review::for_group(&group).map(|review| now.after(review.period_ms));
         let end = match term {
-            Term::Usual => latest,
+            Term::Usual => latest_expiry,
             Term::For(ms) => Some(now.after(ms)),
             Term::Permanent => None,
         };
-        if latest.is_some_and(|latest| end.is_none_or(|end| end > latest)) {
+        if latest_expiry.is_some_and(|latest_expiry| end.is_none_or(|end| end > latest_expiry)) {
             return refuse(Refusal::BeyondReview);
         }
-        for named in &members.remove {
-            self.find_for_owner(&group, named)?;
+        for selector in &members.remove {
+            self.find_for_owner(&group, selector)?;
         }
         let mut ends = BTreeMap::new();
-        for named in &members.add {
-            let (member, is_present) = self.find_for_owner(&group, named)?;
-            if !is_present || !matches!(term, Term::Usual) {
+        for selector in &members.add {
+            let (member, is_member) = self.find_for_owner(&group, selector)?;
+            if !is_member || !matches!(term, Term::Usual) {
                 ends.insert(member, end);
             }
         }
@@ -225,15 +226,16 @@ impl<V: StateView> OperationExecution<'_, V> {
         self.change_timed(group, members, &ends, reason)
     }
 
-    /// The id of an object that an owner names, and whether it is a direct member. Every other
-    /// group is refused alike, because the owner may not know which exist.
+    /// The id of an object that an owner names, and whether it is a direct member. Unknown groups
+    /// and groups that are not members get the same error, so that the owner cannot learn which
+    /// groups exist.
     fn find_for_owner(
         &self,
         group: &DirectoryObject,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
     ) -> Result<(ObjectId, bool), ExecutionError<V::Error>> {
-        let is_group = named.kind() == ObjectKind::Group;
-        let member = match find(self.view, named) {
+        let is_group = selector.kind() == ObjectKind::Group;
+        let member = match find(self.view, selector) {
             Err(ExecutionError::Rejected(_)) if is_group => return refuse(Refusal::OtherGroup),
             found => found?,
         };
@@ -242,10 +244,10 @@ impl<V: StateView> OperationExecution<'_, V> {
             kind: member.kind,
             member: member.id,
         };
-        let is_present = CurrentGroupMembers::read(self.view, &group.id)?.contains(&membership)?;
-        if is_group && !is_present {
+        let is_member = CurrentGroupMembers::read(self.view, &group.id)?.contains(&membership)?;
+        if is_group && !is_member {
             return refuse(Refusal::OtherGroup);
         }
-        Ok((member.id, is_present))
+        Ok((member.id, is_member))
     }
 }

@@ -1,5 +1,5 @@
-//! Requests for membership. A closed one stays for a while: it shows the answer, and limits how
-//! often a user asks.
+//! Requests for membership. A closed request is kept for a while, to show the decision and to limit
+//! how often a user can ask.
 
 use std::collections::BTreeMap;
 
@@ -34,10 +34,10 @@ use crate::{
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Time after its last step for which a request is kept.
 const LIFETIME_MS: u64 = 14 * DAY_MS;
-/// Maximum number of one user's requests that [count](Request::counts).
-const OF_USER_MAX: usize = 10;
+/// Maximum number of one user's requests that [count](Request::counts_toward_limit).
+const REQUESTS_PER_USER_MAX: usize = 10;
 /// Maximum number of open requests for one group.
-const OF_GROUP_MAX: usize = 500;
+const REQUESTS_PER_GROUP_MAX: usize = 500;
 
 /// Identifies a request: a user has at most one for each group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,7 +53,7 @@ pub struct RequestKey {
 pub struct Request {
     /// The user and the group.
     pub key: RequestKey,
-    /// The user's own words.
+    /// The reason that the user gave.
     pub reason: String,
     /// Whether and how it was closed.
     pub state: RequestState,
@@ -65,13 +65,13 @@ pub struct Request {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum RequestState {
-    /// It waits for an answer.
+    /// The request is pending.
     Open,
     /// The user has become a member.
     Approved,
-    /// The answer was no.
+    /// The request was denied.
     Refused,
-    /// The user has taken it back.
+    /// The user has withdrawn the request.
     Withdrawn,
 }
 
@@ -86,9 +86,9 @@ impl Request {
         self.state == RequestState::Open && now < self.expires()
     }
 
-    /// Whether the request counts against the user's limits. Otherwise asking and withdrawing would
-    /// flood the owners.
-    fn counts(&self, now: Time) -> bool {
+    /// Whether the request counts against the user's limits. Denied and withdrawn requests count
+    /// for a day, so that repeated requests cannot flood the owners.
+    fn counts_toward_limit(&self, now: Time) -> bool {
         match self.state {
             RequestState::Open => self.is_open(now),
             RequestState::Approved => false,
@@ -147,7 +147,7 @@ impl RequestKey {
     }
 }
 
-/// The groups that take requests.
+/// The groups that accept requests.
 pub fn requestable_groups<O: ObjectView>(view: &O) -> Result<Vec<ObjectId>, O::Error> {
     view.indexed(&SearchKey::new(
         TAKES_REQUESTS,
@@ -176,7 +176,7 @@ pub fn offered_apps<O: ObjectView>(
     Ok(apps)
 }
 
-/// Whether an account can ask for memberships, and get them that way.
+/// Whether an account can request memberships and have its requests approved.
 pub fn may_ask<V: StateView>(
     view: &V,
     now: Time,
@@ -203,13 +203,13 @@ impl<V: StateView> OperationExecution<'_, V> {
         if view.groups_of(&key.account)?.contains(&key.group) {
             return refuse(Refusal::AlreadyMember);
         }
-        let own = view.membership_requests(&key.account)?;
-        let earlier = own.iter().find(|request| request.key == key);
-        if earlier.is_some_and(|request| request.counts(now)) {
+        let own_requests = view.membership_requests(&key.account)?;
+        let earlier = own_requests.iter().find(|request| request.key == key);
+        if earlier.is_some_and(|request| request.counts_toward_limit(now)) {
             return refuse(Refusal::AlreadyAsked);
         }
-        if own.iter().filter(|request| request.counts(now)).count() >= OF_USER_MAX
-            || view.membership_requests(&key.group)?.len() >= OF_GROUP_MAX
+        if own_requests.iter().filter(|request| request.counts_toward_limit(now)).count() >= REQUESTS_PER_USER_MAX
+            || view.membership_requests(&key.group)?.len() >= REQUESTS_PER_GROUP_MAX
         {
             return refuse(Refusal::TooManyRequests);
         }
@@ -241,7 +241,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let group = match group.find_in(view, |id| view.object(id))? {
             Ok(group) => group,
             Err(missing) => {
-                // Others must not learn which groups exist.
+                // Clients that cannot create groups must not learn which groups exist.
                 self.check_permissions(Action::Create(ObjectKind::Group, &[]))?;
                 return reject(missing);
             }
@@ -314,7 +314,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// Removes a request whose time is over.
+/// Removes an expired request.
 pub(crate) fn expire<V: StateView>(
     view: &V,
     key: RequestKey,
@@ -326,15 +326,15 @@ pub(crate) fn expire<V: StateView>(
         .unwrap_or_default())
 }
 
-/// Removes the requests of a deleted object and of a group that takes no more, and closes those of
-/// new members.
+/// Removes the requests of a deleted object and of a group that no longer accepts requests, and
+/// closes the requests of new members.
 pub(super) fn follow<V: StateView>(
     view: &V,
     record: &ChangeRecord,
     object: &DirectoryObject,
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
-    let has_stopped = record.attributes.contains_key(&TAKES_REQUESTS) && !takes_requests(object);
-    if record.done == ObjectChangeKind::Deleted || has_stopped {
+    let stopped_accepting = record.attributes.contains_key(&TAKES_REQUESTS) && !takes_requests(object);
+    if record.done == ObjectChangeKind::Deleted || stopped_accepting {
         return Ok(view
             .membership_requests(&object.id)?
             .iter()

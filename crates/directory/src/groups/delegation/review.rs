@@ -1,4 +1,4 @@
-//! Reviews: memberships end unless an owner renews them, and the owners are reminded before.
+//! Reviews: memberships expire unless an owner renews them. Owners are reminded in advance.
 
 use super::Notice;
 use crate::{
@@ -25,7 +25,8 @@ impl Review {
         duration_ms(group.text(REVIEW_PERIOD)).map(|period_ms| Self { period_ms })
     }
 
-    /// Whether a membership with this end is up for review. It is during two reminders.
+    /// Whether a membership that expires at `end` is due for review, which is the case during its
+    /// last two reminder intervals.
     pub fn is_due(self, end: Time, now: Time) -> bool {
         end <= now.after(2 * self.interval_ms())
     }
@@ -34,8 +35,8 @@ impl Review {
         (self.period_ms / 4).clamp(HOUR_MS, WEEK_MS)
     }
 
-    /// Reminders have fixed times, so two series of one group merge. The id spreads the groups over
-    /// the interval.
+    /// Reminders fall on fixed times, so scheduling one twice for a group yields the same deadline.
+    /// The group id spreads the reminders of different groups over the interval.
     fn next_reminder(self, group: ObjectId, now: Time) -> StateChangeEvent {
         let interval_ms = self.interval_ms();
         let offset_ms = group.uuid().as_u64_pair().1 % interval_ms;

@@ -22,7 +22,8 @@ pub(super) fn prepare(text: &str) -> String {
     single_spaced(&case_folded(text))
 }
 
-/// Whether a text prepares to `prepared`. Allocates nothing for the usual ASCII text.
+/// Whether [`prepare`] would return `prepared` for this text. Allocates nothing for the usual ASCII
+/// text.
 pub(super) fn prepares_to(text: &str, prepared: &str) -> bool {
     if is_plain(text) {
         return text.eq_ignore_ascii_case(prepared);
@@ -94,7 +95,8 @@ pub(super) fn without_punctuation(text: &str) -> String {
 fn is_plain(text: &str) -> bool {
     let mut previous = b' ';
     for byte in text.bytes() {
-        if !byte.is_ascii_graphic() && (byte != b' ' || previous == b' ') {
+        let is_single_space = byte == b' ' && previous != b' ';
+        if !byte.is_ascii_graphic() && !is_single_space {
             return false;
         }
         previous = byte;

@@ -5,7 +5,7 @@ use super::{DerivedAttributeTextRule, lower, matching, merge_sigmas};
 /// Maximum number of words that a search box compares. More would hardly narrow the result.
 const WORDS_MAX: usize = 8;
 
-/// A text pattern with wildcards: a beginning, middle parts in a given order, and an end. They are
+/// A text pattern with wildcards: a prefix, middle parts in a given order, and a suffix. They are
 /// in the form in which the pattern compares text.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WildcardTextPattern {
@@ -13,7 +13,7 @@ pub struct WildcardTextPattern {
     pub(super) begins: String,
     pub(super) then: Vec<String>,
     pub(super) ends: String,
-    /// Whether the pattern has no wildcards, so that no other text may follow its beginning.
+    /// Whether the pattern has no wildcards, so that no other text may follow its prefix.
     pub(super) is_whole: bool,
     pub(super) comparison: Comparison,
 }

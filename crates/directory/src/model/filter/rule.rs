@@ -1,5 +1,5 @@
-//! The rule of a group: a filter that every server evaluates alike, because it uses no Unicode
-//! tables.
+//! The rule of a group: a filter that every server evaluates identically, because it uses no
+//! Unicode tables.
 //!
 //! **Invariant:** a rule names no attribute that can yield its name. Its grammar is part of the
 //! stored format.
@@ -17,8 +17,8 @@ use crate::model::{
     value::AttributeValue,
 };
 
-/// Attributes of managers that others influence: a provider, a renaming, wrong passwords, a
-/// counter, or inactivity.
+/// Attributes that managers set, but that can also change through an identity provider, a rename,
+/// wrong passwords, a counter, or inactivity.
 const INFLUENCED: [AttributeNumber; 7] = [
     DISABLED,
     GIVEN_NAME,
@@ -47,13 +47,13 @@ pub enum MemberRule {
     Begins(AttributeNumber, String),
 }
 
-/// Error for a text that is no rule.
+/// Error for a text that is not a valid rule.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidRule {
-    /// The text is no filter.
+    /// The text is not a valid filter.
     #[error(transparent)]
     Filter(#[from] InvalidSearchFilter),
-    /// The filter has a condition that managers do not decide alone.
+    /// The filter has a condition on an attribute that is not controlled by managers alone.
     #[error(
         "`{0}` cannot be in a rule: rules can refer only to attributes that no one but managers \
          can set, such as department and title"
@@ -150,7 +150,8 @@ impl MemberRule {
         })
     }
 
-    /// Values of which each member has one; `None` if the rule demands no particular value.
+    /// Values of which every member has at least one; `None` if the rule requires no particular
+    /// value.
     pub(crate) fn required_values(&self) -> Option<Vec<(AttributeNumber, &str)>> {
         match self {
             Self::And(rules) => rules.iter().find_map(Self::required_values),

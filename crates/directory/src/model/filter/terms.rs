@@ -95,7 +95,8 @@ impl SearchFilter {
             let mut terms = vec![term(like.indexed(&like.begins), position)];
             for part in like.then.iter().chain([&like.ends]) {
                 if like.comparison == Comparison::Loose {
-                    // The index has the punctuation for which these spaces stand.
+                    // Split at spaces, because they stand for punctuation that the index still
+                    // contains.
                     terms.extend(
                         part.split(' ')
                             .map(|word| term(word, TermPosition::Anywhere)),
@@ -143,8 +144,8 @@ pub fn searchable_texts(
     texts
 }
 
-/// The indexed values of an object whose stored key does not lead to them from the ASCII text that
-/// LDAP considers equal, or from a prefix of it. They are prepared by RFC 4518.
+/// The indexed values of an object that an LDAP search would miss in the stored index, because
+/// their key does not match the equivalent ASCII text or its prefix. They are prepared by RFC 4518.
 pub fn key_variants(schema: &Schema, object: &DirectoryObject) -> Vec<(AttributeNumber, String)> {
     let mut variants = Vec::new();
     for row in schema.rows().iter().filter(|row| has_text_keys(row)) {

@@ -28,7 +28,7 @@ impl SearchFilter {
         Self::read(schema, text, false)
     }
 
-    /// Like [`parse`](Self::parse), with values and beginnings as they are written.
+    /// Like [`parse`](Self::parse), but keeps values and prefixes exactly as written.
     pub(super) fn parse_verbatim(schema: &Schema, text: &str) -> Result<Self, InvalidSearchFilter> {
         Self::read(schema, text, true)
     }
@@ -37,17 +37,17 @@ impl SearchFilter {
         if text.len() > Self::BYTES_MAX {
             return Err(InvalidSearchFilter::TooLong { bytes: text.len() });
         }
-        let mut reader = SearchFilterParser {
+        let mut parser = SearchFilterParser {
             schema,
             text,
             at: 0,
             terms: 0,
             is_verbatim,
         };
-        let filter = reader.either(0)?;
-        match reader.peek() {
+        let filter = parser.parse_or(0)?;
+        match parser.peek() {
             None => Ok(filter),
-            Some(_) => Err(reader.unexpected("`and`, `or` or the end")),
+            Some(_) => Err(parser.unexpected("`and`, `or` or the end")),
         }
     }
 }
@@ -115,40 +115,40 @@ struct SearchFilterParser<'t> {
 /// The right side of a filter condition `attribute=value`.
 enum SearchFilterOperand {
     Any,
-    Begins(String),
+    Prefix(String),
     Equal(String),
 }
 
 impl<'t> SearchFilterParser<'t> {
-    fn either(&mut self, depth: usize) -> Result<SearchFilter, InvalidSearchFilter> {
-        let mut filters = vec![self.both(depth)?];
+    fn parse_or(&mut self, depth: usize) -> Result<SearchFilter, InvalidSearchFilter> {
+        let mut filters = vec![self.parse_and(depth)?];
         while self.word("or") {
-            filters.push(self.both(depth)?);
+            filters.push(self.parse_and(depth)?);
         }
-        Ok(one_or(filters, SearchFilter::Or))
+        Ok(combine(filters, SearchFilter::Or))
     }
 
-    fn both(&mut self, depth: usize) -> Result<SearchFilter, InvalidSearchFilter> {
-        let mut filters = vec![self.single(depth)?];
+    fn parse_and(&mut self, depth: usize) -> Result<SearchFilter, InvalidSearchFilter> {
+        let mut filters = vec![self.parse_unary(depth)?];
         while self.word("and") {
-            filters.push(self.single(depth)?);
+            filters.push(self.parse_unary(depth)?);
         }
-        Ok(one_or(filters, SearchFilter::And))
+        Ok(combine(filters, SearchFilter::And))
     }
 
-    fn single(&mut self, depth: usize) -> Result<SearchFilter, InvalidSearchFilter> {
+    fn parse_unary(&mut self, depth: usize) -> Result<SearchFilter, InvalidSearchFilter> {
         if depth > SearchFilter::DEPTH_MAX {
             let position = self.at + 1;
             return Err(InvalidSearchFilter::TooDeep { position });
         }
         if self.word("not") {
-            return Ok(SearchFilter::Not(Box::new(self.single(depth + 1)?)));
+            return Ok(SearchFilter::Not(Box::new(self.parse_unary(depth + 1)?)));
         }
         if self.peek() != Some('(') {
             return self.condition();
         }
         self.at += 1;
-        let filter = self.either(depth + 1)?;
+        let filter = self.parse_or(depth + 1)?;
         match self.peek() {
             Some(')') => {
                 self.at += 1;
@@ -180,7 +180,7 @@ impl<'t> SearchFilterParser<'t> {
             return Err(self.unexpected("`=` and a value"));
         }
         self.at += 1;
-        // Verbatim filters are stored.
+        // Verbatim filters are stored, so they must use exact attribute names.
         let attribute = if self.is_verbatim {
             self.schema.by_name(name)?
         } else {
@@ -190,7 +190,7 @@ impl<'t> SearchFilterParser<'t> {
         let number = attribute.number;
         Ok(match pattern {
             SearchFilterOperand::Any => SearchFilter::Present { attribute: number },
-            SearchFilterOperand::Begins(begins) if self.is_verbatim => SearchFilter::Like {
+            SearchFilterOperand::Prefix(begins) if self.is_verbatim => SearchFilter::Like {
                 attribute: number,
                 like: WildcardTextPattern {
                     begins,
@@ -200,9 +200,9 @@ impl<'t> SearchFilterParser<'t> {
             SearchFilterOperand::Equal(text) if self.is_verbatim => {
                 SearchFilter::equal(number, AttributeValue::Text(text))
             }
-            SearchFilterOperand::Begins(begin) => SearchFilter::Like {
+            SearchFilterOperand::Prefix(prefix) => SearchFilter::Like {
                 attribute: number,
-                like: WildcardTextPattern::new(&begin, &[], ""),
+                like: WildcardTextPattern::new(&prefix, &[], ""),
             },
             SearchFilterOperand::Equal(text) => {
                 let value = value(attribute, &text)?;
@@ -229,12 +229,12 @@ impl<'t> SearchFilterParser<'t> {
             return self.quoted().map(SearchFilterOperand::Equal);
         }
         let rest = self.rest();
-        let ends = |c: char| c.is_whitespace() || "()\"".contains(c);
-        let word = &rest[..rest.find(ends).unwrap_or(rest.len())];
+        let is_delimiter = |c: char| c.is_whitespace() || "()\"".contains(c);
+        let word = &rest[..rest.find(is_delimiter).unwrap_or(rest.len())];
         let pattern = match word.strip_suffix('*') {
             _ if word.is_empty() => return Err(self.unexpected("a value, `*` or a quoted string")),
             Some("") => SearchFilterOperand::Any,
-            Some(begin) if !begin.contains('*') => SearchFilterOperand::Begins(begin.to_owned()),
+            Some(prefix) if !prefix.contains('*') => SearchFilterOperand::Prefix(prefix.to_owned()),
             None if !word.contains('*') => SearchFilterOperand::Equal(word.to_owned()),
             Some(_) | None => {
                 return Err(self.unexpected("a quoted value, or a value with `*` only at the end"));
@@ -272,16 +272,16 @@ impl<'t> SearchFilterParser<'t> {
     fn word(&mut self, word: &str) -> bool {
         self.peek();
         let rest = self.rest();
-        let here = rest
+        let matches = rest
             .get(..word.len())
-            .is_some_and(|begin| begin.eq_ignore_ascii_case(word));
-        let ends = rest.get(word.len()..).is_some_and(|after| {
+            .is_some_and(|prefix| prefix.eq_ignore_ascii_case(word));
+        let is_whole_word = rest.get(word.len()..).is_some_and(|after| {
             after.starts_with(|c: char| c.is_whitespace() || c == '(') || after.is_empty()
         });
-        if here && ends {
+        if matches && is_whole_word {
             self.at += word.len();
         }
-        here && ends
+        matches && is_whole_word
     }
 
     /// Skips white space in the filter text and returns the next character without consuming it.
@@ -302,7 +302,7 @@ impl<'t> SearchFilterParser<'t> {
     }
 }
 
-fn one_or(
+fn combine(
     mut filters: Vec<SearchFilter>,
     many: fn(Vec<SearchFilter>) -> SearchFilter,
 ) -> SearchFilter {

@@ -327,7 +327,7 @@ fn migrated(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaA
     of_apps(number, name, syntax).level(FeatureLevel::MIGRATIONS)
 }
 
-/// A list of addresses from strangers' requests. Only staff read it.
+/// A list of URLs from unauthenticated requests. Only staff read it.
 fn tried_addresses(number: u32, name: &'static str) -> SchemaAttribute {
     migrated(number, name, RedirectUri)
         .values_max(TriedAddress::LISTED_MAX)
@@ -341,7 +341,7 @@ fn migration_state(number: u32, name: &'static str, syntax: AttributeSyntax) -> 
         .staff_only()
 }
 
-/// An option of apps, APIs and machines that needs feature level 14.
+/// An option of apps, APIs and M2M apps that needs feature level 14.
 fn app_option(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     of_apps(number, name, syntax).level(FeatureLevel::APP_OPTIONS)
 }
@@ -351,7 +351,7 @@ fn scim_option(number: u32, name: &'static str, syntax: AttributeSyntax) -> Sche
     of_targets(number, name, syntax).level(FeatureLevel::EVIDENCE)
 }
 
-/// An attribute that restricts an app, an API or a machine.
+/// An attribute that restricts an app, an API or an M2M app.
 fn restriction(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     of_apps(number, name, syntax).level(FeatureLevel::STATED_ACCESS)
 }
@@ -364,7 +364,7 @@ fn of_imports(number: u32, name: &'static str, bytes_max: usize) -> SchemaAttrib
         .staff_only()
 }
 
-/// An attribute that decides who gets in by a provider. Only staff read it.
+/// An attribute that decides who can log in via an identity provider. Only staff read it.
 fn of_providers(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     of_apps(number, name, syntax)
         .level(FeatureLevel::PROVIDERS)
@@ -376,7 +376,8 @@ fn provider_permission(number: u32, name: &'static str) -> SchemaAttribute {
     of_providers(number, name, Flag).level(FeatureLevel::BOUND_ACCOUNTS)
 }
 
-/// An attribute of apps that get deliveries. Only staff read it, because some URLs contain a key.
+/// An attribute of SCIM targets and webhook endpoints. Only staff read it, because some URLs
+/// contain a key.
 fn of_targets(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     of_apps(number, name, syntax)
         .level(FeatureLevel::DELIVERIES)
@@ -402,7 +403,7 @@ fn of_joinable_groups(number: u32, name: &'static str, syntax: AttributeSyntax) 
         .staff_only()
 }
 
-/// An attribute of apps, APIs and machines that decides which tokens they get.
+/// An attribute of apps, APIs and M2M apps that decides which tokens they get.
 fn of_clients(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     of_apps(number, name, syntax).level(FeatureLevel::APIS)
 }
@@ -447,7 +448,7 @@ fn admins(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAtt
 }
 
 /// A single-valued attribute of apps, that is, of service accounts that use single sign-on. Only
-/// admins can change it, because it decides where users's logins are sent.
+/// admins can change it, because it decides where users' logins are sent.
 fn of_apps(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     admins(number, name, syntax)
         .kinds(ObjectKind::SERVICES)

@@ -98,7 +98,7 @@ pub const STAFF_CLAIM: AttributeNumber = AttributeNumber(44);
 pub const GROUP_FILTER: AttributeNumber = AttributeNumber(45);
 /// Number of the attribute that chooses the claim `sub` for an app or an API.
 pub const SUBJECT: AttributeNumber = AttributeNumber(46);
-/// Number of the attribute for further client ids of a service.
+/// Number of the attribute for additional client ids of a service.
 pub const CLIENT_ALIAS: AttributeNumber = AttributeNumber(47);
 /// Number of the attribute for the public keys that verify the client assertions of a service.
 pub const CLIENT_KEY: AttributeNumber = AttributeNumber(48);
@@ -107,10 +107,10 @@ pub const CLIENT_KEY: AttributeNumber = AttributeNumber(48);
 pub const ALLOWS_REGISTRATION: AttributeNumber = AttributeNumber(49);
 /// Number of the attribute for the base URL of an app's SCIM server.
 pub const SCIM_ADDRESS: AttributeNumber = AttributeNumber(50);
-/// Number of the attribute that lets deliveries take over an app's users and groups with equal
+/// Number of the attribute that lets provisioning take over an app's users and groups with equal
 /// names.
 pub const SCIM_ADOPTS: AttributeNumber = AttributeNumber(51);
-/// Number of the attribute that lets deliveries delete an app's users and groups after a purge.
+/// Number of the attribute that lets provisioning delete an app's users and groups after a purge.
 pub const SCIM_DELETES: AttributeNumber = AttributeNumber(52);
 /// Number of the attribute for the URL at which an app gets every change.
 pub const WEBHOOK_ADDRESS: AttributeNumber = AttributeNumber(53);
@@ -130,9 +130,9 @@ pub const PROVIDER_ISSUER: AttributeNumber = AttributeNumber(59);
 pub const PROVIDER_PRESET: AttributeNumber = AttributeNumber(60);
 /// Number of the attribute for this directory's client id at a provider.
 pub const PROVIDER_CLIENT_ID: AttributeNumber = AttributeNumber(61);
-/// Number of the attribute for further scopes that a provider is asked for.
+/// Number of the attribute for additional scopes to request from a provider.
 pub const PROVIDER_SCOPE: AttributeNumber = AttributeNumber(62);
-/// Number of the attribute for the claims that a user needs for a login by a provider.
+/// Number of the attribute for the claims that a user needs for a login via a provider.
 pub const PROVIDER_ADMITS: AttributeNumber = AttributeNumber(63);
 /// Number of the attribute that lets a provider create accounts.
 pub const PROVIDER_CREATES: AttributeNumber = AttributeNumber(64);
@@ -176,18 +176,18 @@ pub const CONFIRMED_LOGIN_NAME: AttributeNumber = AttributeNumber(80);
 pub(crate) const NEEDS_CONFIRMED_NAME: AttributeNumber = AttributeNumber(81);
 /// Number of the attribute that chooses the `userName` at an app's SCIM server.
 pub const SCIM_USER_NAME: AttributeNumber = AttributeNumber(82);
-/// Number of the attribute for the features that an app's SCIM server lacks.
+/// Number of the attribute for the features that an app's SCIM server does not support.
 pub const SCIM_LACKS: AttributeNumber = AttributeNumber(83);
-/// Number of the attribute that lets the threshold hold mass creation at an app.
+/// Number of the attribute that applies the deletion threshold to mass creation at an app.
 pub const SCIM_BRAKES_CREATION: AttributeNumber = AttributeNumber(84);
-/// Number of the attribute for the URL at which deliveries get access tokens for an app's SCIM
+/// Number of the attribute for the URL at which provisioning gets access tokens for an app's SCIM
 /// server.
 pub const SCIM_TOKEN_ADDRESS: AttributeNumber = AttributeNumber(85);
 /// Number of the attribute for the client id at that URL.
 pub const SCIM_CLIENT_ID: AttributeNumber = AttributeNumber(86);
 /// Number of the attribute for the scopes of those tokens.
 pub const SCIM_SCOPE: AttributeNumber = AttributeNumber(87);
-/// Number of the attribute that refuses the requests of a SAML app that cannot be met.
+/// Number of the attribute that rejects a SAML app's requests if they cannot be satisfied.
 pub const SAML_STRICT: AttributeNumber = AttributeNumber(88);
 /// Number of the attribute for the indexes of a SAML app's consumers.
 pub const SAML_CONSUMER_INDEX: AttributeNumber = AttributeNumber(89);
@@ -231,7 +231,7 @@ pub const TOKEN_AUDIENCE: AttributeNumber = AttributeNumber(106);
 pub const REDIRECT_PATTERN: AttributeNumber = AttributeNumber(107);
 /// Number of the attribute like [`REDIRECT_PATTERN`] for the addresses after a logout.
 pub const LOGOUT_PATTERN: AttributeNumber = AttributeNumber(108);
-/// Number of the attribute for the refused redirect URIs that a pattern matches.
+/// Number of the attribute for the rejected redirect URIs that a pattern matches.
 pub const TRIED_REDIRECT_URI: AttributeNumber = AttributeNumber(109);
 /// Number of the attribute like [`TRIED_REDIRECT_URI`] for the addresses after a logout.
 pub const TRIED_LOGOUT_URI: AttributeNumber = AttributeNumber(110);
@@ -240,7 +240,7 @@ pub const PKCE_OPTIONAL: AttributeNumber = AttributeNumber(111);
 /// Number of the attribute that replaces [`REFRESH_TOKEN_LIFETIME`] for logins with
 /// `offline_access`.
 pub const OFFLINE_TOKEN_LIFETIME: AttributeNumber = AttributeNumber(112);
-/// Number of the attribute for the `sub` that a machine had at an earlier identity server.
+/// Number of the attribute for the `sub` that an M2M app had at an earlier identity server.
 pub const MACHINE_SUBJECT: AttributeNumber = AttributeNumber(113);
 /// Number of the group attribute for a role that any client can learn.
 pub const SHARED_ROLE: AttributeNumber = AttributeNumber(114);
@@ -270,7 +270,7 @@ pub const HOLDS: AttributeNumber = AttributeNumber(125);
 pub const PASSWORD_SOURCE: AttributeNumber = AttributeNumber(126);
 /// Number of the attribute that lets an app's redirect URIs match the paths below them.
 pub const ALLOWS_PATH_WILDCARDS: AttributeNumber = AttributeNumber(127);
-/// Number of the attribute that lists further origins whose scripts may send credentials for an
+/// Number of the attribute that lists additional origins whose scripts may send credentials for an
 /// app.
 pub const WEB_ORIGIN: AttributeNumber = AttributeNumber(128);
 /// Number of the attribute that names the levels of authentication that an app can request.

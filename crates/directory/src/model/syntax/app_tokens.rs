@@ -9,8 +9,8 @@ const HOUR_MS: u64 = 60 * MINUTE_MS;
 
 /// Lifetime of an ID token in ms, if its app has no `id_token_lifetime`.
 pub const DEFAULT_ID_TOKEN_LIFETIME_MS: u64 = HOUR_MS;
-/// Valid lifetimes in ms. A token must expire while its key is published, which ends two days after
-/// the key's last signature.
+/// Valid lifetimes in ms. A token must expire while its key is published, and a key is published
+/// until two days after its last signature.
 const LIFETIMES_MS: RangeInclusive<u64> = MINUTE_MS..=24 * HOUR_MS;
 
 const SIGNING_ALGORITHMS: [&str; 2] = ["RS256", "ES256"];
@@ -60,8 +60,9 @@ pub(super) fn refresh_lifetime(text: &str) -> Result<String, ValueError> {
 
 /// Normalises the name of a signing algorithm to upper case.
 pub(super) fn signing_algorithm(text: &str) -> Result<String, ValueError> {
-    let (name, expected) = (text.to_ascii_uppercase(), "RS256 or ES256");
-    super::shape(SIGNING_ALGORITHMS.contains(&name.as_str()), expected)?;
+    let name = text.to_ascii_uppercase();
+    let expected = "RS256 or ES256";
+    super::check_shape(SIGNING_ALGORITHMS.contains(&name.as_str()), expected)?;
     Ok(name)
 }
 

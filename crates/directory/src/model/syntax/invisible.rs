@@ -7,7 +7,7 @@ use crate::model::value::AttributeValue;
 /// A directory may have values with invisible characters or U+FFFD from the time when they were
 /// accepted.
 impl ValueError {
-    /// Returns the text as a value to search for if it was refused only for such a character,
+    /// Returns the text as a value to search for if it was rejected only for such a character,
     /// otherwise this error.
     pub fn unless_searched(self, text: &str) -> Result<AttributeValue, Self> {
         if matches!(self, Self::Invisible { .. } | Self::Damaged { .. }) {
@@ -17,7 +17,7 @@ impl ValueError {
         }
     }
 
-    /// Returns the stored value that equals the refused text, otherwise this error. So clients can
+    /// Returns the stored value that equals the rejected text, otherwise this error. So clients can
     /// send a value back, or delete it.
     pub fn unless_among(
         self,
@@ -64,26 +64,26 @@ pub(super) fn trim(text: &str) -> &str {
     text.trim_matches(|c: char| c.is_whitespace() || is_invisible(c))
 }
 
-/// Refuses a name that would look like another one because of an invisible character or an unusual
+/// Rejects a name that would look like another one because of an invisible character or an unusual
 /// space.
 pub(super) fn check_visible(name: String) -> Result<String, ValueError> {
-    let mut before = ' ';
+    let mut previous = ' ';
     for (index, character) in name.chars().enumerate() {
         // The ideographic space is wider than the plain one, and usual in Chinese and Japanese.
         let is_odd_space = character.is_whitespace() && !matches!(character, ' ' | '\u{3000}');
-        let has_no_effect = is_joiner_or_selector(character) && before.is_ascii();
+        let has_no_effect = is_joiner_or_selector(character) && previous.is_ascii();
         if is_invisible(character) || is_odd_space || has_no_effect {
             return Err(ValueError::Invisible {
                 code_point: character.into(),
                 position: index + 1,
             });
         }
-        before = character;
+        previous = character;
     }
     Ok(name)
 }
 
-/// Refuses a text with the replacement character, which only a failed conversion leaves.
+/// Rejects a text with the replacement character, which only a failed conversion leaves.
 pub(super) fn check_undamaged(text: &str) -> Result<(), ValueError> {
     match text.split_once(char::REPLACEMENT_CHARACTER) {
         None => Ok(()),

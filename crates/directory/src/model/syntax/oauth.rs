@@ -3,7 +3,7 @@
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use strum::{IntoStaticStr, VariantArray};
 
-use super::{AttributeSyntax, ValueError, all, app_tokens, provider, shape, uri, within};
+use super::{AttributeSyntax, ValueError, check_chars, app_tokens, provider, check_shape, uri, check_length};
 use crate::{
     apps::levels::Level,
     apps::{
@@ -56,8 +56,8 @@ const REGISTERED_CLAIMS: &str = "iss sub aud exp nbf iat jti typ azp nonce at_ha
     entitlements active token_type username name given_name family_name preferred_username email email_verified \
     phone_number phone_number_verified address locale zoneinfo updated_at sub_jwk _claim_names _claim_sources";
 
-/// Those of them that only describe a user. `email` is none, because `email_verified` vouches for
-/// it.
+/// The registered claims that only describe a user, so a mapping may replace them. `email` is
+/// excluded, because `email_verified` vouches for it.
 const REPLACEABLE_CLAIMS: [&str; 6] = [
     "preferred_username",
     "name",
@@ -69,7 +69,7 @@ const REPLACEABLE_CLAIMS: [&str; 6] = [
 /// Maximum number of parts in the name of a nested claim.
 const PATH_MAX: usize = 8;
 
-/// Beginning of the `SubjectPublicKeyInfo` of a P-256 key with an uncompressed point (RFC 5480).
+/// Prefix of the `SubjectPublicKeyInfo` of a P-256 key with an uncompressed point (RFC 5480).
 const P256_PREFIX: &[u8] =
     b"\x30\x59\x30\x13\x06\x07\x2a\x86\x48\xce\x3d\x02\x01\x06\x08\x2a\x86\x48\xce\x3d\x03\x01\x07\x03\x42\x00\x04";
 /// Algorithm identifier of an RSA key (RFC 3279).
@@ -118,7 +118,7 @@ pub enum OauthSyntax {
     ScimFeature,
     /// An index, `=`, and a redirect URI.
     SamlConsumer,
-    /// A domain, in small letters.
+    /// A domain, in lower case.
     SamlScope,
     /// A way in which a provider differs from others.
     ProviderQuirk,
@@ -166,32 +166,32 @@ impl OauthSyntax {
 
     pub(super) fn normal(self, text: &str) -> Result<String, ValueError> {
         let text = super::invisible::trim(text);
-        shape(
+        check_shape(
             self != Self::PublicKey || !text.contains("PRIVATE KEY"),
             NOT_PRIVATE,
         )?;
-        within(text, self.bytes_max())?;
+        check_length(text, self.bytes_max())?;
         let accept_if = |is_valid: bool, expected: &'static str| {
-            shape(is_valid, expected).map(|()| text.to_owned())
+            check_shape(is_valid, expected).map(|()| text.to_owned())
         };
         match self {
             Self::ApiAddress => uri::absolute(text, API_ADDRESS),
             Self::Scope => {
-                all(text, SCOPE, is_scope_character)?;
-                shape(!IDENTITY_SCOPES.contains(&text), OWN_SCOPE)?;
+                check_chars(text, SCOPE, is_scope_character)?;
+                check_shape(!IDENTITY_SCOPES.contains(&text), OWN_SCOPE)?;
                 Ok(text.to_owned())
             }
             Self::Grant => {
                 let (service, name) = text.split_once(':').unwrap_or_default();
-                let fits = (1..=Self::Scope.bytes_max()).contains(&name.len());
-                shape(fits && name.chars().all(is_scope_character), GRANT)?;
+                let has_valid_length = (1..=Self::Scope.bytes_max()).contains(&name.len());
+                check_shape(has_valid_length && name.chars().all(is_scope_character), GRANT)?;
                 Ok(format!("{}:{name}", Username::parse(service)?.as_str()))
             }
             Self::Claim => {
-                all(text, CLAIM, |c| c.is_ascii_graphic())?;
+                check_chars(text, CLAIM, |c| c.is_ascii_graphic())?;
                 let (name, attribute) = text.split_once('=').unwrap_or_default();
-                shape(!name.is_empty() && !attribute.is_empty(), CLAIM)?;
-                shape(!is_registered(name), OWN_CLAIM)?;
+                check_shape(!name.is_empty() && !attribute.is_empty(), CLAIM)?;
+                check_shape(!is_registered(name), OWN_CLAIM)?;
                 Ok(text.to_owned())
             }
             Self::Subject => accept_if(
@@ -199,7 +199,7 @@ impl OauthSyntax {
                 "id, mail, login_name or former_subject",
             ),
             Self::ClientId => {
-                all(text, CLIENT_ID, |c| c.is_ascii_graphic())?;
+                check_chars(text, CLIENT_ID, |c| c.is_ascii_graphic())?;
                 Ok(text.to_owned())
             }
             Self::OpenTo => accept_if([EVERYBODY, GROUPS].contains(&text), "everybody or groups"),
@@ -220,20 +220,20 @@ impl OauthSyntax {
                     && text
                         .bytes()
                         .all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
-                shape(is_domain, "a domain, such as example.org")?;
+                check_shape(is_domain, "a domain, such as example.org")?;
                 Ok(text.to_ascii_lowercase())
             }
             Self::RefreshLifetime => app_tokens::refresh_lifetime(text),
             Self::MappedClaim => {
-                all(text, MAPPED_CLAIM, |c| !c.is_control())?;
+                check_chars(text, MAPPED_CLAIM, |c| !c.is_control())?;
                 let (_, claim) = split_condition(text);
                 let (name, _) = claim.split_once('=').unwrap_or_default();
                 let path = claim_path(name);
                 let is_path = name.bytes().all(|byte| byte.is_ascii_graphic())
                     && path.len() <= PATH_MAX
                     && !path.contains(&String::new());
-                shape(is_path && is_template(claim), MAPPED_CLAIM)?;
-                shape(
+                check_shape(is_path && is_template(claim), MAPPED_CLAIM)?;
+                check_shape(
                     !is_registered(&path[0]) || REPLACEABLE_CLAIMS.contains(&name),
                     FREE_CLAIM,
                 )?;
@@ -242,12 +242,12 @@ impl OauthSyntax {
             Self::TokenFormat => accept_if(text == KEYCLOAK, KEYCLOAK),
             Self::AcrLevel => accept_if(Level::parse(text).is_some(), ACR_LEVEL),
             Self::Verbatim => {
-                all(text, "one line of text", |c| !c.is_control())?;
+                check_chars(text, "one line of text", |c| !c.is_control())?;
                 Ok(text.to_owned())
             }
             Self::SecureAddress => {
                 let address = AttributeSyntax::WebAddress.normal(text)?;
-                shape(
+                check_shape(
                     address.starts_with("https://"),
                     "a URL that begins with https://",
                 )?;
@@ -262,8 +262,8 @@ impl OauthSyntax {
             Self::Workload => provider::workload(text),
             Self::Link => provider::link(text),
             Self::SamlAttribute => {
-                all(text, SAML_ATTRIBUTE, |c| c == ' ' || c.is_ascii_graphic())?;
-                shape(is_template(text), SAML_ATTRIBUTE)?;
+                check_chars(text, SAML_ATTRIBUTE, |c| c == ' ' || c.is_ascii_graphic())?;
+                check_shape(is_template(text), SAML_ATTRIBUTE)?;
                 Ok(text.to_owned())
             }
         }
@@ -284,7 +284,7 @@ impl OauthSyntax {
     }
 }
 
-/// Some libraries read the names of claims without regard to case.
+/// Whether a claim name is reserved. Ignores case, as some libraries do.
 fn is_registered(claim: &str) -> bool {
     REGISTERED_CLAIMS
         .split(' ')
@@ -316,7 +316,7 @@ fn public_key(text: &str) -> Result<String, ValueError> {
         if usize::from(u16::from_be_bytes([high, low])) == content.len()
             && (288..=1060).contains(&content.len())
             && content.starts_with(RSA_ALGORITHM));
-    shape(is_p256 || is_rsa, PUBLIC_KEY)?;
+    check_shape(is_p256 || is_rsa, PUBLIC_KEY)?;
     Ok(body)
 }
 

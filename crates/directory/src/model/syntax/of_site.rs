@@ -4,7 +4,7 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
-use super::{AttributeSyntax, ValueError, all, shape, within};
+use super::{AttributeSyntax, ValueError, check_chars, check_shape, check_length};
 use crate::model::{id::ObjectId, name::Username, value::AttributeValue};
 
 const FLAG: &str = "true or false";
@@ -28,50 +28,50 @@ pub(super) fn email(text: &str) -> Result<String, ValueError> {
         Some((local, domain)) => format!("{local}@{}", domain.to_lowercase().nfc()),
         None => return Err(ValueError::Shape { expected: MAIL }),
     };
-    within(&text, AttributeSyntax::Mail.bytes_max())?;
+    check_length(&text, AttributeSyntax::Mail.bytes_max())?;
     // Indic scripts and Thai write vowels and tones as combining marks.
     let is_letter = |c: char| c.is_alphanumeric() || is_combining_mark(c);
-    let local = |c: char| is_letter(c) || "!#$%&'*+-/=?^_`{|}~.@".contains(c);
-    all(&text, MAIL, local)?;
+    let is_allowed = |c: char| is_letter(c) || "!#$%&'*+-/=?^_`{|}~.@".contains(c);
+    check_chars(&text, MAIL, is_allowed)?;
     let (local, domain) = text.rsplit_once('@').unwrap_or_default();
-    let label = |label: &str| {
+    let is_label = |label: &str| {
         (1..=63).contains(&label.len())
             && label.chars().all(|c| is_letter(c) || c == '-')
             && !label.starts_with(|c| c == '-' || is_combining_mark(c))
             && !label.ends_with('-')
     };
-    let atoms = local.split('.').all(|atom| !atom.is_empty());
-    let fits = local.len() <= 64 && atoms && !local.contains('@') && domain.split('.').all(label);
-    shape(fits, MAIL)?;
+    let has_empty_atom = local.split('.').any(str::is_empty);
+    let is_local_valid = local.len() <= 64 && !has_empty_atom && !local.contains('@');
+    check_shape(is_local_valid && domain.split('.').all(is_label), MAIL)?;
     Ok(text)
 }
 
 pub(super) fn flag(text: &str) -> Result<String, ValueError> {
     let text = text.to_ascii_lowercase();
-    shape(["true", "false"].contains(&text.as_str()), FLAG)?;
+    check_shape(["true", "false"].contains(&text.as_str()), FLAG)?;
     Ok(text)
 }
 
 /// Parses a time in UTC. A date without a time means the start of that day.
 pub(super) fn time(text: &str) -> Result<String, ValueError> {
-    let whole = match text.len() {
+    let timestamp = match text.len() {
         10 => format!("{text}T00:00:00Z"),
         _ => text.to_owned(),
     };
-    match humantime::parse_rfc3339(&whole) {
+    match humantime::parse_rfc3339(&timestamp) {
         Ok(time) => Ok(humantime::format_rfc3339_seconds(time).to_string()),
         Err(_) => Err(ValueError::Shape { expected: TIME }),
     }
 }
 
 pub(super) fn path(text: String) -> Result<String, ValueError> {
-    all(&text, PATH, |c| c != ':')?;
-    shape(text.starts_with('/'), PATH)?;
+    check_chars(&text, PATH, |c| c != ':')?;
+    check_shape(text.starts_with('/'), PATH)?;
     Ok(text)
 }
 
 pub(super) fn gecos(text: String) -> Result<String, ValueError> {
-    all(&text, GECOS, |c| {
+    check_chars(&text, GECOS, |c| {
         (c.is_ascii_graphic() || c == ' ') && c != ':'
     })?;
     Ok(text)
@@ -88,17 +88,17 @@ pub(super) fn phone(text: String) -> Result<String, ValueError> {
     let text: String = ascii.collect();
     let text = text.strip_prefix("tel:").unwrap_or(&text).trim_start();
     let (number, extension) = split_extension(text).unwrap_or((text, ""));
-    all(number, PHONE, |c| {
+    check_chars(number, PHONE, |c| {
         c.is_ascii_digit() || "+ -.()/".contains(c)
     })?;
     let digits = number.chars().filter(char::is_ascii_digit).count();
-    let plus = number.rfind('+').is_none_or(|position| position == 0);
-    shape(digits >= 2 && plus, PHONE)?;
+    let is_plus_only_first = number.rfind('+').is_none_or(|position| position == 0);
+    check_shape(digits >= 2 && is_plus_only_first, PHONE)?;
     let normal = match extension {
         "" => number.to_owned(),
         _ => format!("{number} x{extension}"),
     };
-    within(&normal, AttributeSyntax::Phone.bytes_max())?;
+    check_length(&normal, AttributeSyntax::Phone.bytes_max())?;
     Ok(normal)
 }
 
@@ -131,37 +131,37 @@ fn most_preferred(list: &str) -> &str {
 pub(super) fn language(text: &str) -> Result<String, ValueError> {
     let text = most_preferred(text);
     let text = text.split_once('.').map_or(text, |(locale, _)| locale);
-    within(text, AttributeSyntax::Language.bytes_max())?;
+    check_length(text, AttributeSyntax::Language.bytes_max())?;
     let text = &text.replace('_', "-");
-    all(text, LANGUAGE, |c| c.is_ascii_alphanumeric() || c == '-')?;
+    check_chars(text, LANGUAGE, |c| c.is_ascii_alphanumeric() || c == '-')?;
     let mut subtags = text.split('-');
     let first = subtags.next().unwrap_or_default().to_ascii_lowercase();
-    let letters = first.chars().all(|c| c.is_ascii_alphabetic());
-    shape((2..=8).contains(&first.len()) && letters, LANGUAGE)?;
+    let is_alphabetic = first.chars().all(|c| c.is_ascii_alphabetic());
+    check_shape((2..=8).contains(&first.len()) && is_alphabetic, LANGUAGE)?;
     let mut tag = first;
     for subtag in subtags {
-        shape((1..=8).contains(&subtag.len()), LANGUAGE)?;
-        let small = subtag.to_ascii_lowercase();
-        let alphabetic = small.chars().all(|c| c.is_ascii_alphabetic());
+        check_shape((1..=8).contains(&subtag.len()), LANGUAGE)?;
+        let lower = subtag.to_ascii_lowercase();
+        let alphabetic = lower.chars().all(|c| c.is_ascii_alphabetic());
         tag.push('-');
-        match small.len() {
-            2 if alphabetic => tag.push_str(&small.to_ascii_uppercase()),
+        match lower.len() {
+            2 if alphabetic => tag.push_str(&lower.to_ascii_uppercase()),
             4 if alphabetic => {
-                tag.push_str(&small[..1].to_ascii_uppercase());
-                tag.push_str(&small[1..]);
+                tag.push_str(&lower[..1].to_ascii_uppercase());
+                tag.push_str(&lower[1..]);
             }
-            _ => tag.push_str(&small),
+            _ => tag.push_str(&lower),
         }
     }
     Ok(tag)
 }
 
 pub(super) fn zone(text: String) -> Result<String, ValueError> {
-    all(&text, ZONE, |c| {
+    check_chars(&text, ZONE, |c| {
         c.is_ascii_alphanumeric() || "_+-/".contains(c)
     })?;
-    let begins = |part: &str| part.starts_with(|c: char| c.is_ascii_alphabetic());
-    shape(text.split('/').all(begins), ZONE)?;
+    let starts_with_letter = |part: &str| part.starts_with(|c: char| c.is_ascii_alphabetic());
+    check_shape(text.split('/').all(starts_with_letter), ZONE)?;
     Ok(text)
 }
 
@@ -174,10 +174,10 @@ pub(super) fn ssh_key(text: String) -> Result<String, ValueError> {
         fields.next().unwrap_or_default(),
     );
     let blob = STANDARD.decode(key).unwrap_or_default();
-    let inner = blob
+    let embedded_type = blob
         .split_first_chunk::<4>()
         .and_then(|(length, rest)| rest.get(..usize::try_from(u32::from_be_bytes(*length)).ok()?));
-    shape(!name.is_empty() && inner == Some(name.as_bytes()), SSH_KEY)?;
+    check_shape(!name.is_empty() && embedded_type == Some(name.as_bytes()), SSH_KEY)?;
     Ok(text)
 }
 
@@ -185,7 +185,7 @@ pub(super) fn ssh_key(text: String) -> Result<String, ValueError> {
 /// valid username.
 pub(super) fn reference(text: &str) -> Result<String, ValueError> {
     let text = text.trim();
-    within(text, AttributeSyntax::Reference.bytes_max())?;
+    check_length(text, AttributeSyntax::Reference.bytes_max())?;
     match (text.parse::<ObjectId>(), Username::parse(text)) {
         (Ok(id), _) => Ok(id.to_string()),
         (Err(_), Ok(name)) => Ok(name.as_str().to_owned()),

@@ -1,6 +1,6 @@
 //! Syntaxes for providers, their claims, and workloads.
 
-use super::{ValueError, all, shape};
+use super::{ValueError, check_chars, check_shape};
 use crate::{model::name::Username, providers::Link};
 
 const PRESETS: [&str; 4] = ["google", "entra", "gitlab", "github"];
@@ -36,12 +36,12 @@ const CHANGEABLE_CLAIMS: [&str; 11] = [
 ];
 
 pub(super) fn preset(text: &str) -> Result<String, ValueError> {
-    shape(PRESETS.contains(&text), "google, entra, gitlab or github")?;
+    check_shape(PRESETS.contains(&text), "google, entra, gitlab or github")?;
     Ok(text.to_owned())
 }
 
 pub(super) fn quirk(text: &str) -> Result<String, ValueError> {
-    shape(
+    check_shape(
         QUIRKS.contains(&text),
         "no_userinfo, no_auth_time, no_profile_scope, no_email_scope or form_post",
     )?;
@@ -58,7 +58,7 @@ pub(super) fn linking_claim(text: &str) -> Result<String, ValueError> {
     let is_changeable = CHANGEABLE_CLAIMS
         .iter()
         .any(|changeable| changeable.eq_ignore_ascii_case(claim));
-    shape(!is_changeable, LASTING_CLAIM)?;
+    check_shape(!is_changeable, LASTING_CLAIM)?;
     Ok(text)
 }
 
@@ -69,12 +69,12 @@ pub(super) fn provider_claim(text: &str) -> Result<String, ValueError> {
 
 pub(super) fn workload(text: &str) -> Result<String, ValueError> {
     let (provider, subject) = of_provider(text, WORKLOAD)?;
-    shape(!subject.contains('*'), EXACT_SUBJECT)?;
+    check_shape(!subject.contains('*'), EXACT_SUBJECT)?;
     Ok(format!("{provider}:{subject}"))
 }
 
 pub(super) fn link(text: &str) -> Result<String, ValueError> {
-    shape(
+    check_shape(
         Link::parse(text).is_some(),
         "no value: users link their accounts by logging in",
     )?;
@@ -86,18 +86,18 @@ fn of_provider<'a>(
     text: &'a str,
     expected: &'static str,
 ) -> Result<(Username, &'a str), ValueError> {
-    all(text, expected, |c| !c.is_control())?;
+    check_chars(text, expected, |c| !c.is_control())?;
     let (provider, rest) = text.split_once(':').unwrap_or_default();
-    shape(!rest.is_empty(), expected)?;
+    check_shape(!rest.is_empty(), expected)?;
     Ok((Username::parse(provider)?, rest))
 }
 
 fn pair(text: &str, expected: &'static str) -> Result<String, ValueError> {
-    all(text, expected, |c| !c.is_control())?;
+    check_chars(text, expected, |c| !c.is_control())?;
     let (claim, value) = text.split_once('=').unwrap_or_default();
     let (claim, value) = (claim.trim(), value.trim());
     let is_claim = !claim.is_empty() && claim.bytes().all(|byte| byte.is_ascii_graphic());
-    shape(is_claim && !value.is_empty(), expected)?;
+    check_shape(is_claim && !value.is_empty(), expected)?;
     Ok(format!("{claim}={value}"))
 }
 

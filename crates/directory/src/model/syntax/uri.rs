@@ -3,15 +3,14 @@
 //! They only trim white space and normalise nothing else, because the addresses in requests are
 //! compared with them as strings.
 
-use super::{AttributeSyntax, ValueError, all, shape, within};
+use super::{AttributeSyntax, ValueError, check_chars, check_shape, check_length};
 
 const REDIRECT_URI: &str =
     "an absolute URI such as https://app.example.org/callback, without `#` or `*`";
 const WEB_ADDRESS: &str = "a URL such as https://app.example.org/, without `#` or `*`";
 
-/// URI schemes that are refused in app addresses, because a browser would run a program or open a
-/// file.
-const REFUSED_SCHEMES: [&str; 7] = [
+/// URI schemes that are rejected in app URLs, because a browser would run a program or open a file.
+const FORBIDDEN_SCHEMES: [&str; 7] = [
     "javascript",
     "data",
     "vbscript",
@@ -23,31 +22,31 @@ const REFUSED_SCHEMES: [&str; 7] = [
 
 pub(super) fn redirect_uri(text: &str) -> Result<String, ValueError> {
     let text = text.trim();
-    within(text, AttributeSyntax::RedirectUri.bytes_max())?;
+    check_length(text, AttributeSyntax::RedirectUri.bytes_max())?;
     absolute(text, REDIRECT_URI)
 }
 
 /// Checks an absolute URI without fragment and wildcards.
 pub(super) fn absolute(text: &str, expected: &'static str) -> Result<String, ValueError> {
     let is_allowed = |c: char| c.is_ascii_graphic() && !"#*\"<>\\^`{|}".contains(c);
-    all(text, expected, is_allowed)?;
+    check_chars(text, expected, is_allowed)?;
     let (scheme, rest) = text.split_once(':').unwrap_or_default();
     let is_scheme = scheme.starts_with(|c: char| c.is_ascii_alphabetic())
         && scheme
             .chars()
             .all(|c| c.is_ascii_alphanumeric() || "+-.".contains(c));
-    let is_refused = REFUSED_SCHEMES
+    let is_forbidden = FORBIDDEN_SCHEMES
         .iter()
         .any(|known| scheme.eq_ignore_ascii_case(known));
-    shape(is_scheme && !is_refused, expected)?;
-    shape(!is_web(scheme) || has_host(rest), expected)?;
+    check_shape(is_scheme && !is_forbidden, expected)?;
+    check_shape(!is_web(scheme) || has_host(rest), expected)?;
     Ok(text.to_owned())
 }
 
 pub(super) fn web_address(text: &str) -> Result<String, ValueError> {
     let text = redirect_uri(text)?;
     let scheme = text.split(':').next().unwrap_or_default();
-    shape(is_web(scheme), WEB_ADDRESS)?;
+    check_shape(is_web(scheme), WEB_ADDRESS)?;
     Ok(text)
 }
 
