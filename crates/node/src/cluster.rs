@@ -172,11 +172,11 @@ pub(super) async fn watch_cluster(
             if new.votes_alone() {
                 pause = lease.silence;
             } else {
-                let left = lease.lease.saturating_sub(majority_silence(&raft, since));
-                if left.is_zero() {
+                let lease_left = lease.lease.saturating_sub(majority_silence(&raft, since));
+                if lease_left.is_zero() {
                     new.leader = None
                 } else {
-                    pause = pause.min(left)
+                    pause = pause.min(lease_left)
                 }
             }
         } else if contact.silence() >= lease.silence {
@@ -191,8 +191,8 @@ pub(super) async fn watch_cluster(
             followers.record_leadership(since, now.membership_config.voter_ids().collect());
         }
         let before = Arc::clone(&state.borrow());
-        tell_role(&before, &new, role, new_role, || contact.handed_over());
-        tell_members(&before, &new);
+        log_role_change(&before, &new, role, new_role, || contact.handed_over());
+        log_member_changes(&before, &new);
         role = Some(new_role);
         state.send_if_modified(|current| {
             let changed = **current != new;
@@ -217,7 +217,7 @@ fn majority_silence(raft: &RaftEngine, elected: Instant) -> Duration {
     silence.map_or(since_election, |silence| silence.min(since_election))
 }
 
-fn tell_role(
+fn log_role_change(
     before: &ObservedCluster,
     now: &ObservedCluster,
     old: Option<RaftRole>,
@@ -225,17 +225,17 @@ fn tell_role(
     handed_over: impl FnOnce() -> bool,
 ) {
     let term = now.term;
-    let goes_on =
+    let is_still_leader =
         old == Some(RaftRole::Leader) && new == RaftRole::Leader && before.term == now.term;
     if before.leader != now.leader || before.term != now.term {
         match (before.leader, now.leader) {
-            (Some(_), None) if goes_on => warn!(
+            (Some(_), None) if is_still_leader => warn!(
                 event = "majority_lost",
                 term,
                 "lost contact with the majority: this leader cannot serve writes or linearizable \
                  reads until contact is restored or a new leader is elected"
             ),
-            (None, Some(_)) if goes_on => info!(
+            (None, Some(_)) if is_still_leader => info!(
                 event = "majority_back",
                 term,
                 "regained contact with the majority: this server is still the leader in term \
@@ -283,7 +283,7 @@ fn tell_role(
     }
 }
 
-fn tell_members(before: &ObservedCluster, now: &ObservedCluster) {
+fn log_member_changes(before: &ObservedCluster, now: &ObservedCluster) {
     for member in &now.servers {
         match before.member(member.id) {
             None => info!(

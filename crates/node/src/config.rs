@@ -23,17 +23,18 @@ pub struct Timing {
 }
 
 impl Timing {
-    /// Returns the first preset that suits a round-trip time, if these time-outs do not. If none
-    /// does, returns the longest one, unless these are as long.
+    /// Recommends a preset if these timeouts are too short for the round-trip time: the first
+    /// preset that is long enough, or else the longest. `None` if that preset is no longer than
+    /// these timeouts.
     pub(super) fn advice(self, round_trip_ms: u64) -> Option<RaftTimingPreset> {
         use RaftTimingPreset::{Busy, Lan, Wan};
         // A heartbeat is not sent until the previous one is answered.
-        let suits = |timing: Self| 4 * round_trip_ms <= 3 * timing.heartbeat_ms;
+        let is_long_enough = |timing: Self| 4 * round_trip_ms <= 3 * timing.heartbeat_ms;
         let preset = [Lan, Busy]
             .into_iter()
-            .find(|preset| suits(preset.timing()));
+            .find(|preset| is_long_enough(preset.timing()));
         let preset = preset.unwrap_or(Wan);
-        (!suits(self) && preset.timing().heartbeat_ms > self.heartbeat_ms).then_some(preset)
+        (!is_long_enough(self) && preset.timing().heartbeat_ms > self.heartbeat_ms).then_some(preset)
     }
 }
 
@@ -100,7 +101,8 @@ pub struct ClusterNodeConfig {
     /// The highest feature level that this server supports. Tests and simulations set a lower level
     /// to imitate an older server.
     pub supports: FeatureLevel,
-    /// Time after its start for which this server keeps the level from rising automatically.
+    /// Time after startup during which this server prevents an automatic raise of the feature
+    /// level.
     pub raise_level_after: Duration,
     /// Path of the data directory, for messages to admins.
     pub data_dir: PathBuf,

@@ -196,11 +196,11 @@ pub struct ServerStatus {
     /// Round-trip time to the farthest other member; `None` in the first seconds, and for a single
     /// server.
     pub round_trip_ms: Option<u64>,
-    /// The preset to take, if this server's time-outs are too short for that time.
+    /// The recommended preset, if this server's timeouts are too short for the round-trip time.
     pub advised_timing: Option<RaftTimingPreset>,
     /// The setting `read_lease`.
     pub read_lease: Duration,
-    /// Whether this server answers without asking the others now.
+    /// Whether this server holds a read lease, and so answers reads without contacting others.
     pub holds_read_lease: bool,
     /// Free space on the disk of the data directory.
     pub disk: FreeDiskSpaceStatus,
@@ -242,7 +242,8 @@ struct RunningRaftNodeInner {
     secrets: Arc<ClusterSecretStore>,
     deaths: Arc<LeaderDeathDetector>,
     contact: Arc<LastLeaderContact>,
-    /// A retry appends its command again, so it would be just as late with a fixed timeout.
+    /// Grows after slow writes. With a fixed timeout, a retry would append its command again and
+    /// time out as well.
     write_timeout: parking_lot::Mutex<AdaptiveTimeout>,
     barrier: ReadBarrier,
     leases: Arc<Leases>,
@@ -288,8 +289,8 @@ impl RaftNode {
             Impact::Answer if is_planted(PlantedBug::RetrySkipsHolders) => {}
             Impact::Answer | Impact::Change => self.await_holders().await,
         }
-        let none = || Fault::new("changing the state", "the command has no outcome").into();
-        applied.reply.ok_or_else(none)
+        let no_outcome = || Fault::new("changing the state", "the command has no outcome").into();
+        applied.reply.ok_or_else(no_outcome)
     }
 
     async fn write(&self, command: Bytes) -> Result<AppliedLogEntryResult, ServerUnavailable> {
@@ -424,7 +425,7 @@ impl RaftNode {
         self.inner.raft.metrics().pick(applied_in)
     }
 
-    /// A revision that neither a reader nor an answer of this server has exceeded.
+    /// An upper bound for every revision that this server has exposed to a reader or in a response.
     /// [`applied`](Self::applied) may lag behind it. This does not wait for the disk.
     pub fn written(&self) -> Revision {
         Revision(self.inner.store.last_sum().map_or(0, |(index, _)| index))
@@ -573,8 +574,8 @@ impl RaftNode {
     pub fn shutdown(&self) -> BoxFuture<'_, Result<(), Fault>> {
         Box::pin(async move {
             self.inner.supervisor.abort();
-            // Requests learn of the shutdown from the end of this channel, and an abort only
-            // schedules that end.
+            // Requests detect the shutdown when this channel closes. `abort` is asynchronous, so
+            // wait for that.
             let mut cluster = self.cluster();
             while cluster.changed().await.is_ok() {}
             if self.inner.raft.shutdown().await.is_err() {

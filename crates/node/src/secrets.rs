@@ -6,7 +6,7 @@ pub(crate) mod share_secrets;
 
 use quorid_oidc::ClusterSecret;
 
-/// The ways to get a missing cluster secret back, the harmless ones first.
+/// Advice on recovering a missing cluster secret, with the harmless options first.
 pub const ADVICE: &str = "start a server that has the secret. Alternatively, take the \
     cluster-secrets file from that server or from an encrypted backup restored elsewhere, and put \
     it in the data directory as cluster-secrets.copy, readable by the server. Only if no copy is \

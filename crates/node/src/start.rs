@@ -126,31 +126,31 @@ impl ServerStartError {
 pub struct StartingClusterNode {
     is_empty: bool,
     config: ClusterNodeConfig,
-    outside: Seams,
+    seams: Seams,
     /// TLS configuration for connections to other servers.
     peer_tls: PeerTlsClientConfig,
-    gate: PeerService,
+    service: PeerService,
 }
 
 impl StartingClusterNode {
     /// Reads the server's identity (cluster id and server id) from its disk, if it has one.
     pub fn new(
         config: ClusterNodeConfig,
-        outside: Seams,
+        seams: Seams,
         peer_tls: PeerTlsClientConfig,
     ) -> Result<Self, Fault> {
-        let identity = outside
+        let identity = seams
             .disk
             .identity()
             .or_fault("reading the server's identity")?;
         let is_empty = identity.is_none();
-        let gate = PeerService::new(&config, &outside, identity);
+        let service = PeerService::new(&config, &seams, identity);
         Ok(Self {
             is_empty,
             config,
-            outside,
+            seams,
             peer_tls,
-            gate,
+            service,
         })
     }
 
@@ -163,7 +163,7 @@ impl StartingClusterNode {
     /// The gRPC service that other servers of the cluster call.
     #[must_use]
     pub fn peer_service(&self) -> PeerService {
-        self.gate.clone()
+        self.service.clone()
     }
 
     /// Finds an existing cluster or forms a new one, and starts this server as a member. Waits for
@@ -176,18 +176,18 @@ impl StartingClusterNode {
     async fn become_member(self) -> Result<RaftNode, ServerStartError> {
         let Self {
             config,
-            outside,
+            seams,
             peer_tls,
-            gate,
+            service,
             is_empty: _,
         } = self;
         let revoked = peer_tls.revoked.clone();
         let dialer = PeerDialer::new(
-            Arc::clone(&outside.network),
+            Arc::clone(&seams.network),
             peer_tls,
             Duration::from_millis(config.timing.election_max_ms),
         );
-        let known = gate.identity().known().clone();
+        let known = service.identity().known().clone();
         let (has_identity, is_alone) = (
             known.is_some(),
             known.is_some_and(|identity| identity.is_alone()),
@@ -195,8 +195,8 @@ impl StartingClusterNode {
         // The log and the state are opened in the thread pool. Reading a long log, or checking or
         // compacting a large state, may take so long that the service manager would consider a
         // blocked main thread dead.
-        let (disk, options) = (Arc::clone(&outside.disk), config.log.clone());
-        let log = outside.threads.run_in_pool(move || disk.open_log(&options));
+        let (disk, options) = (Arc::clone(&seams.disk), config.log.clone());
+        let log = seams.threads.run_in_pool(move || disk.open_log(&options));
         let log = log
             .await?
             .map_err(|error| ServerStartError::Log { error, is_alone })?;
@@ -206,16 +206,16 @@ impl StartingClusterNode {
             return Err(StartRefusal::IdentityGone.into());
         }
         let start =
-            bootstrap::find_cluster(gate.identity(), &config, &dialer, &*outside.entropy, empty)
+            bootstrap::find_cluster(service.identity(), &config, &dialer, &*seams.entropy, empty)
                 .await?;
         let identity = start.identity;
-        let (disk, options) = (Arc::clone(&outside.disk), config.store.clone());
+        let (disk, options) = (Arc::clone(&seams.disk), config.store.clone());
         let open = move || fetch_state::open(&disk, &options);
-        let store = Arc::new(outside.threads.run_in_pool(open).await??);
+        let store = Arc::new(seams.threads.run_in_pool(open).await??);
         store.register_revocations(&revoked)?;
-        let disk = Arc::clone(&outside.disk);
+        let disk = Arc::clone(&seams.disk);
         let read = move || secret_store::read(&*disk);
-        let secrets = outside.threads.run_in_pool(read).await?;
+        let secrets = seams.threads.run_in_pool(read).await?;
         let (level, supports) = (store.level()?, config.supports);
         if store.durable().applied.is_some() && level > supports {
             return Err(ServerStartError::Level { level, supports });
@@ -232,25 +232,25 @@ impl StartingClusterNode {
             );
         }
         StartRefusal::check_log(&identity, &state, &store.durable())?;
-        warn_of_repeated_replay(gate.identity(), &state, &store)?;
-        let roll = Arc::clone(gate.roll());
+        warn_of_repeated_replay(service.identity(), &state, &store)?;
+        let roll = Arc::clone(service.roll());
         roll.begin(OwnClusterMemberIdentity {
             cluster_id: identity.cluster_id.clone(),
             id: identity.server_id,
             server: config.own.clone(),
-            starts: gate.identity().begin(roll.mark())?,
+            starts: service.identity().begin(roll.mark())?,
             kept: progress_reader(
                 Arc::clone(&log),
                 Arc::clone(&store),
-                Arc::clone(gate.given()),
+                Arc::clone(service.given()),
             ),
         });
         let network = PeerClientFactory::new(
             dialer,
-            Arc::clone(&outside.threads),
+            Arc::clone(&seams.threads),
             Arc::clone(&roll),
             Duration::from_millis(config.timing.election_max_ms),
-            Arc::clone(gate.succession()),
+            Arc::clone(service.succession()),
         );
         bootstrap::check_address(&config, &identity, &network).await?;
         let engine = config
@@ -264,14 +264,14 @@ impl StartingClusterNode {
             // the startup fails instead of waiting.
             refused = roll.wait_membership_end() => return Err(refused.into()),
         }
-        fetch_state::cut_off_replaced(&*log, &store)
+        fetch_state::truncate_superseded(&*log, &store)
             .await
             .or_fault("truncating the log")?;
-        let may_have_old_data = match old_data::stored_level(&store, &log, &outside.threads).await?
+        let may_have_old_data = match old_data::stored_level(&store, &log, &seams.threads).await?
         {
             Some(level) => level < config.oldest_served(),
             // The state will come from an existing cluster, which may have any level.
-            None => config.join || gate.identity().has_found_formed(),
+            None => config.join || service.identity().has_found_formed(),
         };
         if may_have_old_data {
             old_data::check_peers(&config, &identity, peers.standing().dialer()).await?;
@@ -282,14 +282,14 @@ impl StartingClusterNode {
         let fault = watch::Sender::new(None);
         let log_store = RaftLogStore::new(
             Arc::clone(&log),
-            Arc::clone(gate.given()),
-            Arc::clone(gate.leader().tracker()),
-            Arc::clone(&outside.threads),
+            Arc::clone(service.given()),
+            Arc::clone(service.leader().tracker()),
+            Arc::clone(&seams.threads),
             fault.clone(),
         );
         let flushed = log_store.flushed().clone();
-        let (state, threads) = (Arc::clone(&store), Arc::clone(&outside.threads));
-        let leases = Leases::new(Arc::clone(&outside.clock));
+        let (state, threads) = (Arc::clone(&store), Arc::clone(&seams.threads));
+        let leases = Leases::new(Arc::clone(&seams.clock));
         leases.opened(&store)?;
         let state_machine = DirectoryRaftStateMachine::new(
             Some(log_store.clone()),
@@ -310,11 +310,11 @@ impl StartingClusterNode {
         .await
         .or_fault("starting the engine")?;
         roll.follow(raft.clone());
-        gate.open(
+        service.open(
             raft.clone(),
             Arc::clone(&log),
             Arc::clone(&store),
-            Arc::clone(&outside.threads),
+            Arc::clone(&seams.threads),
         );
 
         if empty && let Some(members) = start.initial_members {
@@ -325,9 +325,9 @@ impl StartingClusterNode {
             store,
             log,
             checkpoints,
-            disk: outside.disk,
+            disk: seams.disk,
             secrets,
-            clock: outside.clock,
+            clock: seams.clock,
             leases,
             fault,
             may_have_old_data,
@@ -337,7 +337,7 @@ impl StartingClusterNode {
             engine,
             peers,
             &identity.cluster_id,
-            &gate,
+            &service,
         ))
     }
 }
@@ -380,7 +380,7 @@ fn progress_reader(
         let (log, applied) = (log.state(), store.durable().applied);
         let index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
         let term_of = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.term);
-        let term = given.kept_term().max(term);
+        let term = given.persisted_term().max(term);
         DurableProgress {
             term,
             last_index: index(log.last).max(index(applied)),
@@ -434,7 +434,7 @@ impl RaftNode {
         engine: Engine,
         peers: PeerClientFactory,
         cluster_id: &str,
-        gate: &PeerService,
+        service: &PeerService,
     ) -> Self {
         let Engine {
             raft,
@@ -466,7 +466,7 @@ impl RaftNode {
         tasks.spawn(watch_cluster(
             raft.clone(),
             role.clone(),
-            Arc::clone(gate.leader()),
+            Arc::clone(service.leader()),
             Arc::clone(peers.followers()),
             cluster_id.to_owned(),
             lease,
@@ -474,18 +474,18 @@ impl RaftNode {
         ));
         tasks.spawn(leader_silence::watch_for_silence(
             raft.clone(),
-            Arc::clone(gate.leader()),
+            Arc::clone(service.leader()),
             (lease.lease, lease.every),
-            Arc::clone(gate.succession()),
+            Arc::clone(service.succession()),
             Arc::clone(&own_clock),
             Arc::clone(&round_trips),
         ));
         tasks.spawn(leader_death::watch_for_deaths(
             raft.clone(),
-            Arc::clone(gate.deaths()),
-            Arc::clone(gate.leader().tracker()),
+            Arc::clone(service.deaths()),
+            Arc::clone(service.leader().tracker()),
             Arc::clone(dialer.network()),
-            Arc::clone(gate.succession()),
+            Arc::clone(service.succession()),
             Arc::clone(&own_clock),
             Arc::clone(&round_trips),
         ));
@@ -497,8 +497,8 @@ impl RaftNode {
         tasks.spawn(tasks::note_members(
             raft.clone(),
             role.clone(),
-            Arc::clone(gate.identity()),
-            Arc::clone(gate.roll()),
+            Arc::clone(service.identity()),
+            Arc::clone(service.roll()),
             (config.own.clone(), config.compare_interval),
             Arc::clone(&threads),
             fault.clone(),
@@ -506,7 +506,7 @@ impl RaftNode {
         tasks.spawn(tasks::note_moves(
             raft.clone(),
             role.clone(),
-            Arc::clone(gate.roll()),
+            Arc::clone(service.roll()),
         ));
         let changing = Arc::default();
         tasks.spawn(joint_consensus::complete_changes(
@@ -515,8 +515,8 @@ impl RaftNode {
             Arc::clone(&changing),
         ));
         tasks.spawn(tasks::watch_membership(
-            Arc::clone(gate.identity()),
-            Arc::clone(gate.roll()),
+            Arc::clone(service.identity()),
+            Arc::clone(service.roll()),
             fault.clone(),
         ));
         tasks.spawn(tasks::watch_engine(
@@ -542,7 +542,7 @@ impl RaftNode {
             Arc::clone(&threads),
             Arc::clone(&damaged_log_files),
         ));
-        tasks.spawn(tasks::watch_place(
+        tasks.spawn(tasks::watch_data_directory(
             Arc::clone(&disk),
             Arc::clone(&threads),
             fault.clone(),
@@ -564,7 +564,7 @@ impl RaftNode {
         tasks.spawn(disk_space::watch_room(
             raft.clone(),
             peers.clone(),
-            Arc::clone(gate.room()),
+            Arc::clone(service.room()),
             shortage,
         ));
         let secrets = Arc::new(ClusterSecretStore::new(
@@ -588,8 +588,8 @@ impl RaftNode {
             Arc::clone(&compared),
             (disk, fault.clone()),
         ));
-        let leader = RequestToLeaderForwarder::new(peers.clone(), Arc::clone(gate.given()));
-        let (given, asked) = (Arc::clone(gate.given()), peers.clone());
+        let leader = RequestToLeaderForwarder::new(peers.clone(), Arc::clone(service.given()));
+        let (given, asked) = (Arc::clone(service.given()), peers.clone());
         let (barrier, rounds) = ReadBarrier::new(raft.clone(), given, asked, config.timing);
         // The task that asks voters runs on a thread for client connections, so that readers on
         // that thread need not wait for another thread.
@@ -618,14 +618,14 @@ impl RaftNode {
                 peers,
                 compared,
                 damaged_log_files,
-                roll: Arc::clone(gate.roll()),
+                roll: Arc::clone(service.roll()),
                 own_clock,
                 round_trips,
-                own_room: Arc::clone(gate.room()),
+                own_room: Arc::clone(service.room()),
                 shortage: shortages,
                 secrets,
-                deaths: Arc::clone(gate.deaths()),
-                contact: Arc::clone(gate.leader()),
+                deaths: Arc::clone(service.deaths()),
+                contact: Arc::clone(service.leader()),
                 barrier,
                 leases,
                 leader,
@@ -635,7 +635,7 @@ impl RaftNode {
                 waiting: Arc::default(),
                 cluster,
                 changing,
-                level_hold: gate.level_hold(),
+                level_hold: service.level_hold(),
                 may_have_old_data,
                 fault: faults,
                 supervisor,
@@ -643,7 +643,7 @@ impl RaftNode {
             }
         });
         let node = Self { inner };
-        gate.lead(&node);
+        service.lead(&node);
         node
     }
 }

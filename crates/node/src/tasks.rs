@@ -31,10 +31,10 @@ const SCRUB_BYTES: usize = 512 << 10;
 const SCRUB_PAUSE: Duration = Duration::from_secs(1);
 
 /// Pause before a leader retries to write the new addresses of members to the log.
-const MOVES_AGAIN: Duration = Duration::from_secs(1);
+const MOVES_RETRY: Duration = Duration::from_secs(1);
 
 /// Interval at which a server checks that its data directory was not removed or replaced.
-const PLACE_CHECK: Duration = Duration::from_secs(1);
+const DATA_DIR_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Writes checkpoints of the directory's state: at the latest `every` after a change, and earlier
 /// after many changes. They continue until no rows are deferred, because their journal may have
@@ -114,7 +114,7 @@ pub(super) async fn note_members(
         let found = members.iter().find(|member| member.name == configured.name);
         let found = found.map(NamedServer::from);
         if found != known {
-            tell_of_own(found.as_ref(), &configured);
+            warn_if_address_differs(found.as_ref(), &configured);
             known = found;
         }
         let own = Arc::clone(&own);
@@ -171,7 +171,7 @@ pub(super) async fn note_moves(
                 Err(error) => debug!("the members' new addresses are not in the log yet: {error}"),
             }
         }
-        if let Ok(Err(_)) = timeout(MOVES_AGAIN, metrics.changed()).await {
+        if let Ok(Err(_)) = timeout(MOVES_RETRY, metrics.changed()).await {
             return;
         }
     }
@@ -199,7 +199,7 @@ pub(super) async fn watch_membership(
 
 /// Warns the admin if the cluster knows this server at other addresses than those in the server's
 /// configuration.
-fn tell_of_own(known: Option<&NamedServer>, configured: &NamedServer) {
+fn warn_if_address_differs(known: Option<&NamedServer>, configured: &NamedServer) {
     if let Some(known) = known.filter(|known| *known != configured) {
         let NamedServer {
             name,
@@ -259,12 +259,12 @@ pub(super) async fn watch_state(
 
 /// Stops this server when its data directory is removed or replaced. Everything that the server
 /// wrote after that would be lost when the process ends.
-pub(super) async fn watch_place(
+pub(super) async fn watch_data_directory(
     disk: Arc<dyn Disk>,
     threads: Arc<dyn Executor>,
     fault: watch::Sender<Option<Fault>>,
 ) {
-    let mut timer = interval(PLACE_CHECK);
+    let mut timer = interval(DATA_DIR_CHECK_INTERVAL);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         timer.tick().await;

@@ -1,8 +1,8 @@
 //! Hashing jobs that outlive their requests.
 //!
-//! A client ends a try after two seconds and sends the request again. If a hash takes longer, every
-//! try would begin it anew and none would finish. So a retry waits for the job that an earlier try
-//! has started.
+//! A client aborts an attempt after two seconds and sends the request again. If a hash takes
+//! longer, every attempt would restart it and none would finish. So a retry waits for the job that
+//! an earlier attempt has started.
 
 use std::{collections::HashMap, time::Duration};
 
@@ -14,9 +14,9 @@ use tokio::{sync::watch, time::Instant};
 /// Time after the start of a job for which retries can get its result.
 const KEPT_FOR: Duration = Duration::from_secs(120);
 const KEPT_MAX: usize = 1024;
-/// Number of look-ups for other passwords in its scope that a job survives. One request may bring
-/// two passwords. More would let a guesser cancel each request that gets no quick answer, so that
-/// none is counted.
+/// A job is dropped after more than this many lookups for other passwords in its scope. Two,
+/// because one request may carry two passwords. A higher limit would let an attacker cancel every
+/// request that is not answered quickly, so that no guess is counted.
 const MISSES_MAX: u32 = 2;
 
 /// Requests that may share a job. Sharing between accounts would give them the same salt, and quick
@@ -76,8 +76,8 @@ impl<T: Clone> Jobs<T> {
         job.filter(|job| Instant::now() < job.until)
     }
 
-    /// Registers a job, and returns it with the sender for its result. The oldest job makes room if
-    /// need be.
+    /// Registers a job, and returns it with the sender for its result. Evicts the oldest job if the
+    /// table is full.
     pub(super) fn insert(&self, key: Key) -> (watch::Sender<Outcome<T>>, Job<T>) {
         let (mut jobs, now) = (self.0.lock(), Instant::now());
         jobs.retain(|_, job| now < job.until);

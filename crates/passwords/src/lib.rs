@@ -58,8 +58,8 @@ const LENGTH_MIN_WITH_MFA: usize = 8;
 
 const SALT_BYTES: usize = 16;
 
-/// Memory that concurrent hashes leave to the rest of the server, in KiB. They leave half of a
-/// smaller machine's memory.
+/// Memory that concurrent hashes leave to the rest of the server, in KiB. On a small host, half of
+/// the memory is reserved instead.
 const RESERVED_MEMORY_KIB: u32 = 128 * 1024;
 
 /// Cost of password hashes, size of the thread pool, and minimum length of passwords.
@@ -207,7 +207,7 @@ impl HashPool {
     pub async fn hash(
         &self,
         password: ClearTextPassword,
-        asker: PasswordHashPriority,
+        priority: PasswordHashPriority,
         scope: Scope<'_>,
     ) -> Result<StoredHash, PasswordHashingError> {
         let key = self.key(scope, "", &password);
@@ -215,10 +215,10 @@ impl HashPool {
         let salt = salt(self.entropy.as_ref());
         let job =
             move |workspace: &mut _| hash(&params, password.expose().as_bytes(), &salt, workspace);
-        let hashed = self.on_pool(&self.hashes, key, asker, self.params.m_cost(), job);
+        let hashed = self.on_pool(&self.hashes, key, priority, self.params.m_cost(), job);
         let hashed = part("password", hashed).await?;
-        // A salt is used once. A check, in contrast, is kept: each retry repeats it on its way to a
-        // later hash.
+        // Drop the job so that its salt is not reused. Verification jobs, in contrast, are kept:
+        // each retry of a request repeats the verification before it reaches a later hash.
         self.hashes.remove(&key);
         Ok(hashed)
     }
@@ -233,34 +233,34 @@ impl HashPool {
         &self,
         password: ClearTextPassword,
         verifier: Option<StoredHash>,
-        asker: PasswordHashPriority,
+        priority: PasswordHashPriority,
         scope: Scope<'_>,
     ) -> Result<bool, PasswordHashingError> {
         let verifier = verifier.filter(|verifier| self.has_memory_for(verifier));
-        let somebody = verifier.is_some();
-        let nobody = self.dummy_hash.clone();
-        let verifier = verifier.unwrap_or_else(|| nobody.clone());
-        let foreign = !self.is_up_to_date(&verifier);
+        let has_verifier = verifier.is_some();
+        let dummy = self.dummy_hash.clone();
+        let verifier = verifier.unwrap_or_else(|| dummy.clone());
+        let is_outdated = !self.is_up_to_date(&verifier);
         let memory_kib = memory_kib_of(&verifier).max(self.params.m_cost());
         let key = self.key(scope, verifier.as_str(), &password);
-        let fits = part(
+        let matches = part(
             "password",
-            self.on_pool(&self.checks, key, asker, memory_kib, move |workspace| {
+            self.on_pool(&self.checks, key, priority, memory_kib, move |workspace| {
                 for text in password.spellings() {
                     if verify(text.as_bytes(), &verifier, workspace)? {
                         return Ok(true);
                     }
-                    if foreign {
+                    if is_outdated {
                         // Verifying a cheap imported hash is faster than verifying the dummy hash
                         // for an unknown account. So the dummy hash is verified too, or the
                         // duration would reveal that the account exists.
-                        verify(text.as_bytes(), &nobody, workspace)?;
+                        verify(text.as_bytes(), &dummy, workspace)?;
                     }
                 }
                 Ok::<_, Fault>(false)
             }),
         );
-        Ok(fits.await? && somebody)
+        Ok(matches.await? && has_verifier)
     }
 
     /// Returns true if a stored password hash has the algorithm and the parameters that this server
@@ -288,21 +288,21 @@ impl HashPool {
     /// warning if not. The client is not told, because the reason would reveal that the account
     /// exists.
     fn has_memory_for(&self, verifier: &StoredHash) -> bool {
-        let has = self.server_memory_kib;
+        let available = self.server_memory_kib;
         let mut needed = memory_kib_of(verifier);
-        // Anybody can cause the check, so the largest hashes leave half of the memory to the
+        // Anyone can trigger this check, so the largest hashes must leave half of the memory to the
         // server.
         if needed > MEMORY_KIB_MAX {
             needed *= 2;
         }
-        if needed >= has {
+        if needed >= available {
             warn!(
                 event = "password_hash_too_large",
-                "an imported password hash needs {needed} KiB of memory, and this server has {has} KiB; give the \
+                "an imported password hash needs {needed} KiB of memory, and this server has {available} KiB; give the \
                  server more memory, or set a new password for the account"
             );
         }
-        needed < has
+        needed < available
     }
 
     /// Identifies a job. The key of the digest is the dummy hash, which is random and exists only
@@ -330,20 +330,20 @@ impl HashPool {
     }
 
     /// Runs a job that hashes a password, once a thread and `memory_kib` of memory are free for it.
-    /// A job that needs more than all concurrent hashes may use runs alone. If an earlier try has
-    /// started the job, returns its result.
+    /// A job that needs more than all concurrent hashes may use runs alone. If an earlier attempt
+    /// has started the job, returns its result.
     async fn on_pool<T: Clone + Send + Sync + 'static>(
         &self,
         jobs: &Jobs<T>,
         key: jobs::Key,
-        asker: PasswordHashPriority,
+        priority: PasswordHashPriority,
         memory_kib: u32,
         job: impl FnOnce(&mut Workspace) -> Result<T, Fault> + Send + 'static,
     ) -> Result<T, PasswordHashingError> {
         if let Some(earlier) = jobs.get(&key) {
             return Ok(earlier.result().await?);
         }
-        let turn = self.queue.turn(asker).await;
+        let turn = self.queue.turn(priority).await;
         let mut turn = turn.map_err(|_| PasswordHashingError::Busy {
             queue: self.queue.waiting_max(),
         })?;
@@ -361,7 +361,8 @@ impl HashPool {
         self.threads.run(Box::new(move || {
             let result = job(&mut turn.workspace);
             if is_oversized {
-                // Until the next job has its permits, nothing counts the memory that it inherits.
+                // Free it now: inherited memory is not accounted for until the next job has its
+                // permits.
                 turn.workspace.free();
             }
             drop((memory, turn));
@@ -430,8 +431,8 @@ fn verify(
 fn within_bounds(params: &Params) -> Result<(), Fault> {
     match over_bounds(params, MEMORY_KIB_MAX) {
         None => Ok(()),
-        Some((what, value, most)) => {
-            let why = format!("{what}: {value} is more than {most}");
+        Some((what, value, limit)) => {
+            let why = format!("{what}: {value} is more than {limit}");
             Err(Fault::new("reading the Argon2id parameters", why))
         }
     }
@@ -445,7 +446,7 @@ fn over_bounds(params: &Params, memory_kib_max: u32) -> Option<(&'static str, u3
         ("number of iterations", params.t_cost(), iterations_max),
         ("parallelism", params.p_cost(), PARALLELISM_MAX),
     ];
-    bounds.into_iter().find(|(_, value, most)| value > most)
+    bounds.into_iter().find(|(_, value, limit)| value > limit)
 }
 
 #[cfg(test)]

@@ -89,13 +89,13 @@ impl PasswordHashQueue {
     /// Waits for a free slot for hashing a password.
     pub(super) async fn turn(
         self: &Arc<Self>,
-        asker: PasswordHashPriority,
+        priority: PasswordHashPriority,
     ) -> Result<PasswordHashingPermit, PasswordHashQueueFull> {
-        let (place, turn) = match self.enter(asker)? {
+        let (place, turn) = match self.enter(priority)? {
             Admission::Turn(turn) => return Ok(turn),
             Admission::Waits(place, turn) => (place, turn),
         };
-        let _leaves = QueuedHashRequestGuard { queue: self, place };
+        let _guard = QueuedHashRequestGuard { queue: self, place };
         // The sender is dropped if a request with a higher priority has removed this one from the
         // full queue.
         turn.await.map_err(|_| PasswordHashQueueFull)
@@ -114,7 +114,7 @@ impl PasswordHashQueue {
 
     fn enter(
         self: &Arc<Self>,
-        asker: PasswordHashPriority,
+        priority: PasswordHashPriority,
     ) -> Result<Admission, PasswordHashQueueFull> {
         let mut state = self.state.lock();
         if state.free > 0 {
@@ -124,7 +124,7 @@ impl PasswordHashQueue {
                 workspace: Workspace::default(),
             }));
         }
-        let place = (state.rank(asker), state.next);
+        let place = (state.rank(priority), state.next);
         if state.waiting.len() >= self.waiting_max {
             let last = state.waiting.last_entry().ok_or(PasswordHashQueueFull)?;
             if *last.key() < place {
@@ -133,15 +133,15 @@ impl PasswordHashQueue {
             last.remove();
         }
         state.next += 1;
-        let from = match asker {
+        let from = match priority {
             PasswordHashPriority::Known => None,
             PasswordHashPriority::Unknown { from, .. } => from,
         };
-        let (turn, given) = oneshot::channel();
+        let (turn, receiver) = oneshot::channel();
         state
             .waiting
             .insert(place, QueuedPasswordHashRequest { from, turn });
-        Ok(Admission::Waits(place, given))
+        Ok(Admission::Waits(place, receiver))
     }
 }
 
@@ -157,8 +157,8 @@ impl PasswordHashPriority {
 }
 
 impl PasswordHashQueueState {
-    fn rank(&self, asker: PasswordHashPriority) -> u32 {
-        let PasswordHashPriority::Unknown { from, failures } = asker else {
+    fn rank(&self, priority: PasswordHashPriority) -> u32 {
+        let PasswordHashPriority::Unknown { from, failures } = priority else {
             return 0;
         };
         let same = |waiting: &&QueuedPasswordHashRequest| from.is_some() && waiting.from == from;
@@ -193,7 +193,9 @@ impl Drop for PasswordHashingPermit {
         let next = {
             let mut state = self.queue.state.lock();
             let next = state.waiting.pop_first();
-            state.free += usize::from(next.is_none());
+            if next.is_none() {
+                state.free += 1;
+            }
             next
         };
         if let Some((_, next)) = next {
@@ -228,10 +230,10 @@ mod tests {
 
     async fn waits(
         queue: &Arc<PasswordHashQueue>,
-        asker: PasswordHashPriority,
+        priority: PasswordHashPriority,
     ) -> WaitingHashRequest<'_> {
-        let mut turn = queue.turn(asker).boxed();
-        assert!(poll!(&mut turn).is_pending(), "{asker:?}");
+        let mut turn = queue.turn(priority).boxed();
+        assert!(poll!(&mut turn).is_pending(), "{priority:?}");
         turn
     }
 
@@ -240,7 +242,7 @@ mod tests {
         let queue = PasswordHashQueue::new(1, 8);
         let mut running = queue.turn(PasswordHashPriority::Known).await.expect("free");
         let mut waiting = Vec::new();
-        for (name, asker) in [
+        for (name, priority) in [
             ("guesser", stranger("10.0.0.1:1", 7)),
             ("first of many", stranger("10.0.0.2:1", 0)),
             ("second of many", stranger("10.0.0.2:2", 0)),
@@ -248,7 +250,7 @@ mod tests {
             ("another address", stranger("10.0.0.3:1", 0)),
             ("known", PasswordHashPriority::Known),
         ] {
-            waiting.push((name, waits(&queue, asker).await));
+            waiting.push((name, waits(&queue, priority).await));
         }
         assert_eq!(queue.len(), 7);
         for expected in [

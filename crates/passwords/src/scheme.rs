@@ -148,7 +148,7 @@ pub fn has_hash_scheme(text: &str) -> bool {
         rest.is_some_and(|rest| !rest.starts_with(|c: char| c.is_ascii_alphabetic()))
     };
     let is_capital = |c: char| c.is_ascii_uppercase() || c.is_ascii_digit() || "-_.".contains(c);
-    KNOWN.iter().any(is_known) || !scheme.is_empty() && scheme.chars().all(is_capital)
+    KNOWN.iter().any(is_known) || (!scheme.is_empty() && scheme.chars().all(is_capital))
 }
 
 /// Password hash, parsed into the parameters that are needed to check a password.
@@ -436,8 +436,8 @@ impl<'t> ParsedPasswordHash<'t> {
                 let mut key = Zeroizing::new(key.derive(password));
                 key.push(0);
                 key.truncate(BCRYPT_KEY_BYTES);
-                let made = bcrypt::bcrypt(*cost, *salt, &key);
-                same(&made[..BCRYPT_HASH_BYTES], hash)
+                let computed = bcrypt::bcrypt(*cost, *salt, &key);
+                same(&computed[..BCRYPT_HASH_BYTES], hash)
             }
             Self::ShaCrypt {
                 function,
@@ -446,16 +446,16 @@ impl<'t> ParsedPasswordHash<'t> {
                 hash,
             } => {
                 let salt = salt.as_bytes();
-                let made = if *function == ShaVariant::Sha256 {
+                let computed = if *function == ShaVariant::Sha256 {
                     sha_crypt_text(&sha256_crypt(password, salt, *rounds), 1)
                 } else {
                     sha_crypt_text(&sha512_crypt(password, salt, *rounds), 2)
                 };
-                same(made.as_bytes(), hash.as_bytes())
+                same(computed.as_bytes(), hash.as_bytes())
             }
             Self::Yescrypt { params, salt, hash } => {
-                let mut made = vec![0; hash.len()];
-                yescrypt::yescrypt(password, salt, params, &mut made).is_ok() && same(&made, hash)
+                let mut computed = vec![0; hash.len()];
+                yescrypt::yescrypt(password, salt, params, &mut computed).is_ok() && same(&computed, hash)
             }
             Self::Phpass(phpass) => phpass.verify(password),
             Self::Apr1(apr1) => apr1.verify(password),
@@ -465,21 +465,21 @@ impl<'t> ParsedPasswordHash<'t> {
                 salt,
                 hash,
             } => {
-                let mut made = vec![0; hash.len()];
+                let mut computed = vec![0; hash.len()];
                 match function {
-                    ShaVariant::Sha1 => pbkdf2_hmac::<Sha1>(password, salt, *iterations, &mut made),
+                    ShaVariant::Sha1 => pbkdf2_hmac::<Sha1>(password, salt, *iterations, &mut computed),
                     ShaVariant::Sha256 => {
-                        pbkdf2_hmac::<Sha256>(password, salt, *iterations, &mut made);
+                        pbkdf2_hmac::<Sha256>(password, salt, *iterations, &mut computed);
                     }
                     ShaVariant::Sha512 => {
-                        pbkdf2_hmac::<Sha512>(password, salt, *iterations, &mut made);
+                        pbkdf2_hmac::<Sha512>(password, salt, *iterations, &mut computed);
                     }
                 }
-                same(&made, hash)
+                same(&computed, hash)
             }
             Self::Scrypt { params, salt, hash } => {
-                let mut made = vec![0; hash.len()];
-                scrypt::scrypt(password, salt, params, &mut made).is_ok() && same(&made, hash)
+                let mut computed = vec![0; hash.len()];
+                scrypt::scrypt(password, salt, params, &mut computed).is_ok() && same(&computed, hash)
             }
             Self::Plain {
                 function,
@@ -487,12 +487,12 @@ impl<'t> ParsedPasswordHash<'t> {
                 hash,
             } => {
                 let both = [password, salt.as_slice()];
-                let made = match function {
+                let computed = match function {
                     ShaVariant::Sha1 => digest::<Sha1>(both),
                     ShaVariant::Sha256 => digest::<Sha256>(both),
                     ShaVariant::Sha512 => digest::<Sha512>(both),
                 };
-                same(&made, hash)
+                same(&computed, hash)
             }
         }
     }
@@ -514,8 +514,8 @@ fn same(one: &[u8], other: &[u8]) -> bool {
 /// Removes a prefix from a text, ignoring upper and lower case. Returns `None` if the text has
 /// another prefix.
 fn without_prefix<'t>(text: &'t str, prefix: &str) -> Option<&'t str> {
-    let (beginning, rest) = text.split_at_checked(prefix.len())?;
-    beginning.eq_ignore_ascii_case(prefix).then_some(rest)
+    let (start, rest) = text.split_at_checked(prefix.len())?;
+    start.eq_ignore_ascii_case(prefix).then_some(rest)
 }
 
 fn argon2(text: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
@@ -615,8 +615,8 @@ fn is_crypt_base64(text: &str) -> bool {
 fn yescrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || YESCRYPT.malformed();
     let parts: Vec<_> = rest.split('$').collect();
-    // Three characters encode the flavour, `N` and `r`, as libxcrypt writes them. Further ones
-    // could ask for any time.
+    // Three characters encode the flavour, `N` and `r`, as libxcrypt writes them. Additional
+    // characters could set an unbounded time cost.
     let (&[cost, salt, hash], Some(3)) = (parts.as_slice(), parts.first().map(|part| part.len()))
     else {
         return Err(malformed());
@@ -701,10 +701,10 @@ fn plain(
     salted: bool,
 ) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let mut hash = PLAIN.bytes(rest)?;
-    let most = if salted { SALT_BYTES_MAX } else { 0 };
-    let least = usize::from(salted);
+    let salt_bytes_max = if salted { SALT_BYTES_MAX } else { 0 };
+    let salt_bytes_min = usize::from(salted);
     let salt = hash.len().checked_sub(function.bytes());
-    if !salt.is_some_and(|salt| (least..=most).contains(&salt)) {
+    if !salt.is_some_and(|salt| (salt_bytes_min..=salt_bytes_max).contains(&salt)) {
         return Err(PLAIN.malformed());
     }
     let salt = hash.split_off(function.bytes());

@@ -38,7 +38,7 @@ impl Workspace {
     }
 }
 
-/// The content is derived from a password.
+/// Prints only the size, because the content is derived from a password.
 impl fmt::Debug for Workspace {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Workspace({} KiB)", self.0.len())

@@ -26,8 +26,8 @@ use crate::{source::SourceAddress, turns::yield_to_ready_tasks};
 /// Number of requests of one class that may be about to start on a thread. They take a few
 /// milliseconds together, and their responses share writes to the network.
 const STARTING_MAX: usize = 64;
-/// Number of changes of one class that may be on their way through the log. They fill its batches
-/// also if the servers are far apart.
+/// Maximum number of changes of one class that are in flight in the log. Enough to fill its batches
+/// even if the servers are far apart.
 const CHANGES_MAX: usize = 512;
 
 /// Requests that wait in the same queue. A class never waits for the queue of another one.

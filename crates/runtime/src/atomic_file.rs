@@ -14,7 +14,7 @@ use rustix::fs::{Advice, fadvise};
 
 /// Maximum number of symbolic links that a path may lead through, as on Linux.
 const LINKS_MAX: usize = 40;
-/// Ending of the name under which a file is written.
+/// Suffix of the temporary name under which a file is written.
 pub const PARTIAL: &str = ".partial";
 
 /// File that is being written as `<name>.partial`, accessible only to its owner. Dropping this
@@ -73,7 +73,7 @@ impl AtomicFileWriter {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(failed(error)),
         };
-        let target = behind_links(path).map_err(failed)?;
+        let target = resolve_links(path).map_err(failed)?;
         // Like a regular file, a block device has content that could be lost.
         let has_content = |file_type: fs::FileType| {
             file_type.is_block_device() || (file_type.is_file() && target.is_some())
@@ -156,8 +156,8 @@ impl AtomicFileWriter {
 }
 
 /// Gives a new file the owner, group and mode of the file at `replaced`, if there is one, so that
-/// the same programs can read it. Only root may give a file away; and where the group cannot be
-/// kept, the new group gets no permissions.
+/// the same programs can read it. Only root may change the owner. If the group cannot be preserved
+/// either, the new group gets no permissions.
 pub fn inherit_access(new: &File, replaced: &Path) -> io::Result<()> {
     const STICKY: u32 = 0o1000;
     const GROUP_PERMISSIONS: u32 = 0o070;
@@ -171,10 +171,10 @@ pub fn inherit_access(new: &File, replaced: &Path) -> io::Result<()> {
     if is_shared && old.uid() != new.metadata()?.uid() {
         return Ok(());
     }
-    let kept = fchown(new, Some(old.uid()), Some(old.gid()))
+    let chowned = fchown(new, Some(old.uid()), Some(old.gid()))
         .or_else(|_| fchown(new, None, Some(old.gid())));
     let mode = old.mode()
-        & if kept.is_ok() {
+        & if chowned.is_ok() {
             0o777
         } else {
             0o777 & !GROUP_PERMISSIONS
@@ -191,7 +191,7 @@ pub fn inherit_access(new: &File, replaced: &Path) -> io::Result<()> {
 /// devices and pipes, which have no partial file.
 #[must_use]
 pub fn written_at(path: &Path) -> Option<PathBuf> {
-    let target = behind_links(path).ok().flatten()?;
+    let target = resolve_links(path).ok().flatten()?;
     Some(partial_of(&target))
 }
 
@@ -209,7 +209,7 @@ fn folder_of(path: &Path) -> &Path {
 
 /// Follows the symbolic links of a path, even if the file at the end does not exist yet. Returns
 /// none if the path leads to an open file of a process below `/proc`, which cannot be replaced.
-fn behind_links(path: &Path) -> io::Result<Option<PathBuf>> {
+fn resolve_links(path: &Path) -> io::Result<Option<PathBuf>> {
     let mut path = path.to_owned();
     for _ in 0..=LINKS_MAX {
         let folder = fs::canonicalize(folder_of(&path))?;

@@ -39,12 +39,12 @@ const WAITING_MAX: usize = 16_384;
 const BATCH_MAX: usize = 1024;
 /// Maximum time that an audit log line waits for others in the same batch. Waking the writer thread
 /// for each line would cost noticeable time at thousands of requests per second.
-const GATHER: Duration = Duration::from_millis(5);
+const BATCH_DELAY: Duration = Duration::from_millis(5);
 /// Time-out for sending an audit log line to syslog, and for writing the last line when the server
 /// stops.
 const PATIENCE: Duration = Duration::from_secs(1);
 /// Pause before a failed write to the audit log is repeated.
-const AGAIN: Duration = Duration::from_millis(200);
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// Value of the setting `audit_log` that selects syslog instead of a file.
 const SYSLOG: &str = "syslog";
 
@@ -121,20 +121,20 @@ impl AuditMetrics {
     /// Updates the metric that shows whether writing the audit log fails. Returns true if the value
     /// changed.
     fn note_stuck(&self, stuck: bool) -> bool {
-        let is_news = self.is_stuck.swap(stuck, Ordering::Relaxed) != stuck;
-        if is_news {
+        let has_changed = self.is_stuck.swap(stuck, Ordering::Relaxed) != stuck;
+        if has_changed {
             self.stuck.set(stuck.into());
         }
-        is_news
+        has_changed
     }
 
-    fn fails(&self, to: &str, why: &dyn fmt::Display) {
+    fn report_failure(&self, to: &str, why: &dyn fmt::Display) {
         if self.note_stuck(true) {
             error!(event = "audit_failed", to, error = %why, "cannot write the audit log to {to}: {why}");
         }
     }
 
-    fn works(&self, to: &str) {
+    fn report_recovery(&self, to: &str) {
         if self.note_stuck(false) {
             info!(
                 event = "audit_works",
@@ -204,10 +204,10 @@ impl AuditLineQueue {
     /// Queues a line for the audit log and waits until this line and all earlier ones are written,
     /// for one second at most.
     pub async fn write(&self, line: AuditLine) {
-        let (tell, told) = oneshot::channel();
-        self.take(line, Some(tell));
+        let (sender, receiver) = oneshot::channel();
+        self.take(line, Some(sender));
         // The thread that writes the audit log reports errors, so the result is ignored here.
-        let _ = timeout(PATIENCE, told).await;
+        let _ = timeout(PATIENCE, receiver).await;
     }
 
     fn take(&self, line: AuditLine, written: Option<oneshot::Sender<()>>) {
@@ -219,7 +219,7 @@ impl AuditLineQueue {
         if self.waiting.try_send(waiting).is_err() {
             self.health.lost.inc();
             let why = format!("more than {WAITING_MAX} lines are waiting to be written");
-            self.health.fails(&self.to, &why);
+            self.health.report_failure(&self.to, &why);
         }
     }
 }
@@ -239,7 +239,7 @@ impl AuditLogWriter {
         while let Some(first) = self.next(lines) {
             let mut text = Vec::new();
             let mut overflow = Vec::new();
-            let mut told = Vec::new();
+            let mut waiters = Vec::new();
             let more = lines.try_iter().take(BATCH_MAX - 1);
             for waiting in [first].into_iter().chain(more) {
                 let line = waiting.line.encode(waiting.time, &self.server);
@@ -248,7 +248,7 @@ impl AuditLogWriter {
                 } else {
                     text.extend(line);
                 }
-                told.extend(waiting.written);
+                waiters.extend(waiting.written);
             }
             if self.sink.write_overflow(&mut overflow).is_err()
                 && let Some(health) = self.health.upgrade()
@@ -258,18 +258,18 @@ impl AuditLogWriter {
             }
             if let Err(error) = self.sink.write(&mut text) {
                 if let Some(health) = self.health.upgrade() {
-                    health.fails(&self.to, &error);
+                    health.report_failure(&self.to, &error);
                 }
-                if !self.write_late(&mut text) {
+                if !self.retry_write(&mut text) {
                     return;
                 }
             }
-            for told in told {
+            for waiter in waiters {
                 // A send error only means that the caller has stopped waiting for its audit log
                 // line.
-                let _ = told.send(());
+                let _ = waiter.send(());
             }
-            thread::sleep(GATHER);
+            thread::sleep(BATCH_DELAY);
         }
     }
 
@@ -282,16 +282,16 @@ impl AuditLogWriter {
         // would alternate between failure and recovery while lines arrive faster than they can be
         // written.
         if let Some(health) = self.health.upgrade() {
-            health.works(&self.to);
+            health.report_recovery(&self.to);
         }
         lines.recv().ok()
     }
 
     /// Repeats a failed write to the audit log until it succeeds. Returns false if the server
     /// stopped before that.
-    fn write_late(&mut self, text: &mut Vec<u8>) -> bool {
+    fn retry_write(&mut self, text: &mut Vec<u8>) -> bool {
         loop {
-            thread::sleep(AGAIN);
+            thread::sleep(RETRY_PAUSE);
             if self.sink.write(text).is_ok() {
                 return true;
             }

@@ -1,6 +1,6 @@
-//! The network for connections to other programs. A drill closes it.
+//! The network for connections to external services. It is blocked during a restore drill.
 //!
-//! **Invariant:** a server reaches other programs only through this network, or after its
+//! **Invariant:** a server reaches external services only through this network, or after its
 //! [`check_egress`](Network::check_egress). `crates/server/tests/layers.rs` checks this.
 
 use std::{
@@ -29,7 +29,7 @@ impl Egress {
         }
     }
 
-    /// Obeys the stored flag from now on.
+    /// From now on, allows connections whenever `is_drill` is false.
     pub fn follow(&self, is_drill: watch::Receiver<bool>) {
         self.is_drill.get_or_init(|| is_drill);
     }

@@ -1,4 +1,4 @@
-//! The HTTP client for every request that a server sends to another program.
+//! The HTTP client for every request that a server sends to an external service.
 //!
 //! Call only addresses that an admin has stored, never one from a request. The client follows no
 //! redirects. It connects through [`Network`], which `reqwest` would bypass, and with it the
@@ -78,7 +78,7 @@ pub struct Answer {
     pub body: Result<Vec<u8>, Error>,
 }
 
-/// Reason why a request has failed. In the messages, "it" is the program that was called.
+/// Reason why a request has failed. In the messages, "it" is the service that was called.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// The URL has no host, or needs TLS that the client lacks.

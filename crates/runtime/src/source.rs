@@ -51,7 +51,7 @@ impl IpNetwork {
     }
 
     /// Returns true if the network contains exactly this address. Unlike [`has`](Self::has), it
-    /// distinguishes the addresses in a `/64` network, to decide which machine is trusted.
+    /// distinguishes the addresses in a `/64` network, to decide which host is trusted.
     #[must_use]
     pub fn contains(&self, address: IpAddr) -> bool {
         self.0.contains(&address.to_canonical())

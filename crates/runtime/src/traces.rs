@@ -66,7 +66,7 @@ pub struct TraceExportSettings {
 /// Creates traces for the requests of a server.
 pub struct RequestTracer {
     one_in: u64,
-    asked: AtomicU64,
+    request_count: AtomicU64,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn RandomByteSource>,
     ended: mpsc::Sender<CompletedTrace>,
@@ -109,7 +109,7 @@ impl RequestTracer {
     pub fn start(
         settings: TraceExportSettings,
         server: &str,
-        outside: &Seams,
+        seams: &Seams,
         client: Client,
         lost: IntCounter,
     ) -> Self {
@@ -122,15 +122,15 @@ impl RequestTracer {
         };
         // The task that sends traces runs on a thread for client connections, so that it does not
         // delay replication.
-        outside
+        seams
             .threads
             .connection_runtime()
             .spawn(exporter.run(waiting));
         Self {
             one_in: settings.one_in,
-            asked: AtomicU64::new(0),
-            clock: Arc::clone(&outside.clock),
-            entropy: Arc::clone(&outside.entropy),
+            request_count: AtomicU64::new(0),
+            clock: Arc::clone(&seams.clock),
+            entropy: Arc::clone(&seams.entropy),
             ended,
             lost,
         }
@@ -144,10 +144,10 @@ impl RequestTracer {
         method: &'static str,
         parent: Option<ParentSpanContext>,
     ) -> Option<Arc<RequestTrace>> {
-        let in_turn = || self.asked.fetch_add(1, Ordering::Relaxed);
+        let next_request_number = || self.request_count.fetch_add(1, Ordering::Relaxed);
         let traced = match &parent {
             Some(parent) => parent.sampled,
-            None => in_turn().is_multiple_of(self.one_in),
+            None => next_request_number().is_multiple_of(self.one_in),
         };
         traced.then(|| {
             Arc::new(RequestTrace {

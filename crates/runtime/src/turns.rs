@@ -50,7 +50,7 @@ thread_local! {
 /// one request does not wait behind a thousand requests of another client.
 #[derive(Debug)]
 pub struct FairSemaphore {
-    places: Arc<Semaphore>,
+    slots: Arc<Semaphore>,
     /// Semaphore for each client address. It lets only one request of an address at a time compete
     /// for a slot.
     sources: Mutex<HashMap<Option<SourceAddress>, Weak<Semaphore>>>,
@@ -59,14 +59,14 @@ pub struct FairSemaphore {
 /// Slot of a [`FairSemaphore`]. Dropping it lets the next waiting request run.
 #[derive(Debug)]
 pub struct FairSemaphorePermit {
-    _place: Option<OwnedSemaphorePermit>,
+    _slot: Option<OwnedSemaphorePermit>,
 }
 
 impl FairSemaphore {
     /// Creates a queue in which this number of requests can run at the same time.
-    pub fn new(places: usize) -> Self {
+    pub fn new(slots: usize) -> Self {
         Self {
-            places: Arc::new(Semaphore::new(places)),
+            slots: Arc::new(Semaphore::new(slots)),
             sources: Mutex::default(),
         }
     }
@@ -78,7 +78,7 @@ impl FairSemaphore {
         // closed.
         let _first_of_source = source.acquire().await.ok();
         FairSemaphorePermit {
-            _place: Arc::clone(&self.places).acquire_owned().await.ok(),
+            _slot: Arc::clone(&self.slots).acquire_owned().await.ok(),
         }
     }
 
@@ -138,15 +138,15 @@ pub async fn in_turns<W: Future>(
 /// Lets the tasks run that are ready on this thread. Unlike `yield_now`, it does not make the
 /// thread read from its sockets.
 pub(crate) async fn yield_to_ready_tasks() {
-    let mut stood = false;
-    let stand = poll_fn(|context| {
-        if std::mem::replace(&mut stood, true) {
+    let mut has_yielded = false;
+    let yield_once = poll_fn(|context| {
+        if std::mem::replace(&mut has_yielded, true) {
             return Poll::Ready(());
         }
         context.waker().wake_by_ref();
         Poll::Pending
     });
-    stand.await;
+    yield_once.await;
 }
 
 #[cfg(test)]

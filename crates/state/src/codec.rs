@@ -6,7 +6,7 @@
 //! need the trait, `Fault` and `proto` in scope.
 //!
 //! All stored data was checked before it was written. So a field that cannot be converted means
-//! that the file is damaged or that this program is too old for it, and the conversion returns a
+//! that the file is damaged or that this binary is too old for it, and the conversion returns a
 //! [`Fault`].
 
 use quorid_directory::{

@@ -116,7 +116,8 @@ const TABLES: StateTableDefinitions = &[
     &sources::TABLE,
 ];
 
-/// Memory limit of the search index, as a multiple of the cache. The default fits a million users.
+/// Memory limit of the search index, as a multiple of the cache size. The default fits a million
+/// users.
 const SEARCH_INDEX_CACHES: usize = 10;
 
 /// Defines a table in the usual way: keys and values are bytes, the digest covers all rows, and a
@@ -224,9 +225,9 @@ impl DirectoryStore {
 
     /// Registers a list of revoked certificates for the TLS listeners. Each later revocation
     /// updates the list.
-    pub fn register_revocations(&self, to: &RevocationList) -> Result<(), Fault> {
-        let told = self.revoked.get_or_init(|| to.clone());
-        told.set(revocation::all(&*self.store.view()?)?);
+    pub fn register_revocations(&self, list: &RevocationList) -> Result<(), Fault> {
+        let registered = self.revoked.get_or_init(|| list.clone());
+        registered.set(revocation::all(&*self.store.view()?)?);
         Ok(())
     }
 
@@ -243,7 +244,7 @@ impl DirectoryStore {
         self.is_drill.subscribe()
     }
 
-    fn keep_current_secret(&self, fingerprint: Option<[u8; 16]>) {
+    fn set_current_secret(&self, fingerprint: Option<[u8; 16]>) {
         self.current_secret.send_if_modified(|known| {
             let is_new = *known != fingerprint;
             *known = fingerprint;
@@ -251,14 +252,14 @@ impl DirectoryStore {
         });
     }
 
-    fn keep_schema(&self, schema: Schema) {
+    fn set_schema(&self, schema: Schema) {
         *self.schema.write() = schema;
     }
 
     /// Replaces the directory's state by a loaded snapshot. Open read transactions continue to read
     /// the old state.
     pub fn install(&self, loaded: SnapshotReadyToInstall) -> Result<StatePosition, Fault> {
-        // No reader may see the rows of a drill before the flag.
+        // Set the drill flag first, so that no reader sees the rows of a drill without it.
         self.is_drill
             .send_replace(is_drill(&self.store.view_of(&loaded)?)?);
         self.search_index.reset(None);
@@ -268,8 +269,8 @@ impl DirectoryStore {
         let revision = Revision(view.applied()?.map_or(0, |at| at.index));
         self.search_index.reset(Some(revision));
         self.touched.reset(revision);
-        self.keep_schema(schema::read(&*view)?);
-        self.keep_current_secret(current_secret(&*view)?);
+        self.set_schema(schema::read(&*view)?);
+        self.set_current_secret(current_secret(&*view)?);
         if let Some(revoked) = self.revoked.get() {
             revoked.set(revocation::all(&*view)?);
         }
@@ -334,19 +335,19 @@ impl DirectoryStore {
         &self,
         work: impl FnOnce(&mut StateWriteBatch<'_, '_>) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
-        let (result, renewed) = self.store.write(|batch| {
+        let (result, updates) = self.store.write(|batch| {
             let schema = schema::as_of(batch, self.schema())?;
             let mut changes = StateWriteBatch::begin(batch, schema, self.rule_cache.clone())?;
             let result = work(&mut changes)?;
             Ok((result, changes.finish(&self.search_index, &self.touched)?))
         })?;
-        if let Some(schema) = renewed.schema {
-            self.keep_schema(schema);
+        if let Some(schema) = updates.schema {
+            self.set_schema(schema);
         }
-        if renewed.current_secret.is_some() {
-            self.keep_current_secret(renewed.current_secret);
+        if updates.current_secret.is_some() {
+            self.set_current_secret(updates.current_secret);
         }
-        if let (Some(all), Some(revoked)) = (renewed.revoked, self.revoked.get()) {
+        if let (Some(all), Some(revoked)) = (updates.revoked, self.revoked.get()) {
             revoked.set(all);
         }
         Ok(result)

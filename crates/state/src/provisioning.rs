@@ -32,7 +32,7 @@ use super::{
 /// Targets. Key: id of the app (16 bytes) and name of the protocol. Value: `Receiver`.
 pub(super) const TABLE: StateTable = table(37, "receivers", |batch, key, value| {
     let id = decode_target(value)?.id;
-    if key != target_key(&id) || !object::is_there(batch, &id.app)? {
+    if key != target_key(&id) || !object::exists(batch, &id.app)? {
         return invalid_row(
             "a SCIM target or webhook belongs to no app, or is stored under another \
             id",
@@ -48,8 +48,8 @@ pub(super) const COPIES: StateTable = table(38, "remote_copies", |_, key, value|
     decode_copy(value).map(drop)
 });
 
-/// Copies that are sent again. Key: `since` and `due` (8 bytes each, big-endian) and the item.
-/// Value: empty.
+/// Copies that are due to be sent again. Key: `since` and `due` (8 bytes each, big-endian) and the
+/// item. Value: empty.
 pub(super) const DUE: StateTable = StateTable {
     check_whole,
     ..table(39, "remote_copies_due", check_due)
@@ -63,7 +63,8 @@ impl ReadView {
         })
     }
 
-    /// Up to `limit` items of a target that are sent again, the earliest first, each with its time.
+    /// Up to `limit` items that are due to be sent to a target again, the earliest first, each with
+    /// its due time.
     pub fn due_copies(&self, since: Revision, limit: usize) -> Result<Vec<(Time, Item)>, Fault> {
         let (prefix, mut found) = (since.0.to_be_bytes(), Vec::new());
         self.rows().scan(&DUE, Some(&prefix), |key, _| {
@@ -76,8 +77,8 @@ impl ReadView {
         Ok(found)
     }
 
-    /// The next ids after `after` of objects that have copies at a target. With `with_others`, all
-    /// existing objects count too. An empty list is the end.
+    /// The next ids after `after` of objects that have copies at a target. With `with_others`, also
+    /// the ids of all existing objects. Returns an empty list at the end.
     pub fn compared_objects(
         &self,
         since: Revision,
@@ -96,7 +97,7 @@ impl ReadView {
             let others = first_rows(self.rows(), &object::TABLE, after, limit, |key, _| {
                 object_id(key)
             })?;
-            // Beyond the end of a full list, ids of its table may be missing.
+            // A list that hit the limit may be incomplete, so stop where the first such list ends.
             let ends = [ids.get(limit - 1), others.get(limit - 1)];
             let end = ends.into_iter().flatten().min().copied();
             ids.extend(others);
@@ -182,7 +183,7 @@ pub(super) fn set_copy(
     batch.insert(&COPIES, &key, &encode_as::<proto::RemoteCopy>(copy))
 }
 
-/// The key in `COPIES`, or with a time in `DUE`.
+/// The key in `COPIES`, or in `DUE` if `due` is set.
 fn copy_key(since: Revision, due: Option<Time>, item: &Item) -> Vec<u8> {
     let mut key = since.0.to_be_bytes().to_vec();
     key.extend(due.into_iter().flat_map(|time| time.0.to_be_bytes()));

@@ -19,8 +19,8 @@ pub fn damage_advice(is_alone: bool) -> &'static str {
     }
 }
 
-/// Advice for an error at reading the data directory. After an error of the operating system, the
-/// data may be intact.
+/// Advice for an error while reading the data directory. After an operating system error, the data
+/// may be intact.
 #[must_use]
 pub fn remedy(error: &io::Error, is_alone: bool) -> &'static str {
     if is_wrong_data(error) {

@@ -19,11 +19,11 @@ use super::{
     tail::{self, Tail, Tails},
 };
 
-/// Number of checkpoints that merge all deferred rows, if these take all their memory and no others
-/// are added.
+/// Number of checkpoints needed to merge all deferred rows, if these fill their memory limit and no
+/// others are added.
 const CHECKPOINTS_PER_SWEEP: usize = 256;
-/// Number of merges after a new row. Two make room for it. More are due only after a start with a
-/// smaller cache.
+/// Maximum number of merges after a new row. Two are enough to make room for it; more are needed
+/// only after a restart with a smaller cache.
 const MERGES_PER_ROW_MAX: usize = 3;
 
 /// The rows that a write transaction keeps in memory between its batches.
@@ -55,7 +55,7 @@ pub struct TableWriteBatch<'t> {
     pub(super) bytes: u64,
     changed_rows: usize,
     pub(super) rows_read: RowCounter,
-    /// Other work that can wait for the disk: writes to a tree, and rows that are scanned for a
+    /// Counts other work that may block on the disk: writes to a tree, and rows scanned for a
     /// filter.
     pub(super) steps: RowCounter,
 }
@@ -105,7 +105,7 @@ impl<'t> TableWriteBatch<'t> {
     }
 
     /// Lets this batch defer new rows of [scattered](StateTable::is_scattered) tables. Readers
-    /// notice no difference, but programs before 0.3 would open the state without these rows.
+    /// notice no difference, but versions before 0.3 would open the state without these rows.
     pub fn allow_deferring(&mut self) {
         self.may_defer = true;
     }
@@ -146,12 +146,12 @@ impl<'t> TableWriteBatch<'t> {
     /// Returns an open table of the batch. A table is opened at its first use, because opening
     /// takes longer than reading a row.
     pub(super) fn opened(&self, table: &StateTable) -> Result<&RedbWriteTable<'t>, Fault> {
-        let place = table_index(self.tables, table);
-        let cell = &self.opened[place];
+        let index = table_index(self.tables, table);
+        let cell = &self.opened[index];
         match cell.get() {
             Some(opened) => Ok(opened),
             None => {
-                let opened = open_to_write(self.transaction, self.tables[place])?;
+                let opened = open_to_write(self.transaction, self.tables[index])?;
                 Ok(cell.get_or_init(|| opened))
             }
         }
@@ -214,11 +214,11 @@ impl<'t> TableWriteBatch<'t> {
         } else {
             self.remove_deferred(table, key)?
         };
-        let defers = self.may_defer
+        let should_defer = self.may_defer
             && key.len() + value.len() <= ROW_BYTES_MAX
             && !self.tail_mut(table)?.covers(key)
             && (is_new || !for_any!(self.opened(table)?, opened => contains(opened, table, key))?);
-        if !defers {
+        if !should_defer {
             return Ok(self.store(table, key, value)?.or(was_deferred));
         }
         self.deferred.set((table.number, key), Some(value))?;
@@ -250,7 +250,7 @@ impl<'t> TableWriteBatch<'t> {
         Ok(replaced)
     }
 
-    /// Removes a row if it is deferred, and returns its value then.
+    /// Removes a row if it is deferred, and returns its value.
     fn remove_deferred(
         &mut self,
         table: &StateTable,
@@ -276,8 +276,8 @@ impl<'t> TableWriteBatch<'t> {
         Ok(())
     }
 
-    /// Merges a small part of the deferred rows before a checkpoint. That is all of them unless the
-    /// server is busy, so the journal of most servers never reaches the disk.
+    /// Merges a small part of the deferred rows before a checkpoint. Unless the server is busy,
+    /// this merges all of them, so on most servers the journal never reaches the disk.
     pub(super) fn prepare_checkpoint(&mut self) -> Result<(), Fault> {
         for _ in 0..=self.deferred_bytes_max / LEAF_BYTES / CHECKPOINTS_PER_SWEEP {
             self.merge_next()?;
@@ -419,9 +419,9 @@ fn remove<K: Key + Datum, V: Datum>(
     table: &StateTable,
     key: &[u8],
 ) -> Result<Option<Vec<u8>>, Fault> {
-    let place = K::decode(key).or_fault(table.operation("removing from"))?;
+    let typed_key = K::decode(key).or_fault(table.operation("removing from"))?;
     let removed = opened
-        .remove(place)
+        .remove(typed_key)
         .or_fault(table.operation("removing from"))?;
     Ok(removed.map(|row| V::bytes(&row.value()).to_vec()))
 }

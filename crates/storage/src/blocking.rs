@@ -1,5 +1,5 @@
-//! A check that the consensus thread does not wait for the disk. Only builds with debug assertions
-//! make it.
+//! A check that the consensus thread does not wait for the disk. The check runs only in builds with
+//! debug assertions.
 
 use std::cell::Cell;
 

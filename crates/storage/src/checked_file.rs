@@ -56,10 +56,10 @@ pub(crate) struct ChecksummedFile {
     sums: RwLock<FileBlockChecksums>,
     /// Whether one version of the first content block is unreadable, so that the other version may
     /// be outdated.
-    is_doubtful: bool,
+    may_be_outdated: bool,
 }
 
-/// The first content block on its way to the file.
+/// The first content block, with its changes that are not written yet.
 #[derive(Debug)]
 struct Head {
     /// The block as of the last call of `sync_data`. Only this version is ever written.
@@ -107,7 +107,7 @@ impl ChecksummedFile {
     ) -> io::Result<Self> {
         let damaged = |why: &str| damage.found(format!("the state file: {why}"));
         let size = file.size()?;
-        let (mut head, is_doubtful) = if size == 0 {
+        let (mut head, may_be_outdated) = if size == 0 {
             (ChecksummedFileFirstBlock::empty(), false)
         } else {
             match read_head(&*file, size)? {
@@ -141,7 +141,7 @@ impl ChecksummedFile {
                 is_sync_pending: false,
             }),
             sums: RwLock::new(sums),
-            is_doubtful,
+            may_be_outdated,
         })
     }
 
@@ -152,7 +152,7 @@ impl ChecksummedFile {
     /// newer version was damaged later, blocks that the older one refers to may have been
     /// overwritten since, with correct checksums. So the caller must check the whole database.
     pub(crate) fn may_be_outdated(&self) -> bool {
-        self.is_doubtful
+        self.may_be_outdated
     }
 
     /// Runs `work`, and merges syncs between which only the first block changes. They are complete
@@ -191,14 +191,14 @@ impl ChecksummedFile {
         let sums = self.sums.read();
         for (block, bytes) in (first..).zip(out.as_chunks::<BLOCK>().0) {
             let expected = sums.get(block).ok_or_else(beyond_the_end)?;
-            let same = match expected {
+            let is_intact = match expected {
                 0 => bytes.iter().all(|byte| *byte == 0),
                 sum => sum == sum_of(block, bytes),
             };
-            if !same && !is_planted(PlantedStorageBug::ChecksumNotCompared) {
-                let place = block_offset(block);
+            if !is_intact && !is_planted(PlantedStorageBug::ChecksumNotCompared) {
+                let offset = block_offset(block);
                 let why = format!(
-                    "the state file: the data at byte {place} is not what was written there"
+                    "the state file: the data at byte {offset} is not what was written there"
                 );
                 return Err(self.damage.found(why));
             }
@@ -211,8 +211,8 @@ impl ChecksummedFile {
         if error.raw_os_error() != Some(Errno::IO.raw_os_error()) {
             return error;
         }
-        let place = block_offset(block);
-        let why = format!("the state file: the data at byte {place} cannot be read: {error}");
+        let offset = block_offset(block);
+        let why = format!("the state file: the data at byte {offset} cannot be read: {error}");
         self.damage.found(why)
     }
 
@@ -262,7 +262,7 @@ impl RandomAccessStateFile for ChecksummedFile {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        for FileBlockIoRange { block, skip, range } in stretches(offset, out.len()) {
+        for FileBlockIoRange { block, skip, range } in io_ranges(offset, out.len()) {
             let out = &mut out[range];
             if block == 0 {
                 let content = self.head.lock().content();
@@ -295,7 +295,8 @@ impl RandomAccessStateFile for ChecksummedFile {
             // Extend the file on disk before the first block contains the new size. Otherwise a
             // power cut could leave a file that is shorter than its first block states.
             self.file.set_size(size_of_blocks(blocks))?;
-            // With the checksums in this sync, the next one can write the first block at once.
+            // Include the checksums in this sync, so that the next sync can write the first block
+            // without an extra sync before it.
             self.write_checksums()?;
             self.file.sync_data()?;
         }
@@ -336,7 +337,7 @@ impl RandomAccessStateFile for ChecksummedFile {
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let mut head = self.head.lock();
-        for FileBlockIoRange { block, skip, range } in stretches(offset, data.len()) {
+        for FileBlockIoRange { block, skip, range } in io_ranges(offset, data.len()) {
             let data = &data[range];
             if block == 0 {
                 let mut content = head.content();
@@ -439,24 +440,24 @@ fn read_head(
     if size < HEADS * BLOCK as u64 {
         return Ok(Err("it is truncated within its first blocks"));
     }
-    let mut last: Option<ChecksummedFileFirstBlock> = None;
-    let mut whole = [false; PAIRS];
-    let mut unread = None;
+    let mut newest: Option<ChecksummedFileFirstBlock> = None;
+    let mut is_version_valid = [false; PAIRS];
+    let mut read_error = None;
     for copy in 0..HEADS {
         let mut bytes = [0; BLOCK];
         if let Err(error) = file.read(copy * BLOCK as u64, &mut bytes) {
-            unread = Some(error);
+            read_error = Some(error);
             continue;
         }
         if let Some(head) = ChecksummedFileFirstBlock::decode(&bytes) {
-            whole[usize::from(head.version % 2 == 1)] = true;
-            if last.as_ref().is_none_or(|last| last.version < head.version) {
-                last = Some(head);
+            is_version_valid[usize::from(head.version % 2 == 1)] = true;
+            if newest.as_ref().is_none_or(|newest| newest.version < head.version) {
+                newest = Some(head);
             }
         }
     }
-    match (last, unread) {
-        (Some(head), _) => Ok(Ok((head, whole.contains(&false)))),
+    match (newest, read_error) {
+        (Some(head), _) => Ok(Ok((head, is_version_valid.contains(&false)))),
         (None, Some(error)) => Err(error),
         (None, None) => Ok(Err("all copies of its first block are damaged")),
     }
@@ -491,7 +492,7 @@ struct FileBlockIoRange {
     range: std::ops::Range<usize>,
 }
 
-fn stretches(offset: u64, len: usize) -> impl Iterator<Item = FileBlockIoRange> {
+fn io_ranges(offset: u64, len: usize) -> impl Iterator<Item = FileBlockIoRange> {
     let mut done = 0;
     std::iter::from_fn(move || {
         if done == len {
@@ -554,10 +555,10 @@ fn size_of_blocks(blocks: u64) -> u64 {
 
 /// Number of content blocks in a file of this size; `None` if no file can have this size.
 fn blocks_of(size: u64) -> Option<u64> {
-    let behind = size.checked_sub(HEADS * BLOCK as u64)?;
-    let blocks = behind
+    let body_bytes = size.checked_sub(HEADS * BLOCK as u64)?;
+    let blocks = body_bytes
         .is_multiple_of(BLOCK as u64)
-        .then_some(behind / BLOCK as u64)?;
+        .then_some(body_bytes / BLOCK as u64)?;
     let blocks = 1 + blocks - blocks.div_ceil(GROUP + 1);
     (size_of_blocks(blocks) == size).then_some(blocks)
 }

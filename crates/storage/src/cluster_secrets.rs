@@ -16,7 +16,7 @@ pub const CLUSTER_SECRETS_MAX: usize = 4;
 const HEADER: &[u8] = b"quorid cluster secrets 1\n";
 const SECRET_BYTES: usize = 32;
 const CHECKSUM_BYTES: usize = 4;
-/// Length of the beginning of a damaged file that is searched for secrets.
+/// Number of bytes at the start of a damaged file that are searched for secrets.
 const SEARCHED_BYTES: u64 = 1024;
 
 /// Encodes the cluster secrets as the content of their file.

@@ -27,14 +27,14 @@ pub(super) struct StateDatabase {
     checked: Arc<ChecksummedFile>,
     /// The file below the checksums.
     pub(super) file: WriteBehindFile,
-    /// The deferred rows of the last commit. They are missing here while a transaction has open
-    /// batches.
+    /// The deferred rows of the last commit. Empty while a transaction has open batches, which own
+    /// them.
     pub(super) deferred: Mutex<DeferredRows>,
     /// A batch takes the filters, and returns them if it succeeds.
     pub(super) filters: Mutex<KeyFilters>,
     disk_error: LastDiskError,
     pub(super) damage: DamageReporter,
-    /// Each read view has a clone.
+    /// Counts the open read views: each holds a clone.
     pub(super) readers: Arc<()>,
 }
 
@@ -44,7 +44,7 @@ pub(super) struct StateDatabase {
 struct LastDiskError(Arc<Mutex<Option<(io::ErrorKind, String)>>>);
 
 impl LastDiskError {
-    fn noted<T>(&self, result: io::Result<T>) -> Result<T, BackendError> {
+    fn record<T>(&self, result: io::Result<T>) -> Result<T, BackendError> {
         result.map_err(|error| {
             *self.0.lock() = Some((error.kind(), error.to_string()));
             error.into()
@@ -70,13 +70,13 @@ impl StateDatabase {
         let file = WriteBehindFile::new(file);
         let checked = ChecksummedFile::open(Box::new(file.clone()), damage.clone())
             .or_fault("opening the state")?;
-        let is_doubtful = checked.may_be_outdated();
+        let may_be_outdated = checked.may_be_outdated();
         let backend = RedbFileBackend::new(checked);
         let checked = Arc::clone(&backend.file);
         let disk_error = backend.disk_error.clone();
         let database = Builder::new()
             .set_cache_size(options.cache_bytes)
-            .set_check_integrity_on_open(is_doubtful)
+            .set_check_integrity_on_open(may_be_outdated)
             .create_with_backend(backend)
             .or_fault("opening the state")?;
         create_tables(&database, tables)?;
@@ -111,14 +111,14 @@ impl StateDatabase {
     /// without naming that error.
     pub(super) fn with_disk_error<T>(&self, result: Result<T, Fault>) -> Result<T, Fault> {
         result.map_err(|fault| match self.disk_error.get() {
-            Some(error) if follows_from_another(&fault) => fault.because(error),
+            Some(error) if is_previous_io_error(&fault) => fault.because(error),
             Some(_) | None => fault,
         })
     }
 }
 
 /// Whether `redb` refused an operation only because of an earlier disk error.
-fn follows_from_another(fault: &Fault) -> bool {
+fn is_previous_io_error(fault: &Fault) -> bool {
     matches!(storage_error(fault), Some(StorageError::PreviousIo))
 }
 
@@ -168,23 +168,23 @@ impl<F> RedbFileBackend<F> {
 
 impl<F: RandomAccessStateFile> StorageBackend for RedbFileBackend<F> {
     fn len(&self) -> Result<u64, BackendError> {
-        self.disk_error.noted(self.file.size())
+        self.disk_error.record(self.file.size())
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
-        self.disk_error.noted(self.file.read(offset, out))
+        self.disk_error.record(self.file.read(offset, out))
     }
 
     fn set_len(&self, len: u64) -> Result<(), BackendError> {
-        self.disk_error.noted(self.file.set_size(len))
+        self.disk_error.record(self.file.set_size(len))
     }
 
     fn sync_data(&self) -> Result<(), BackendError> {
-        self.disk_error.noted(self.file.sync_data())
+        self.disk_error.record(self.file.sync_data())
     }
 
     fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
-        self.disk_error.noted(self.file.write(offset, data))
+        self.disk_error.record(self.file.write(offset, data))
     }
 
     fn close(&self) -> Result<(), BackendError> {

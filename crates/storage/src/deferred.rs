@@ -91,9 +91,10 @@ impl Cursor {
         (self.table, &self.key)
     }
 
-    /// Whether this cursor has merged a row that was deferred when the cursor was at `then`.
-    fn has_passed(&self, key: RowKey<'_>, then: &Self) -> bool {
-        let due_in_sweep = then.sweep + u64::from(key <= then.key());
+    /// Whether this cursor has merged the row `key`, which was deferred when the cursor was at
+    /// `deferred_at`.
+    fn has_passed(&self, key: RowKey<'_>, deferred_at: &Self) -> bool {
+        let due_in_sweep = deferred_at.sweep + u64::from(key <= deferred_at.key());
         (due_in_sweep, key) <= (self.sweep, self.key())
     }
 }
@@ -136,9 +137,9 @@ pub(crate) struct Writer<'t> {
     transaction: &'t WriteTransaction,
     pub(crate) rows: DeferredRows,
     journal: Option<Table<'t, u64, &'static [u8]>>,
-    /// Changes that the journal lacks, and their size in bytes.
+    /// Changes that are not in the journal yet, and their size in bytes.
     unwritten: (Vec<Change>, usize),
-    /// Whether the journal lacks the position of the cursor.
+    /// Whether the cursor's position has yet to be written to the journal.
     has_moved: bool,
 }
 
@@ -241,7 +242,7 @@ impl<'t> Writer<'t> {
         Ok(())
     }
 
-    /// Writes to the journal what it lacks. A batch ends with this.
+    /// Writes pending changes and the cursor to the journal. Called at the end of each batch.
     pub(crate) fn flush(&mut self) -> Result<(), Fault> {
         if self.has_moved || !self.unwritten.0.is_empty() {
             self.write_record()?;

@@ -159,7 +159,7 @@ pub enum DataDirError {
         /// The path that is not a data directory.
         path: String,
     },
-    /// The data directory has a format version that this program does not read.
+    /// The data directory has a format version that this binary cannot read.
     #[error(
         "data directory {path} has format version {found}; this binary reads {DIRECTORY_FORMATS}"
     )]
@@ -224,11 +224,11 @@ impl DataDirError {
 /// of open files.
 fn with_cause(path: &Path, error: &io::Error) -> io::Error {
     let shown = path.display();
-    let facts = if error.kind() == io::ErrorKind::PermissionDenied {
-        let this = geteuid().as_raw();
-        find_foreign_file(path, this).map(|(path, owner)| {
+    let cause = if error.kind() == io::ErrorKind::PermissionDenied {
+        let uid = geteuid().as_raw();
+        find_foreign_file(path, uid).map(|(path, owner)| {
             let path = path.display();
-            format!("{path} belongs to user {owner}, but the server runs as user {this}")
+            format!("{path} belongs to user {owner}, but the server runs as user {uid}")
         })
     } else {
         (error.raw_os_error() == Some(Errno::MFILE.raw_os_error())).then(|| {
@@ -239,8 +239,8 @@ fn with_cause(path: &Path, error: &io::Error) -> io::Error {
             )
         })
     };
-    let facts = facts.map_or(String::new(), |facts| format!(" ({facts})"));
-    io::Error::new(error.kind(), format!("{shown}: {error}{facts}"))
+    let cause = cause.map_or(String::new(), |cause| format!(" ({cause})"));
+    io::Error::new(error.kind(), format!("{shown}: {error}{cause}"))
 }
 
 /// Finds a file or folder at or below `path` that does not belong to `user`. Returns its path and
@@ -269,7 +269,7 @@ pub trait Disk: Send + Sync + 'static {
     /// Removes a file of the data directory, if it exists.
     fn remove(&self, name: &str) -> io::Result<()>;
     /// Removes all files of the data directory whose names begin with this text.
-    fn remove_all(&self, beginning: &str) -> io::Result<()>;
+    fn remove_all(&self, prefix: &str) -> io::Result<()>;
     /// Reads the identity of the server; `None` if the server has not joined a cluster yet.
     fn identity(&self) -> io::Result<Option<ServerIdentity>>;
     /// Stores the identity of the server. The identity is on disk when this returns.
@@ -414,19 +414,19 @@ pub(super) fn make_and_lock(path: &Path) -> Result<File, DataDirError> {
 pub(super) fn lock_existing(path: &Path) -> Result<File, DataDirError> {
     // A copy of a data directory may lack the empty file.
     if !path.join(LOCK).exists() && path.join(IDENTITY).exists() && path.join(STATE).exists() {
-        let made = private().create(true).truncate(false).open(path.join(LOCK));
-        made.and_then(|_| replacement::give_to_owner_of(path, &path.join(LOCK)))
+        let created = private().create(true).truncate(false).open(path.join(LOCK));
+        created.and_then(|_| replacement::give_to_owner_of(path, &path.join(LOCK)))
             .map_err(inaccessible(path, "create its lock file"))?;
     }
     let lock = OpenOptions::new().read(true).open(path.join(LOCK));
-    let is_none = |error: &io::Error| {
+    let is_missing = |error: &io::Error| {
         matches!(
             error.kind(),
             io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
         )
     };
     let lock = lock.map_err(|error| {
-        if is_none(&error) {
+        if is_missing(&error) {
             DataDirError::Foreign {
                 path: path.display().to_string(),
             }
@@ -477,14 +477,14 @@ pub fn read_identity(directory: &Path) -> io::Result<Option<ServerIdentity>> {
         Err(error) => return Err(error),
     };
     let mut value: serde_json::Value = serde_json::from_slice(&text)?;
-    let noted = value.as_object_mut().and_then(|map| map.remove(CHECKSUM));
+    let stored_checksum = value.as_object_mut().and_then(|map| map.remove(CHECKSUM));
     let identity: ServerIdentity = serde_json::from_value(value.clone())?;
     let was_written_as = |version: u32| {
         let mut value = value.clone();
         if let Some(stored) = value.get_mut("format_version") {
             *stored = version.into();
         }
-        noted == Some(checksum(&value).into())
+        stored_checksum == Some(checksum(&value).into())
     };
     // The caller refuses an unsupported format version. Its checksum matters only if it shows that
     // the version is damaged.
@@ -587,10 +587,10 @@ impl Disk for DataDirectory {
         remove_file(&self.path.join(name))
     }
 
-    fn remove_all(&self, beginning: &str) -> io::Result<()> {
+    fn remove_all(&self, prefix: &str) -> io::Result<()> {
         for entry in fs::read_dir(&self.path)? {
             let name = entry?.file_name();
-            if let Some(name) = name.to_str().filter(|name| name.starts_with(beginning)) {
+            if let Some(name) = name.to_str().filter(|name| name.starts_with(prefix)) {
                 self.remove(name)?;
             }
         }

@@ -1,10 +1,10 @@
 //! Format versions of stored data and of messages between servers.
 //!
 //! Additions to the replicated state, to commands and to messages between servers need a new
-//! feature level. They do not change the format version, so servers of two program versions have
-//! equal states during an upgrade.
+//! feature level. They do not change the format version, so servers of two versions have equal
+//! states during an upgrade.
 //!
-//! A change that released programs cannot read increases `newest`. It needs a conversion from every
+//! A change that released versions cannot read increases `newest`. It needs a conversion from every
 //! version since `oldest`, and test data in the previous version (`compatibility/`).
 
 /// The range of format versions that this program reads.

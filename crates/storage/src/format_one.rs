@@ -177,16 +177,16 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
             OTHER_COPY,
         ));
     };
-    let mut lacking = BTreeSet::new();
+    let mut unapplied = BTreeSet::new();
     let log = reader::read_each(&path.join(LOG), |_, _, record| {
         match record {
             // Only unapplied log entries with commands are a problem, because only they change
             // accounts. The last server to stop may have other entries that it could not commit.
             LogRecord::Entry(at, LogPayload::Command(_)) if at.index > applied.index => {
-                lacking.insert(at.index);
+                unapplied.insert(at.index);
             }
             LogRecord::TruncatedAfter(last) => {
-                lacking.split_off(&last.map_or(0, |at| at.index + 1));
+                unapplied.split_off(&last.map_or(0, |at| at.index + 1));
             }
             LogRecord::Entry(..)
             | LogRecord::Vote(_)
@@ -207,8 +207,8 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
                 .to_owned();
         return refused(why, OTHER_COPY);
     }
-    if !lacking.is_empty() {
-        let count = lacking.len();
+    if !unapplied.is_empty() {
+        let count = unapplied.len();
         let why = format!(
             "its server was killed, and its state is missing changes that are in its log ({count})"
         );

@@ -188,8 +188,8 @@ impl CopyOnWriteStateFile {
         let Some(below) = &self.below else {
             return Ok(());
         };
-        let there = below.size()?.saturating_sub(offset);
-        let count = usize::try_from(there).map_or(out.len(), |there| there.min(out.len()));
+        let available = below.size()?.saturating_sub(offset);
+        let count = usize::try_from(available).map_or(out.len(), |available| available.min(out.len()));
         below.read(offset, &mut out[..count])
     }
 }

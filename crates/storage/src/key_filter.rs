@@ -1,9 +1,9 @@
-//! A Bloom filter of the keys of a scattered table. Without it, each new name would cost the read
-//! of a random page.
+//! A Bloom filter of the keys of a scattered table. Without it, inserting each new key would
+//! require reading a random page.
 //!
-//! A filter exists only in memory, and only batches use it. A start does not wait for it: each
-//! insertion pays for the scan of some rows, and the filter excludes nothing before that scan has
-//! ended.
+//! A filter exists only in memory, and only batches use it. Startup does not build it: each
+//! insertion also scans a few rows, and the filter excludes nothing until the whole table has been
+//! scanned.
 //!
 //! **Invariant:** a filter has every key up to the position of its scan. A rollback may bring back
 //! keys that the scan did not see, so a batch that fails drops all filters.
@@ -57,7 +57,7 @@ impl KeyFilter {
         }
     }
 
-    /// Whether the table certainly lacks this key.
+    /// Whether this key is certainly not in the table.
     pub(crate) fn excludes(&self, key: &[u8]) -> bool {
         let (index, bits) = self.locate(key);
         self.scan.is_none() && self.words[index] & bits != bits

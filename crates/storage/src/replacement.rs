@@ -164,26 +164,26 @@ enum ReplacementStep {
 }
 
 fn next_step(path: &Path) -> io::Result<Option<ReplacementStep>> {
-    let there =
+    let exists =
         |folder: &str, name: &str| fs::symlink_metadata(path.join(folder).join(name)).is_ok();
-    if !there("", NEXT) {
+    if !exists("", NEXT) {
         return Ok(None);
     }
     for name in PARTS {
         // A damaged state file is moved aside with the old content, although the new content has no
         // file of that name. Once an old file was moved aside, a file of the same name in the data
         // directory belongs to the new content.
-        let is_old = !there(REPLACED, name) && (there(NEXT, name) || name == DAMAGED_STATE);
-        if there("", name) && is_old {
+        let is_old = !exists(REPLACED, name) && (exists(NEXT, name) || name == DAMAGED_STATE);
+        if exists("", name) && is_old {
             return Ok(Some(ReplacementStep::SetAside(name)));
         }
-        if there(NEXT, name) {
+        if exists(NEXT, name) {
             return Ok(Some(ReplacementStep::PutInPlace(name)));
         }
     }
     // Remove the folders for the old content of the data directory if they are empty.
     for name in [REPLACED_LOG, REPLACED] {
-        if there("", name) && fs::read_dir(path.join(name))?.next().is_none() {
+        if exists("", name) && fs::read_dir(path.join(name))?.next().is_none() {
             return Ok(Some(ReplacementStep::RemoveEmpty(name)));
         }
     }

@@ -68,7 +68,7 @@ pub(crate) fn stored(rows: &impl StateTableReader) -> Result<StateRowHashSum, Fa
 }
 
 /// Number of applied log entries for which the checksum over all rows is kept in memory.
-const REMEMBERED: usize = 8192;
+const RECENT_SUMS_MAX: usize = 8192;
 
 /// The checksum over all rows of the state after each of the last applied log entries, for
 /// comparison with other servers.
@@ -80,8 +80,8 @@ impl RecentStateRowHashSums {
     /// oldest checksums are dropped.
     pub(crate) fn extend(&mut self, sums: impl IntoIterator<Item = (u64, StateRowHashSum)>) {
         self.0.extend(sums);
-        let beyond = self.0.len().saturating_sub(REMEMBERED);
-        self.0.drain(..beyond);
+        let excess = self.0.len().saturating_sub(RECENT_SUMS_MAX);
+        self.0.drain(..excess);
     }
 
     /// Drops all stored checksums and stores only the checksum over all rows after the log entry
@@ -93,7 +93,7 @@ impl RecentStateRowHashSums {
 
     pub(crate) fn at(&self, index: u64) -> Option<StateRowHashSum> {
         let found = self.0.binary_search_by_key(&index, |(index, _)| *index);
-        found.ok().map(|place| self.0[place].1)
+        found.ok().map(|position| self.0[position].1)
     }
 
     pub(crate) fn last(&self) -> Option<(u64, StateRowHashSum)> {

@@ -176,7 +176,7 @@ fn interleave<'a>(
 
 /// Index of a table in the list of the state's tables.
 pub(crate) fn table_index(tables: StateTableDefinitions, table: &StateTable) -> usize {
-    // Most numbers have no gaps before them.
+    // Fast path: table numbers are mostly consecutive, starting at 1.
     let guess = table.number as usize - 1;
     if tables
         .get(guess)

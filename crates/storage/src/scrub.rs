@@ -33,11 +33,11 @@ impl StateScrubProgress {
             let mut last = None;
             view.scan(table, self.after.as_deref(), |key, value| {
                 read += key.len() + value.len();
-                let goes_on = read < bytes;
-                if !goes_on {
+                let has_budget = read < bytes;
+                if !has_budget {
                     last = Some(key.to_vec());
                 }
-                Ok(goes_on)
+                Ok(has_budget)
             })?;
             if last.is_some() {
                 self.after = last;

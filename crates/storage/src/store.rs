@@ -56,8 +56,8 @@ const OPEN_BYTES_MAX: u64 = 1 << 20;
 /// Options of the state's database.
 #[derive(Debug, Clone)]
 pub struct StateStoreOptions {
-    /// Size of the database's page cache in bytes. Deferred rows take up to half as much again, and
-    /// each filter of keys a quarter.
+    /// Size of the database's page cache in bytes. In addition, deferred rows take up to half of
+    /// this size, and each key filter up to a quarter.
     pub cache_bytes: usize,
     /// Total size of applied commands after which a checkpoint is due, in bytes.
     pub checkpoint_bytes: u64,
@@ -164,7 +164,7 @@ impl StateStore {
         disk.remove_all(super::snapshot::INCOMING)
             .or_fault("removing half-received snapshots")?;
         let damage = DamageReporter::default();
-        let database = open_or_make(&disk, tables, &options, damage.clone())?;
+        let database = open_or_create(&disk, tables, &options, damage.clone())?;
         damage.set_in_use(true);
         let view = StateReadView::open(&database, tables)?;
         let durable = view.position()?;
@@ -263,9 +263,9 @@ impl StateStore {
         work: impl FnOnce(&mut TableWriteBatch<'_>) -> Result<T, Fault>,
     ) -> Result<T, Fault> {
         let writing = self.writing.lock();
-        let mut made = self.open_batches.lock();
+        let mut status = self.open_batches.lock();
         let (transaction, pending, batches, bytes) =
-            match std::mem::replace(&mut *made, WriteTransactionStatus::Lost(None)) {
+            match std::mem::replace(&mut *status, WriteTransactionStatus::Lost(None)) {
                 WriteTransactionStatus::Open {
                     transaction,
                     pending,
@@ -273,16 +273,16 @@ impl StateStore {
                     bytes,
                 } => (transaction, pending, batches, bytes),
                 WriteTransactionStatus::Lost(cause) => {
-                    return Err(lost(&mut made, "making a batch", cause));
+                    return Err(lost(&mut status, "making a batch", cause));
                 }
                 WriteTransactionStatus::Committed => {
-                    *made = WriteTransactionStatus::Committed;
+                    *status = WriteTransactionStatus::Committed;
                     // Unlock the open batches while waiting for the write transaction, so that
                     // readers are not blocked. A checkpoint holds that transaction while it commits
                     // in memory.
-                    drop(made);
+                    drop(status);
                     let transaction = begin_batch(database)?;
-                    made = self.open_batches.lock();
+                    status = self.open_batches.lock();
                     (
                         Box::new(transaction),
                         PendingRows {
@@ -308,7 +308,7 @@ impl StateStore {
             Err(fault) => {
                 // The failed batch rolls back the whole transaction, including earlier uncommitted
                 // batches.
-                *made = if batches == 0 {
+                *status = if batches == 0 {
                     WriteTransactionStatus::Committed
                 } else {
                     WriteTransactionStatus::Lost(Some(fault.clone()))
@@ -317,11 +317,11 @@ impl StateStore {
             }
         };
         if !is_planted(PlantedStorageBug::ReadUnsettled) {
-            // Only the rollback of a first batch needs the committed rows. With a second owner,
-            // each new row would copy its leaf.
+            // Drop the committed copy of the deferred rows: only the rollback of a first batch
+            // needs it, and while it is shared, each new row would copy its leaf.
             *database.deferred.lock() = DeferredRows::default();
         }
-        *made = WriteTransactionStatus::Open {
+        *status = WriteTransactionStatus::Open {
             transaction,
             pending,
             batches: batches + 1,
@@ -329,9 +329,9 @@ impl StateStore {
         };
         self.sums.lock().extend(sums);
         if batches + 1 >= OPEN_BATCHES_MAX || bytes + added >= OPEN_BYTES_MAX {
-            commit(&mut made, database, self.tables)?;
+            commit(&mut status, database, self.tables)?;
         }
-        drop(made);
+        drop(status);
         drop(writing);
         self.forget_view();
         let before = self.bytes.fetch_add(added, Ordering::Relaxed);
@@ -368,7 +368,7 @@ impl StateStore {
     /// Makes a checkpoint of all changes so far in memory. Waits for a batch that is being written,
     /// and blocks the next one until it returns.
     pub fn begin_checkpoint(&self) -> Result<PendingCheckpoint, Fault> {
-        // Readers share this view while rows are merged. Without one, they would wait for the
+        // Open a view for readers to share while rows are merged. Otherwise they would wait for the
         // batch.
         self.view()?;
         self.write(|batch| batch.prepare_checkpoint())?;
@@ -466,8 +466,8 @@ impl StateStore {
         self.view_reads.get() + self.batch_reads.get()
     }
 
-    /// A number that grows as long as batches, or the checkpoint for which they wait, get on,
-    /// however slowly.
+    /// A counter that grows whenever batches, or the checkpoint for which they wait, make any
+    /// progress.
     pub fn progress(&self) -> u64 {
         self.batch_reads.get() + self.batch_steps.get() + self.database().file.steps_done()
     }
@@ -545,7 +545,8 @@ impl StateStore {
         Ok(durable)
     }
 
-    /// Closing writes to the disk, so it is not left to the thread of the last reader.
+    /// Closes replaced states that have no readers left. Closing writes to the disk, so it is not
+    /// left to the thread of the last reader.
     fn close_replaced(&self) {
         let mut replaced = self.replaced.lock();
         replaced.retain(|old| Arc::strong_count(&old.readers) > 1);
@@ -575,11 +576,11 @@ fn begin_batch(database: &StateDatabase) -> Result<WriteTransaction, Fault> {
 }
 
 fn commit(
-    made: &mut WriteTransactionStatus,
+    status: &mut WriteTransactionStatus,
     database: &StateDatabase,
     tables: StateTableDefinitions,
 ) -> Result<(), Fault> {
-    match std::mem::replace(made, WriteTransactionStatus::Lost(None)) {
+    match std::mem::replace(status, WriteTransactionStatus::Lost(None)) {
         WriteTransactionStatus::Committed => {}
         WriteTransactionStatus::Open {
             transaction,
@@ -590,9 +591,9 @@ fn commit(
             transaction.commit().or_fault("committing a batch")?;
             *database.deferred.lock() = pending.deferred;
         }
-        WriteTransactionStatus::Lost(cause) => return Err(lost(made, "reading the state", cause)),
+        WriteTransactionStatus::Lost(cause) => return Err(lost(status, "reading the state", cause)),
     }
-    *made = WriteTransactionStatus::Committed;
+    *status = WriteTransactionStatus::Committed;
     Ok(())
 }
 
@@ -603,7 +604,7 @@ fn lost(status: &mut WriteTransactionStatus, doing: &'static str, cause: Option<
     Fault::new(doing, StateChangesLostError { cause })
 }
 
-fn open_or_make(
+fn open_or_create(
     disk: &Arc<dyn Disk>,
     tables: StateTableDefinitions,
     options: &StateStoreOptions,
@@ -618,8 +619,8 @@ fn open_or_make(
         // written last: https://github.com/cberner/redb/pull/914.
         drop(file);
         let loader = IncomingSnapshotWriter::new(disk, 0, tables, options, damage)?;
-        let made = loader.finish(SnapshotTotals::default())?;
-        return Ok(made.put_in_place(STATE)?.0);
+        let empty = loader.finish(SnapshotTotals::default())?;
+        return Ok(empty.put_in_place(STATE)?.0);
     }
     let mut state = StateDatabase::open(file, tables, options, damage)?;
     if disk.free_bytes().or_fault("looking for free space")? < options.compact_below_free_bytes {

@@ -134,12 +134,12 @@ pub(crate) type RedbWriteTable<'t> = OpenRedbTable<
 
 /// Evaluates the same expression for every variant of an open `redb` table.
 macro_rules! for_any {
-    ($opened:expr, $table:ident => $does:expr) => {
+    ($opened:expr, $table:ident => $body:expr) => {
         match $opened {
-            OpenRedbTable::IdToBytes($table) => $does,
-            OpenRedbTable::BytesToId($table) => $does,
-            OpenRedbTable::TextToBytes($table) => $does,
-            OpenRedbTable::BytesToBytes($table) => $does,
+            OpenRedbTable::IdToBytes($table) => $body,
+            OpenRedbTable::BytesToId($table) => $body,
+            OpenRedbTable::TextToBytes($table) => $body,
+            OpenRedbTable::BytesToBytes($table) => $body,
         }
     };
 }

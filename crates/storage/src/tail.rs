@@ -4,7 +4,7 @@
 //! but fills whole pages from a sorted run. The lookup of such a key reads no page either.
 //!
 //! **Invariant:** a tail lives within one write transaction, and is appended before the commit.
-//! Views know nothing of it.
+//! Read views never see a tail.
 
 use std::ops::Bound;
 
@@ -20,8 +20,8 @@ use super::{
 
 /// Size of the rows at which a tail is appended, in bytes. A reader may have to wait for that.
 const FULL_BYTES: usize = 64 << 10;
-/// Number of rows from which a cursor is faster than single insertions. It builds the last page
-/// anew.
+/// Number of rows from which appending with a cursor, which rebuilds the last page, is faster than
+/// single insertions.
 const RUN_ROWS_MIN: usize = 4;
 
 /// The tails of a transaction, in the order of the tables. A table gets one at its first insertion.

@@ -29,7 +29,7 @@ pub struct StateReadView {
     pub(super) rows_read: RowCounter,
     /// Open tables of this view, in the order of `tables`. A table is opened at its first use.
     opened: Vec<OnceLock<RedbReadTable>>,
-    /// Most requests ask for it several times.
+    /// Cached log position, because most requests read it several times.
     applied: OnceLock<Option<RaftLogPosition>>,
     /// Keeps a state open that a snapshot has replaced.
     _reader: Option<Arc<()>>,
@@ -79,7 +79,8 @@ impl StateReadView {
         None
     }
 
-    /// A filter may lack keys that were removed after this view.
+    /// Views use no filter, because it may be missing keys that were removed after the view was
+    /// opened.
     pub(super) fn filter(&self, _: &StateTable) -> Option<&KeyFilter> {
         None
     }
@@ -87,12 +88,12 @@ impl StateReadView {
     /// Returns an open table of the view. A table is opened at its first use, because opening takes
     /// longer than reading a row.
     pub(super) fn opened(&self, table: &StateTable) -> Result<&RedbReadTable, Fault> {
-        let place = table_index(self.tables, table);
-        let cell = &self.opened[place];
+        let index = table_index(self.tables, table);
+        let cell = &self.opened[index];
         match cell.get() {
             Some(opened) => Ok(opened),
             None => {
-                let opened = open_to_read(&self.transaction, self.tables[place])?;
+                let opened = open_to_read(&self.transaction, self.tables[index])?;
                 Ok(cell.get_or_init(|| opened))
             }
         }
@@ -159,12 +160,12 @@ impl StateDigestBuilder {
         }
     }
 
-    /// Adds the replicated counters and returns the digest. Fails if the rows do not match `kept`,
-    /// the stored checksum over all rows.
+    /// Adds the replicated counters and returns the digest. Fails if the rows do not match
+    /// `stored_sum`, the stored checksum over all rows.
     pub(crate) fn finish(
         mut self,
         tables: StateTableDefinitions,
-        kept: StateRowHashSum,
+        stored_sum: StateRowHashSum,
         number: impl Fn(&str) -> Result<u64, Fault>,
     ) -> Result<[u8; 32], Fault> {
         for table in tables {
@@ -181,10 +182,10 @@ impl StateDigestBuilder {
             }
         }
         let sum = self.sum;
-        if sum != kept {
+        if sum != stored_sum {
             let why = format!(
                 "the rows have the checksum {sum}, but the stored checksum is \
-                {kept}"
+                {stored_sum}"
             );
             let why = io::Error::new(io::ErrorKind::InvalidData, why);
             return Err(Fault::new("reading the state", why));

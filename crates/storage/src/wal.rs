@@ -53,7 +53,7 @@ struct OpenLog {
     /// Offset at which the next record begins.
     end: u64,
     /// Offset in the last sync mark.
-    noted_synced: u64,
+    marked_synced: u64,
     /// Offset from which the scrub continues.
     scrubbed: u64,
     /// Work for the writer thread that was not sent yet.
@@ -113,7 +113,7 @@ impl FileBackedRaftLog {
             writer: LogWriter::start(Arc::clone(&last_file), mark, options.preallocated_bytes)?,
             last_file,
             end,
-            noted_synced: 0,
+            marked_synced: 0,
             scrubbed: 0,
             next_flush: LogFlush::default(),
             file_bytes_max: options.file_bytes,
@@ -135,8 +135,8 @@ impl FileBackedRaftLog {
         log.writer.check()?;
         let synced = log.writer.synced();
         log.entries.shrink_cache(synced);
-        if synced > log.noted_synced {
-            log.noted_synced = synced;
+        if synced > log.marked_synced {
+            log.marked_synced = synced;
             let mark = log.summary_record();
             log.add(mark)?;
         }
@@ -149,7 +149,7 @@ impl OpenLog {
     fn summary_record(&self) -> LogRecord {
         LogRecord::Summary {
             summary: self.summary,
-            synced: (self.noted_synced > 0).then_some(self.noted_synced),
+            synced: (self.marked_synced > 0).then_some(self.marked_synced),
         }
     }
 
@@ -210,14 +210,15 @@ impl OpenLog {
         if offset >= self.last_file.start {
             return &self.last_file;
         }
-        let begun = |(file, _): &(Arc<LogFile>, _)| file.start <= offset;
-        &self.full_files[self.full_files.partition_point(begun) - 1].0
+        let starts_before = |(file, _): &(Arc<LogFile>, _)| file.start <= offset;
+        &self.full_files[self.full_files.partition_point(starts_before) - 1].0
     }
 }
 
 impl Drop for OpenLog {
     fn drop(&mut self) {
-        // Only a committed position can be unwritten, and the server does not depend on it.
+        // Ignore errors: only a committed position can still be unwritten, and the server does not
+        // depend on it.
         let _ = self.flush(Box::new(drop));
     }
 }

@@ -54,8 +54,8 @@ struct OperationQueue {
 enum FileOperation {
     /// Blocks by their offsets. They may be written in any order.
     ///
-    /// An `Arc<[u8]>` would have the size of a cached page. The allocator would mix them, and could
-    /// return little.
+    /// Not `Arc<[u8]>`: that would have the same allocation size as a cached page, so the allocator
+    /// would interleave the two and could return little memory to the system.
     Write(BTreeMap<u64, Bytes>),
     /// A change of the size, with the size before it.
     Resize {
@@ -168,7 +168,7 @@ impl WriteBehindFile {
         let mut queue = self.0.queue.write();
         queue.check()?;
         let may_overtake = is_planted(PlantedStorageBug::WriteOvertakesCheckpoint);
-        if queue.is_deferring || !(queue.operations.is_empty() || may_overtake) {
+        if queue.is_deferring || (!queue.operations.is_empty() && !may_overtake) {
             return add(&mut queue);
         }
         drop(queue);

@@ -32,7 +32,7 @@ const DIFFERENCE_MAX_MS: i64 = 5000;
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Pause after which a leader with a wrong clock asks the next server to take over leadership, if
 /// the previous server did not.
-const AGAIN: Duration = Duration::from_secs(1);
+const HANDOVER_RETRY: Duration = Duration::from_secs(1);
 
 /// Result of the last comparison of this server's clock with the clocks of the other servers.
 #[derive(Debug, Default)]
@@ -66,7 +66,7 @@ impl LatestClockSkewStatus {
 }
 
 /// Compares the clocks of the servers at regular intervals, and at once when this server is elected
-/// or the leader is lost. A clock counts as right unless a majority contradicts it.
+/// or the leader is lost. A clock counts as correct unless a majority contradicts it.
 pub(crate) async fn compare(
     every: Duration,
     raft: RaftEngine,
@@ -75,8 +75,8 @@ pub(crate) async fn compare(
     peers: PeerClientFactory,
     own: Arc<LatestClockSkewStatus>,
 ) {
-    // Index of the next server that is asked to take over leadership. The servers with right clocks
-    // are asked in turn, because one of them may have an old log.
+    // Index of the next server that is asked to take over leadership. The servers with correct
+    // clocks are asked in turn, because one of them may have an outdated log.
     let mut turn: usize = 0;
     loop {
         let (leads, members) = metrics.pick(|now| {
@@ -101,7 +101,7 @@ pub(crate) async fn compare(
                 "compared with the majority of the servers, this server's clock is {}, so this \
                  server cannot be the leader; correct the clock, preferably with NTP (timedatectl \
                  shows the NTP status)",
-                in_words(verdict.ahead_ms.unwrap_or(0))
+                format_skew(verdict.ahead_ms.unwrap_or(0))
             ),
             (false, true) => info!(
                 event = "clock_right",
@@ -111,7 +111,7 @@ pub(crate) async fn compare(
         }
         let mut pause = every;
         if leads && own.is_wrong() {
-            pause = AGAIN;
+            pause = HANDOVER_RETRY;
             let successor = verdict.right[turn % verdict.right.len()];
             turn = turn.wrapping_add(1);
             info!(
@@ -122,21 +122,21 @@ pub(crate) async fn compare(
             // An error means that the Raft engine has stopped, which also ends this node.
             drop(raft.trigger().transfer_leader(successor).await);
         }
-        let news = async {
-            let (mut led, mut known) = (leads, true);
+        let leadership_change = async {
+            let (mut was_leader, mut knew_leader) = (leads, true);
             while metrics.changed().await.is_ok() {
                 let (leads, leader) =
                     metrics.pick(|now| (now.state == ServerState::Leader, now.current_leader));
-                if (leads && !led) || (known && leader.is_none()) {
+                if (leads && !was_leader) || (knew_leader && leader.is_none()) {
                     return;
                 }
-                (led, known) = (leads, leader.is_some());
+                (was_leader, knew_leader) = (leads, leader.is_some());
             }
             pending().await
         };
         // The clocks are compared again after the pause, or earlier if this server is elected or
         // the leader is lost.
-        drop(timeout(pause, news).await);
+        drop(timeout(pause, leadership_change).await);
     }
 }
 
@@ -157,18 +157,18 @@ fn judge(voters: usize, others: &[(u64, i64)]) -> ClockSkewMeasurement {
     let mut others = others.to_vec();
     others.sort_unstable_by_key(|(_, ahead)| *ahead);
     let majority = voters / 2 + 1;
-    let agree = |those: &&[(u64, i64)]| {
-        let (first, last) = (those[0].1, those[majority - 1].1);
+    let agree = |window: &&[(u64, i64)]| {
+        let (first, last) = (window[0].1, window[majority - 1].1);
         let contradicts = |ahead: i64| ahead.saturating_abs() > DIFFERENCE_MAX_MS;
         last.saturating_sub(first) <= DIFFERENCE_MAX_MS
-            && those.iter().all(|(_, ahead)| contradicts(*ahead))
+            && window.iter().all(|(_, ahead)| contradicts(*ahead))
     };
     ClockSkewMeasurement {
         ahead_ms: others.get(others.len() / 2).map(|(_, ahead)| *ahead),
         right: others
             .windows(majority)
             .find(agree)
-            .map(|those| those.iter().map(|(id, _)| *id).collect())
+            .map(|window| window.iter().map(|(id, _)| *id).collect())
             .unwrap_or_default(),
     }
 }
@@ -215,7 +215,7 @@ async fn ask_others(
 }
 
 /// The difference between two clocks as text, such as "3600 s ahead".
-fn in_words(ahead_ms: i64) -> String {
+fn format_skew(ahead_ms: i64) -> String {
     let seconds = ahead_ms.unsigned_abs() / 1000;
     let side = if ahead_ms < 0 { "behind" } else { "ahead" };
     format!("{seconds} s {side}")
@@ -257,6 +257,6 @@ mod tests {
             judge(5, &[(2, HOUR), (3, 0), (4, HOUR), (5, HOUR)]).right,
             [2, 4, 5]
         );
-        assert_eq!(in_words(-HOUR), "3600 s behind");
+        assert_eq!(format_skew(-HOUR), "3600 s behind");
     }
 }

@@ -18,8 +18,8 @@ const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Interval at which a new leader compares its backlog with those of the followers.
 const COMPARE_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Hands over whenever this server is elected with a backlog that another voter does not have.
-/// Raft elects the longest log, however little of it is applied.
+/// Hands over leadership whenever this server is elected with an apply backlog that another voter
+/// does not have. Raft elects the longest log, regardless of how much of it is applied.
 pub(crate) async fn yield_if_behind(
     node: WeakRaftNodeHandle,
     mut cluster: watch::Receiver<Arc<ObservedCluster>>,
@@ -71,11 +71,11 @@ impl RaftNode {
         let _paused = ElectionPause::begin(self);
         let mut cluster = self.cluster();
         let this = self.state().this;
-        let gone = cluster.wait_for(|state| state.leader.is_some_and(|leader| leader != this));
-        let said = async {
+        let new_leader = cluster.wait_for(|state| state.leader.is_some_and(|leader| leader != this));
+        let request_transfer = async {
             // If the disk of the next leader is slow, its first election may time out. So the
             // request to take over leadership is repeated.
-            let again = Duration::from_millis(self.config().timing.election_min_ms);
+            let retry_interval = Duration::from_millis(self.config().timing.election_min_ms);
             while self
                 .raft()
                 .trigger()
@@ -83,13 +83,13 @@ impl RaftNode {
                 .await
                 .is_ok()
             {
-                sleep(again).await;
+                sleep(retry_interval).await;
             }
         };
         let handed_over = async {
             tokio::select! {
-                gone = gone => gone.ok()?.leader,
-                () = said => None,
+                new_leader = new_leader => new_leader.ok()?.leader,
+                () = request_transfer => None,
             }
         };
         timeout(TRANSFER_TIMEOUT, handed_over).await.ok()?
@@ -120,7 +120,8 @@ impl RaftNode {
     }
 
     /// Whether this server has won an election and still applies the entries of earlier terms.
-    /// A handover does not count, so an admin's choice stands and leadership cannot circle.
+    /// Excludes leadership gained by a handover, so that an admin's choice stands and leadership is
+    /// not passed around in circles.
     fn is_taking_over(&self) -> bool {
         let state = self.state();
         state.leads()
@@ -128,7 +129,8 @@ impl RaftNode {
             && !self.inner.contact.was_offered(state.term)
     }
 
-    /// A voter with less than half of this server's backlog, if that is worth another election.
+    /// A voter with less than half of this server's backlog, if the backlog takes longer than
+    /// another election.
     fn faster_successor(&self) -> Option<ClusterMember> {
         let own = self.inner.contact.tracker().lag();
         let election = Duration::from_millis(self.config().timing.election_min_ms);

@@ -82,7 +82,7 @@ impl LastLeaderContact {
     }
 
     /// Records that the leader has announced to hand over leadership.
-    pub(crate) fn hear_handing_over(&self) {
+    pub(crate) fn record_handover(&self) {
         self.handing_over.store(true, Ordering::Relaxed);
     }
 

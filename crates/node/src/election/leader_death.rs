@@ -51,7 +51,7 @@ use crate::{
 const PAUSES_MS: [u64; 7] = [0, 1, 2, 4, 8, 16, 32];
 
 /// Time-out of a connection attempt that tests whether the leader's process has ended, beyond the
-/// measured round trip. If only the process has ended, its machine refuses the connection at once.
+/// measured round trip. If only the process has ended, its host refuses the connection at once.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Closed connections from other servers, and counters of detected deaths of the leader.

@@ -28,15 +28,15 @@ pub(crate) async fn watch_for_silence(
     own_clock: Arc<LatestClockSkewStatus>,
     round_trips: Arc<RoundTrips>,
 ) {
-    let until = lease + MARGIN;
+    let silence_limit = lease + MARGIN;
     loop {
-        sleep(until.saturating_sub(contact.silence())).await;
-        if contact.silence() < until {
+        sleep(silence_limit.saturating_sub(contact.silence())).await;
+        if contact.silence() < silence_limit {
             continue;
         }
         let leader = raft.server_metrics().pick(FollowedLeader::followed);
-        // Long heartbeat intervals stand for machines or disks that stall, so they lengthen the
-        // delay too.
+        // A long heartbeat interval indicates hosts or disks that may stall, so it also lengthens
+        // the delay.
         if let Some(leader) = leader
             && let turn = election_delay(&round_trips, leader.id).max(heartbeat / 4)
             && succession
@@ -48,7 +48,7 @@ pub(crate) async fn watch_for_silence(
         }
         // If this election finds no new leader, the random election time-outs of the Raft engine
         // follow, because this server may be the one that is cut off from the others.
-        while contact.silence() >= until {
+        while contact.silence() >= silence_limit {
             // The next silence cannot end earlier than a lease from now.
             sleep(lease).await;
         }

@@ -8,19 +8,20 @@ use tracing::error;
 
 use crate::{RaftNode, forwarding::answer_followers::WeakRaftNodeHandle, metrics::Pick as _};
 
-const LOOK: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Watches whether committed entries get applied and requests get read, until the node stops.
 pub(crate) async fn watch(node: WeakRaftNodeHandle) {
     let mut progress = 0;
     let mut rows_read = 0;
-    // An empty task for the threads of client connections. If they wait for the disk, nothing is
-    // proposed any more.
+    // An empty task that probes the client connection threads. If those are blocked on the disk,
+    // nothing is proposed, so no backlog would reveal the stall.
     let mut probe = None::<JoinHandle<()>>;
-    // A sum of looks, so that the suspension of the whole process does not count.
+    // Sum of check intervals rather than elapsed time, so that a suspension of the whole process
+    // does not count.
     let mut waited = Duration::ZERO;
     loop {
-        sleep(LOOK).await;
+        sleep(CHECK_INTERVAL).await;
         let Some(node) = node.upgrade() else {
             return;
         };
@@ -36,7 +37,7 @@ pub(crate) async fn watch(node: WeakRaftNodeHandle) {
             node.inner.is_stalled.store(false, Ordering::Relaxed);
             continue;
         }
-        waited += LOOK;
+        waited += CHECK_INTERVAL;
         let config = node.config();
         if waited < config.write_timeout + Duration::from_millis(2 * config.timing.election_max_ms)
         {
@@ -52,7 +53,7 @@ pub(crate) async fn watch(node: WeakRaftNodeHandle) {
             && let Some(successor) = node.successor()
         {
             node.hand_over(&successor).await;
-            // If all disks hang, leadership must not circle at full speed.
+            // Restart the wait, so that leadership does not rotate at full speed if all disks hang.
             waited = Duration::ZERO;
         }
     }

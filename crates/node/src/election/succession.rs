@@ -6,11 +6,11 @@
 //! follows after a short delay. The engine's random time-outs still apply if these elections
 //! produce no leader.
 //!
-//! A busy machine can miss its turn by far more than that delay, so three rules keep two elections
-//! apart:
+//! A busy host can miss its turn by far more than that delay, so three rules prevent concurrent
+//! elections:
 //!
-//! - A voter that seeks to succeed the leader refuses the pre-vote of a later one with the same
-//!   log. So of two pre-votes that cross, only one succeeds.
+//! - A voter that is trying to succeed the leader refuses the pre-vote of a later voter with the
+//!   same log. So only one of two concurrent pre-votes succeeds.
 //! - A voter that has granted a pre-vote skips its turns for a while.
 //! - A voter that has voted asks for no pre-vote until the candidate has had time for its fsyncs.
 //!
@@ -43,7 +43,7 @@ use crate::{
 /// between servers in one data center.
 const ELECTION_DELAY_MIN: Duration = Duration::from_millis(15);
 
-/// Time that a voter which is not current leaves to the others.
+/// Head start that a lagging voter gives to the others.
 const BACKLOG_DELAY: Duration = Duration::from_millis(100);
 
 /// Delay between the elections of two followers. The first one's pre-vote and its request for votes
@@ -102,11 +102,11 @@ pub(crate) struct Succession {
 
 #[derive(Default)]
 struct Turns {
-    /// End of the time in which this server seeks to succeed the leader.
+    /// Until this time, this server tries to succeed the leader.
     claims_until: Option<Instant>,
-    /// End of the time that it leaves to all others because of its backlog.
+    /// Until this time, it lets all other voters go first because of its backlog.
     defers_until: Option<Instant>,
-    /// End of the time that it leaves to a voter whose pre-vote it has granted.
+    /// Until this time, it skips its turns because it has granted another voter's pre-vote.
     yields_until: Option<Instant>,
 }
 
@@ -141,7 +141,8 @@ impl Succession {
         loop {
             let _elapsed = timeout(pause, self.outranked.notified()).await;
             let vote = raft.server_metrics().pick(|now| now.vote);
-            if vote.committed && vote != leader.vote || Instant::now() >= end {
+            let has_new_leader = vote.committed && vote != leader.vote;
+            if has_new_leader || Instant::now() >= end {
                 self.turns.lock().claims_until = None;
                 return Ok(());
             }
@@ -152,8 +153,8 @@ impl Succession {
         }
     }
 
-    /// Begins to seek the succession until `end`. Returns the delay of this server's turns. `round`
-    /// is the time in which all voters have had a turn.
+    /// Starts trying to succeed the leader, until `end`. Returns the delay of this server's turns.
+    /// `round` is the time in which all voters have had a turn.
     fn claim(&self, end: Instant, is_current: bool, round: Duration) -> Duration {
         let delay = if is_current {
             Duration::ZERO
@@ -166,8 +167,9 @@ impl Succession {
         delay
     }
 
-    /// Applies the order to the engine's answer to a pre-vote. `is_later`: the candidate's turn
-    /// follows this server's.
+    /// Overrides the engine's answer to a pre-vote if this server outranks the candidate, and
+    /// otherwise records a granted pre-vote. `is_later` is true if the candidate's turn comes after
+    /// this server's.
     pub(crate) fn judge_pre_vote(
         &self,
         is_later: bool,
@@ -178,7 +180,7 @@ impl Succession {
         let mut turns = self.turns.lock();
         let wins_tie = is_later && turns.defers_until <= Some(now);
         let outranks =
-            answer.last_log_id > candidate_log || wins_tie && answer.last_log_id == candidate_log;
+            answer.last_log_id > candidate_log || (wins_tie && answer.last_log_id == candidate_log);
         if outranks && turns.claims_until > Some(now) {
             answer.vote_granted = false;
             self.outranked.notify_waiters();
@@ -191,8 +193,8 @@ impl Succession {
         self.turns.lock().yields_until > Some(Instant::now())
     }
 
-    /// Whether the election in which this server last voted may still succeed. Two fsyncs follow
-    /// that of a candidate's own vote: that of a voter, and that of the result.
+    /// Whether the election in which this server last voted may still succeed. After the candidate
+    /// has synced its own vote, two more fsyncs are needed: a voter's vote, and the result.
     pub(crate) fn awaits_result(&self) -> bool {
         let fsync_max = Duration::from_millis(self.timing.election_max_ms);
         self.given

@@ -4,7 +4,7 @@
 //!
 //! **Invariant:** the leader does three things for clients of other servers: it proposes a command,
 //! it names the revision for a linearizable read or a lease, and it counts wrong passwords. It
-//! passes none of these requests on.
+//! never forwards these requests.
 
 use std::{
     sync::{Arc, Weak},
@@ -181,19 +181,19 @@ pub(crate) fn stamp_command(
     supports: FeatureLevel,
     now: Time,
 ) -> Result<Bytes, Fault> {
-    let read = PartlyDecodedLogCommand::read(&command)?;
-    let level = read.level();
+    let partial = PartlyDecodedLogCommand::read(&command)?;
+    let level = partial.level();
     if level > supports {
         // A command from a newer version (with a higher feature level) is passed on unchanged. It
         // is refused when it is applied, so its time and object id do not matter.
         return Ok(command);
     }
-    let mut command = read.decode()?;
+    let mut command = partial.decode()?;
     command.time = now;
     if let Operation::Create { id, .. } = &mut command.operation {
         let [_, _, _, _, _, _, random @ ..] = id.as_bytes();
-        let renewed = uuid::Builder::from_unix_timestamp_millis(now.0, random);
-        *id = ObjectId::new(renewed.into_uuid());
+        let restamped = uuid::Builder::from_unix_timestamp_millis(now.0, random);
+        *id = ObjectId::new(restamped.into_uuid());
     }
     Ok(encode_command_for(&command, level).into())
 }

@@ -116,7 +116,8 @@ pub(crate) struct RequestToLeaderForwarder {
     /// Server id of the last leader that got a request, and the gRPC client for that leader.
     open: Mutex<Option<(u64, PeerGrpcClient)>>,
     plain_reads: ReadIndexQueue,
-    /// These wait for the holders of read leases, and must not hold up the others.
+    /// Reads that also wait for the holders of read leases. A separate queue keeps them from
+    /// delaying plain reads.
     settled_reads: ReadIndexQueue,
     answered: AtomicU64,
     failed: AtomicU64,
@@ -229,7 +230,7 @@ impl RequestToLeaderForwarder {
         })
     }
 
-    /// Returns this server's read lease. If that fails, it expires.
+    /// Gives this server's read lease back to the leader. If that fails, the lease simply expires.
     pub(crate) async fn return_lease(
         &self,
         node: &RaftNode,

@@ -78,7 +78,7 @@ impl RaftNode {
                 let found = search.next().boxed().await;
                 found.map(drop)
             }
-            led => led,
+            result => result,
         }
     }
 
@@ -118,7 +118,8 @@ impl RaftNode {
             && let Some(floor) = self.lease_floor()
         {
             self.wait_applied(floor).await?;
-            // `may_lack_logins` would not know of a lease that has ended during a long wait.
+            // Check the lease again: `may_lack_logins` does not cover a lease that expired during a
+            // long wait.
             if self.lease_floor().is_some() {
                 return Ok(());
             }
@@ -243,9 +244,9 @@ impl<'n> LeaderDiscoveryRetryLoop<'n> {
             }
         }
         let is_known = |state: &Arc<ObservedCluster>| state.leader_member().is_some();
-        let known = timeout_at(self.until, self.cluster.wait_for(is_known)).await;
-        let known = known.map(|known| known.map(|state| Arc::clone(&state)));
-        let state = match known {
+        let waited = timeout_at(self.until, self.cluster.wait_for(is_known)).await;
+        let waited = waited.map(|waited| waited.map(|state| Arc::clone(&state)));
+        let state = match waited {
             // A closed channel still names the last leader.
             Ok(Ok(state)) if self.cluster.has_changed().is_ok() => state,
             Ok(_) => return Err(self.end(ServerUnavailable::ShuttingDown)),

@@ -56,8 +56,8 @@ impl MemberAddressUpdateError {
 /// Writes new addresses of all members of the cluster to the data directory of a stopped server.
 pub fn set_addresses(path: &Path, servers: &[NamedServer]) -> Result<(), MemberAddressUpdateError> {
     for server in servers {
-        let bad = server.check();
-        bad.map_err(|why| MemberAddressUpdateError::Address(why.to_string()))?;
+        let checked = server.check();
+        checked.map_err(|why| MemberAddressUpdateError::Address(why.to_string()))?;
     }
     // `ReadOnlyDataDirectory::open` returns an error if there is no data directory;
     // `DataDirectory::open` would create one.
@@ -65,10 +65,10 @@ pub fn set_addresses(path: &Path, servers: &[NamedServer]) -> Result<(), MemberA
     let directory = DataDirectory::open(path)?;
     let identity = directory.identity();
     let identity = identity.map_err(|error| MemberAddressUpdateError::Identity("read", error))?;
-    let nobody = || MemberAddressUpdateError::Nobody(path.display().to_string());
+    let not_a_member = || MemberAddressUpdateError::Nobody(path.display().to_string());
     let mut identity = identity
         .filter(|identity| !identity.members.is_empty())
-        .ok_or_else(nobody)?;
+        .ok_or_else(not_a_member)?;
     let names = |names: &mut dyn Iterator<Item = &str>| {
         let mut names: Vec<&str> = names.collect();
         names.sort_unstable();
@@ -91,9 +91,9 @@ pub fn set_addresses(path: &Path, servers: &[NamedServer]) -> Result<(), MemberA
 fn move_member(member: &mut IdentityFileClusterMember, to: &NamedServer) {
     // `moved_from` keeps the member's address from the Raft log, even if
     // `quorid recover --addresses` runs several times.
-    let by_log = member.moved_from.take();
-    let by_log = by_log.unwrap_or_else(|| member.peer_address.clone());
+    let logged_address = member.moved_from.take();
+    let logged_address = logged_address.unwrap_or_else(|| member.peer_address.clone());
     member.peer_address.clone_from(&to.peer_address);
     member.client_address.clone_from(&to.client_address);
-    member.moved_from = Some(by_log);
+    member.moved_from = Some(logged_address);
 }

@@ -115,13 +115,14 @@ impl From<Fault> for MembershipError {
     }
 }
 
-/// A member that has lost its vote and is about to be removed. Until then, repeating the request
-/// leads back here, so its certificates can be revoked without a gap.
+/// A member that has lost its vote and is about to be removed. Until the removal is finished, a
+/// repeated request resumes at this point, so the member is never removed without its certificates
+/// being revoked.
 #[must_use = "the server stays a learner until the departure is finished"]
 pub struct Departure<'a> {
     node: &'a RaftNode,
     member: ClusterMember,
-    _one: MutexGuard<'a, ()>,
+    _guard: MutexGuard<'a, ()>,
 }
 
 impl Departure<'_> {
@@ -156,7 +157,7 @@ impl RaftNode {
         new: NamedServer,
         stays_learner: bool,
     ) -> Result<(), MembershipError> {
-        let _one = self.begin_change().await?;
+        let _guard = self.begin_change().await?;
         let state = self.state();
         let known = state.named(&new.name);
         if known.is_some_and(|member| member.voter || stays_learner) {
@@ -175,7 +176,7 @@ impl RaftNode {
     /// Begins to remove a member from the cluster permanently. If the member is the leader, it
     /// hands over leadership instead, and the request must be repeated at its successor.
     pub async fn begin_removal(&self, name: &str) -> Result<Departure<'_>, MembershipError> {
-        let one = self.begin_change().await?;
+        let guard = self.begin_change().await?;
         let member = self.member(name)?;
         if member.voter {
             self.check_removable(&member).await?;
@@ -184,11 +185,11 @@ impl RaftNode {
             self.change(ChangeMembers::RemoveVoters(BTreeSet::from([member.id])))
                 .await?;
         }
-        self.departure(member, one).await
+        self.departure(member, guard).await
     }
 
-    /// Fails after handing over leadership if `leaving` is this server, which could not finish the
-    /// change once its certificate is revoked.
+    /// If `leaving` is this server, hands over leadership and fails: this server could not finish
+    /// the change once its certificate is revoked.
     async fn step_aside(&self, leaving: &ClusterMember) -> Result<(), MembershipError> {
         if leaving.id != self.state().this {
             return Ok(());
@@ -202,13 +203,13 @@ impl RaftNode {
     async fn departure<'a>(
         &'a self,
         member: ClusterMember,
-        one: MutexGuard<'a, ()>,
+        guard: MutexGuard<'a, ()>,
     ) -> Result<Departure<'a>, MembershipError> {
         self.step_aside(&member).await?;
         Ok(Departure {
             node: self,
             member,
-            _one: one,
+            _guard: guard,
         })
     }
 
@@ -248,7 +249,7 @@ impl RaftNode {
         name: &str,
         new: NamedServer,
     ) -> Result<Departure<'_>, MembershipError> {
-        let one = self.begin_change().await?;
+        let guard = self.begin_change().await?;
         let old = self.member(name)?;
         let state = self.state();
         let is_successor = |member: &ClusterMember| {
@@ -261,7 +262,7 @@ impl RaftNode {
         };
         if !old.voter && state.servers.iter().any(is_successor) {
             // An earlier attempt has already replaced the lost voter.
-            return self.departure(old, one).await;
+            return self.departure(old, guard).await;
         }
         // An earlier attempt may have made the new server a learner.
         let is_other = |member: &ClusterMember| member.voter || member.server != new;
@@ -287,18 +288,18 @@ impl RaftNode {
             voters.insert(id);
             self.change(ChangeMembers::ReplaceAllVoters(voters)).await?;
         }
-        self.departure(old, one).await
+        self.departure(old, guard).await
     }
 
     /// Changes the addresses of a cluster member in the log. The member must already answer at the
     /// new address.
     pub async fn move_server(&self, moved: NamedServer) -> Result<(), MembershipError> {
-        let _one = self.begin_change().await?;
+        let _guard = self.begin_change().await?;
         let member = self.member(&moved.name)?;
         let state = self.state();
         let taken = state.servers.iter().find(|other| {
-            let (other, of) = (&other.server, other.id);
-            of != member.id
+            let (other, other_id) = (&other.server, other.id);
+            other_id != member.id
                 && (other.peer_address == moved.peer_address
                     || other.client_address == moved.client_address)
         });
@@ -447,13 +448,13 @@ impl RaftNode {
         }
         let highest = self.read()?.server_id_max()?;
         let cluster_id = self.state().cluster_id.clone();
-        let begun = |id| {
+        let is_partly_added = |id| {
             let learner = |member: &ClusterMember| !member.voter && member.server.name == new.name;
             id > highest || self.state().member(id).is_some_and(learner)
         };
         let id = if hello.cluster_id.is_empty() {
             highest + 1
-        } else if hello.cluster_id == cluster_id && begun(hello.server_id) {
+        } else if hello.cluster_id == cluster_id && is_partly_added(hello.server_id) {
             // An earlier, interrupted attempt to add the new server already assigned it an id,
             // which is reused.
             hello.server_id
@@ -490,8 +491,8 @@ impl RaftNode {
     }
 
     /// Makes the Raft engine send a snapshot to a new server if the log is long, because loading
-    /// rows is faster than applying entries. The engine does so only if the log lacks its first
-    /// entry, so this purges that entry.
+    /// rows is faster than applying entries. The engine does so only if the first log entry is
+    /// missing, so this purges that entry.
     async fn prefer_snapshot(&self) -> Result<(), Fatal<TypeConfig>> {
         let mut metrics = self.raft().metrics();
         let entries = metrics.pick(|now| now.last_log_index).unwrap_or(0);
@@ -579,15 +580,15 @@ fn compare(
     client_address: &str,
     peer_address: &str,
 ) -> Result<(), MembershipError> {
-    for (what, its, asked_for) in [
+    for (what, configured, requested) in [
         ("clients reach it", client_address, &asked.client_address),
         ("other servers reach it", peer_address, &asked.peer_address),
     ] {
-        if its != asked_for {
+        if configured != requested {
             return Err(not_ready(
                 &asked.name,
                 format!(
-                    "according to its own configuration, {what} at {its}, not at {asked_for}; use \
+                    "according to its own configuration, {what} at {configured}, not at {requested}; use \
                      that address, or change its configuration and restart it"
                 ),
             ));

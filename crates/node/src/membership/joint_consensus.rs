@@ -42,8 +42,8 @@ pub(crate) async fn complete_changes(
             }
         }
         if let Ok(_locked) = changing.try_lock() {
-            // The same entry removes the voters that leave: no command turns a voter into a learner
-            // that stays.
+            // This entry also removes the outgoing voters, because no command demotes a voter to a
+            // permanent learner.
             let second_step =
                 raft.change_membership(ChangeMembers::AddVoterIds(BTreeSet::new()), false);
             match timeout(CHANGE_TIMEOUT, second_step).await {

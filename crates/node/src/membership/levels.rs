@@ -45,14 +45,14 @@ impl RaftNode {
         to: Option<FeatureLevel>,
         command: impl FnOnce(FeatureLevel) -> Command,
     ) -> Result<(FeatureLevel, CommandOutcome), MembershipError> {
-        let _one = self.begin_change().await?;
+        let _guard = self.begin_change().await?;
         let to = self.common_level(to).await?;
         let reply = self.propose(command(to)).await?;
         Ok((to, reply.outcome))
     }
 
-    /// Checks that all members support the level `to`. Without one, returns the highest that they
-    /// do.
+    /// Checks that all members support the level `to`. Without `to`, returns the highest level that
+    /// all support.
     pub async fn common_level(
         &self,
         to: Option<FeatureLevel>,
@@ -132,7 +132,7 @@ impl RaftNode {
         members.all(|(_, support)| support.is_ok_and(agrees))
     }
 
-    /// Asks all members.
+    /// Asks all members which feature levels they support.
     async fn level_support(&self) -> Vec<(ClusterMember, Result<LevelSupport, GreetingError>)> {
         let state = self.state();
         let answers = state.servers.iter().map(|member| self.ask_level(member));

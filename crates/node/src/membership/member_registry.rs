@@ -73,7 +73,7 @@ pub(crate) struct ClusterMemberRegistry {
     facts: Mutex<ClusterMemberRegistryData>,
     /// Reason why this server must stop being a member of the cluster; `None` while it may
     /// continue.
-    lapse: watch::Sender<Option<StartRefusal>>,
+    stop_reason: watch::Sender<Option<StartRefusal>>,
     /// Notified when a server that is no known member sends a message.
     stranger: Notify,
     /// Signal that a start of another member has become known.
@@ -99,7 +99,7 @@ impl ClusterMemberRegistry {
                 // This server's own log and vote progress is read from its Raft log, so the entry
                 // in the identity file is skipped.
                 if member.server_id != identity.server_id {
-                    facts.take_acknowledged(member.server_id, member.acknowledged);
+                    facts.merge_acknowledged(member.server_id, member.acknowledged);
                 }
             }
             facts.committed.index = identity.member_as_of;
@@ -111,7 +111,7 @@ impl ClusterMemberRegistry {
             own: OnceLock::new(),
             engine: OnceLock::new(),
             facts: Mutex::new(facts),
-            lapse: watch::Sender::new(None),
+            stop_reason: watch::Sender::new(None),
             stranger: Notify::new(),
         }
     }
@@ -139,8 +139,8 @@ impl ClusterMemberRegistry {
 
     /// Completes when this server must stop being a member of the cluster. Returns the reason.
     pub(crate) async fn wait_membership_end(&self) -> StartRefusal {
-        let mut lapse = self.lapse.subscribe();
-        let known = lapse.wait_for(Option::is_some).await;
+        let mut stop_reason = self.stop_reason.subscribe();
+        let known = stop_reason.wait_for(Option::is_some).await;
         // The channel cannot be closed, because `self` owns its sender.
         let why = known.ok().and_then(|why| why.clone());
         match why {
@@ -164,9 +164,9 @@ impl ClusterMemberRegistry {
         &self,
         facts: &mut ClusterMemberRegistryData,
         id: u64,
-        said: ExpectedProgress,
+        reported: ExpectedProgress,
     ) {
-        if facts.take_acknowledged(id, said) {
+        if facts.merge_acknowledged(id, reported) {
             self.new_start.notify_one();
         }
     }
@@ -181,11 +181,11 @@ impl ClusterMemberRegistry {
         let known =
             |id: &u64, change: &AddressChange| Some(&change.to) == committed.servers.get(id);
         facts.moves.retain(|id, change| !known(id, change));
-        facts.effective = effective_now.found(&facts.moves);
+        facts.effective = effective_now.with_moves(&facts.moves);
         facts.voters = effective.membership().voter_ids().collect();
-        let committed = committed.found(&facts.moves);
-        facts.take_committed(committed);
-        self.look_for_own(&mut facts);
+        let committed = committed.with_moves(&facts.moves);
+        facts.update_committed(committed);
+        self.check_own_membership(&mut facts);
     }
 
     /// Updates the list of members and their progress from the message of another member.
@@ -197,8 +197,8 @@ impl ClusterMemberRegistry {
         };
         for member in roll.members {
             let acknowledged = acknowledged_from(member.acknowledged.as_ref());
-            // A report from before a term in which the member has answered this server would be
-            // taken for that term's.
+            // Use the last term in which the member has answered this server, so that an older
+            // report is not attributed to that term.
             let known = ExpectedProgress {
                 term: self.known_of(&facts, member.server_id).term,
                 ..facts.heard_of(member.server_id)
@@ -206,16 +206,16 @@ impl ClusterMemberRegistry {
             if member.server_id == self.id() {
                 self.compare_own(&acknowledged);
             } else if !is_behind(&acknowledged, &known) {
-                // An older copy answers greetings too. Its start must not count, or the original
-                // would be refused.
+                // A server that runs with an older copy of a data directory also answers greetings.
+                // Do not record its start, or the original server would be rejected.
                 self.note_acknowledged(&mut facts, member.server_id, acknowledged);
             }
             let server = wire::initial_server_from(&member.server.unwrap_or_default());
             members.servers.insert(member.server_id, server);
         }
-        let members = members.found(&facts.moves);
-        facts.take_committed(members);
-        self.look_for_own(&mut facts);
+        let members = members.with_moves(&facts.moves);
+        facts.update_committed(members);
+        self.check_own_membership(&mut facts);
     }
 
     /// Records that the server with this id gave its vote to this server in this term.
@@ -237,8 +237,8 @@ impl ClusterMemberRegistry {
     pub(crate) fn to_greet(&self) -> Vec<(u64, NamedServer)> {
         let facts = self.facts.lock();
         let own = self.id();
-        let by_log = facts.effective.index >= facts.committed.index;
-        let greeted = |id: u64| id != own && (!by_log || facts.voters.contains(&id));
+        let is_log_current = facts.effective.index >= facts.committed.index;
+        let greeted = |id: u64| id != own && (!is_log_current || facts.voters.contains(&id));
         let members = facts.members().servers.iter();
         members
             .filter(|(id, _)| greeted(**id))
@@ -331,12 +331,12 @@ impl ClusterMemberRegistry {
     /// that it acknowledged. `name` is the name in the sender's certificate.
     pub(crate) fn admit(
         &self,
-        who: &proto::Introduction,
+        caller: &proto::Introduction,
         name: &str,
     ) -> Result<(), PeerMessageRefusalReason> {
-        let judged = self.judge(who, name);
+        let result = self.judge(caller, name);
         let mut facts = self.facts.lock();
-        match &judged {
+        match &result {
             Ok(()) => drop(facts.refused.remove(name)),
             Err(why) => {
                 let why = why.to_string();
@@ -345,48 +345,48 @@ impl ClusterMemberRegistry {
                         event = "peer_refused",
                         server = name,
                         "rejected a message from {name} (server {}): {why}",
-                        who.from
+                        caller.from
                     );
                     facts.refused.insert(name.to_owned(), why);
                 }
             }
         }
-        judged
+        result
     }
 
-    fn judge(&self, who: &proto::Introduction, name: &str) -> Result<(), PeerMessageRefusalReason> {
+    fn judge(&self, caller: &proto::Introduction, name: &str) -> Result<(), PeerMessageRefusalReason> {
         let Some(own) = self.own.get() else {
             return Err(PeerMessageRefusalReason::Misdirected(
                 "this server is still starting".to_owned(),
             ));
         };
-        if who.cluster_id != own.cluster_id {
+        if caller.cluster_id != own.cluster_id {
             return Err(PeerMessageRefusalReason::Misdirected(format!(
                 "this server belongs to cluster {}, not to {}",
-                own.cluster_id, who.cluster_id
+                own.cluster_id, caller.cluster_id
             )));
         }
-        if who.to != own.id {
+        if caller.to != own.id {
             return Err(PeerMessageRefusalReason::Misdirected(format!(
                 "this is server {}, not {}",
-                own.id, who.to
+                own.id, caller.to
             )));
         }
-        let said = acknowledged_from(who.own.as_ref());
-        if who.from == own.id {
-            if said.mark != self.mark {
+        let reported = acknowledged_from(caller.own.as_ref());
+        if caller.from == own.id {
+            if reported.mark != self.mark {
                 error!(
                     event = "copy_runs",
                     "another server is running with a copy of this server's data directory, and \
                      reports its address as {}; stop that server",
-                    who.peer_address
+                    caller.peer_address
                 );
             }
             return Err(PeerMessageRefusalReason::Misdirected(format!(
                 "this is {name} itself"
             )));
         }
-        if !self.compare_own(&acknowledged_from(who.known.as_ref())) {
+        if !self.compare_own(&acknowledged_from(caller.known.as_ref())) {
             return Err(PeerMessageRefusalReason::OwnDataLost);
         }
         let mut facts = self.facts.lock();
@@ -400,12 +400,12 @@ impl ClusterMemberRegistry {
                 self.stranger.notify_one();
                 Err(objection)
             };
-            match members.servers.get(&who.from) {
+            match members.servers.get(&caller.from) {
                 None => return unknown(PeerMessageRefusalReason::NoMember),
                 Some(member) if member.name != name => {
                     return Err(PeerMessageRefusalReason::OtherName(member.name.clone()));
                 }
-                Some(member) if member.peer_address != who.peer_address => {
+                Some(member) if member.peer_address != caller.peer_address => {
                     return unknown(PeerMessageRefusalReason::Elsewhere(
                         member.peer_address.clone(),
                     ));
@@ -413,14 +413,14 @@ impl ClusterMemberRegistry {
                 Some(_) => {}
             }
         }
-        let known = facts.heard_of(who.from);
+        let known = facts.heard_of(caller.from);
         // Messages that a server sent in the same run may arrive in another order, so they do not
         // show lost data. A server can only lose data between two runs.
-        let goes_on = said.starts == known.starts && said.mark == known.mark;
-        if !goes_on && let Some(what) = missing_data(&known, &said, who.last_index) {
+        let is_same_run = reported.starts == known.starts && reported.mark == known.mark;
+        if !is_same_run && let Some(what) = missing_data(&known, &reported, caller.last_index) {
             return Err(PeerMessageRefusalReason::PeerLostData(what));
         }
-        self.note_acknowledged(&mut facts, who.from, said);
+        self.note_acknowledged(&mut facts, caller.from, reported);
         Ok(())
     }
 
@@ -431,8 +431,8 @@ impl ClusterMemberRegistry {
             return true;
         };
         let kept = (own.kept)();
-        let has = self.own_progress(own, kept);
-        let Some(what) = missing_data(known, &has, kept.last_index) else {
+        let progress = self.own_progress(own, kept);
+        let Some(what) = missing_data(known, &progress, kept.last_index) else {
             return true;
         };
         self.end(StartRefusal::Forgot {
@@ -446,7 +446,7 @@ impl ClusterMemberRegistry {
 
     /// Checks whether this server is still a member of the cluster. Does nothing before it was
     /// first a member.
-    fn look_for_own(&self, facts: &mut ClusterMemberRegistryData) {
+    fn check_own_membership(&self, facts: &mut ClusterMemberRegistryData) {
         let Some(own) = self.own.get() else {
             return;
         };
@@ -466,7 +466,7 @@ impl ClusterMemberRegistry {
 
     /// Makes this server stop being a member of the cluster.
     pub(crate) fn end(&self, why: StartRefusal) {
-        self.lapse.send_if_modified(|known| {
+        self.stop_reason.send_if_modified(|known| {
             let first = known.is_none();
             if first {
                 *known = Some(why);
@@ -478,8 +478,8 @@ impl ClusterMemberRegistry {
     /// Returns the log entries and votes that the server `id` is known to have acknowledged, from
     /// its messages, its votes and replication to it.
     ///
-    /// Only that server may compare the result with its disk. A comparison elsewhere would use
-    /// delayed messages, and could wrongly report lost data.
+    /// Only the server `id` itself may compare the result with its disk. A comparison elsewhere
+    /// would use delayed messages, and could wrongly report lost data.
     fn known_of(&self, facts: &ClusterMemberRegistryData, id: u64) -> ExpectedProgress {
         let mut known = facts.heard_of(id);
         known.term = known.term.max(facts.votes.get(&id).copied().unwrap_or(0));

@@ -37,22 +37,22 @@ pub(crate) const KEEP_ALIVE: Duration = Duration::from_secs(1);
 pub(crate) struct PeerDialer {
     network: Arc<dyn Network>,
     tls: PeerTlsClientConfig,
-    patience: Duration,
+    connect_timeout: Duration,
 }
 
 impl PeerDialer {
-    /// Creates a connector to other servers. `patience` is the time-out for one TCP connection
-    /// attempt: the operating system's own retries back off, and would be slow to notice a restored
-    /// network.
+    /// Creates a connector to other servers. `connect_timeout` is the time-out for one TCP
+    /// connection attempt: the operating system's own retries back off, and would be slow to notice
+    /// a restored network.
     pub(crate) fn new(
         network: Arc<dyn Network>,
         tls: PeerTlsClientConfig,
-        patience: Duration,
+        connect_timeout: Duration,
     ) -> Self {
         Self {
             network,
             tls,
-            patience,
+            connect_timeout,
         }
     }
 
@@ -63,7 +63,7 @@ impl PeerDialer {
 
     /// Maximum time until a connection to another server is open or has failed.
     pub(crate) fn connects_within(&self) -> Duration {
-        self.patience + HANDSHAKE_TIMEOUT
+        self.connect_timeout + HANDSHAKE_TIMEOUT
     }
 
     /// The list of revoked TLS certificates.
@@ -106,7 +106,7 @@ impl PeerDialer {
     pub(crate) async fn try_as_client(&self, address: &str) -> io::Result<()> {
         let server = check_address(address).map_err(io::Error::other)?;
         let host = ServerName::try_from(server.host().to_owned()).map_err(io::Error::other)?;
-        self.shake_hands(host, address).await.map(drop)
+        self.handshake(host, address).await.map(drop)
     }
 
     /// Returns the certificate that a server presents at its peer port.
@@ -119,7 +119,7 @@ impl PeerDialer {
     async fn connect(&self, name: &str, address: &str) -> io::Result<RevocablePeerConnection> {
         let config = Arc::clone(&self.tls.config.borrow());
         let server_name = ServerName::try_from(peer_server_name(name)).map_err(io::Error::other)?;
-        let stream = self.shake_hands(server_name, address).await?;
+        let stream = self.handshake(server_name, address).await?;
         let chain = stream.get_ref().1.peer_certificates();
         let certificate = chain.and_then(|chain| issued(chain.first()?));
         let stream = RevocablePeerConnection {
@@ -132,20 +132,20 @@ impl PeerDialer {
         Ok(stream)
     }
 
-    async fn shake_hands(
+    async fn handshake(
         &self,
         server_name: ServerName<'static>,
         address: &str,
     ) -> io::Result<TlsStream<BoxedIo>> {
-        let late = |what| {
+        let timed_out = |what| {
             let reason = format!("{address} does not {what}");
             move |_| io::Error::new(io::ErrorKind::TimedOut, reason)
         };
-        let connected = timeout(self.patience, self.network.connect(address)).await;
-        let stream = connected.map_err(late("answer"))??;
+        let connected = timeout(self.connect_timeout, self.network.connect(address)).await;
+        let stream = connected.map_err(timed_out("answer"))??;
         let tls = TlsConnector::from(Arc::clone(&self.tls.config.borrow()));
         let shaken = timeout(HANDSHAKE_TIMEOUT, tls.connect(server_name, stream)).await;
-        shaken.map_err(late("complete the TLS handshake"))?
+        shaken.map_err(timed_out("complete the TLS handshake"))?
     }
 }
 
@@ -154,7 +154,7 @@ impl PeerDialer {
 struct RevocablePeerConnection {
     stream: TlsStream<BoxedIo>,
     certificate: Option<Issuance>,
-    /// Has this server's own certificate at the time of the handshake.
+    /// The TLS configuration of the handshake, with the certificate that this server presented.
     config: Arc<ClientConfig>,
     tls: PeerTlsClientConfig,
 }

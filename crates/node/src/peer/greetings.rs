@@ -76,7 +76,7 @@ async fn greet_one(
                 let mut client = peers.standing_client(lane, *id, server);
                 client.clock(proto::ClockRequest {}).await
             };
-            // Any call opens a connection. The next round repeats one that has failed.
+            // Any call opens a connection. If that fails, the next round retries.
             drop(
                 timeout(
                     ROUND,

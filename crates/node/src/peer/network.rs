@@ -73,8 +73,8 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = 32 << 20;
 /// The longest timeout of a transfer. It lets a message of 1 MiB cross a link of 70 kbit/s.
 const RETRY_TIMEOUT_MAX: Duration = Duration::from_secs(120);
 
-/// Number of timeouts after which a working stream of entries returns to the usual timeout.
-const PROVEN_AFTER: u32 = 8;
+/// A replication stream that has worked for this many timeout periods returns to the usual timeout.
+const RESET_TIMEOUT_AFTER: u32 = 8;
 
 /// Header of each gRPC call between members of the cluster. The header has an encoded
 /// [`Introduction`](proto::Introduction), by which the receiver checks the sender.
@@ -105,7 +105,7 @@ pub(crate) struct PeerClientFactory {
     threads: Arc<dyn Executor>,
     roll: Arc<ClusterMemberRegistry>,
     patience: Duration,
-    told: AnnouncedCommit,
+    announced_commit: AnnouncedCommit,
     followers: Arc<FollowerLags>,
     succession: Arc<Succession>,
 }
@@ -145,7 +145,7 @@ impl PeerClientFactory {
             threads,
             roll,
             patience,
-            told: AnnouncedCommit::default(),
+            announced_commit: AnnouncedCommit::default(),
             followers: Arc::new(FollowerLags::new(patience)),
             succession,
         }
@@ -159,7 +159,7 @@ impl PeerClientFactory {
 
     /// The highest commit index that this server has sent to any follower.
     pub(crate) fn sent_commit_index(&self) -> &AnnouncedCommit {
-        &self.told
+        &self.announced_commit
     }
 
     pub(crate) fn followers(&self) -> &Arc<FollowerLags> {
@@ -327,9 +327,9 @@ impl RaftPeerClient {
         &mut self,
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
-        before: bool,
+        is_pre_vote: bool,
     ) -> Result<VoteResponse<TypeConfig>, RaftRpcError> {
-        if before && self.peers.succession.awaits_result() {
+        if is_pre_vote && self.peers.succession.awaits_result() {
             let why = "the last election may still succeed";
             return Err(RPCError::Network(NetworkError::from_string(why)));
         }
@@ -342,11 +342,12 @@ impl RaftPeerClient {
             .peers
             .vote_connection_client(self.target, &self.server());
         let patience = option.soft_ttl();
-        let answer = if before {
+        let answer = if is_pre_vote {
             self.call(RPCTypes::Vote, patience, client.pre_vote(message))
                 .await
         } else {
-            // The voter syncs its vote first, and a late one counts until the next election begins.
+            // Wait longer than for a pre-vote: the voter must sync its vote first, and a late vote
+            // still counts until the next election begins.
             self.call(
                 RPCTypes::Vote,
                 patience + 4 * self.peers.patience,
@@ -361,7 +362,7 @@ impl RaftPeerClient {
         }
         let response = answer?;
         let vote = wire::vote_from(response.vote)?;
-        if !before && response.vote_granted {
+        if !is_pre_vote && response.vote_granted {
             self.peers
                 .roll
                 .note_vote(self.target, request.vote.leader_id.term);
@@ -371,7 +372,7 @@ impl RaftPeerClient {
     }
 }
 
-/// The timeout for the retry of a transfer that was too slow for this one.
+/// The timeout with which to retry a transfer that exceeded `timeout`.
 fn lengthen(timeout: Duration) -> Duration {
     (2 * timeout).min(RETRY_TIMEOUT_MAX)
 }
@@ -379,13 +380,13 @@ fn lengthen(timeout: Duration) -> Duration {
 /// Converts the gRPC error of a call to another server into an error of the Raft engine. The engine
 /// pauses before it calls an unreachable server again, and retries at once after other errors.
 pub(crate) fn rpc_error(status: &Status) -> RaftRpcError {
-    let away = [
+    let unreachable_codes = [
         Code::Unavailable,
         Code::FailedPrecondition,
         Code::PermissionDenied,
         Code::Unknown,
     ];
-    if away.contains(&status.code()) {
+    if unreachable_codes.contains(&status.code()) {
         RPCError::Unreachable(Unreachable::from_string(status))
     } else {
         RPCError::Network(NetworkError::from_string(status))
@@ -410,7 +411,7 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
             let what = "entries are sent as a stream over a separate connection";
             return Err(RPCError::Network(NetworkError::from_string(what)));
         };
-        self.peers.told.note(&rpc);
+        self.peers.announced_commit.note(&rpc);
         let followers = &self.peers.followers;
         let response = heartbeats.ask(&rpc, followers.write_delay()).await;
         let (outcome, lag) = response.inspect_err(|_| followers.forget(self.target))?;
@@ -435,10 +436,10 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
         Box::pin(async move {
             let sent = Arc::new(SentAppendRequestCount::default());
             let (counter, end) = (Arc::clone(&sent), Arc::clone(&sent));
-            let told = self.peers.told.clone();
+            let announced_commit = self.peers.announced_commit.clone();
             let requests = input
                 .inspect(move |request| {
-                    told.note(request);
+                    announced_commit.note(request);
                     counter.requests.fetch_add(1, Ordering::Relaxed);
                 })
                 .map(wire::append_message)
@@ -473,18 +474,18 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                 let (this, mut step) = state?;
                 let began = Instant::now();
                 let answer = step.next(this.peers.this(), this.target).await?;
-                if opened.elapsed() >= PROVEN_AFTER * patience {
+                if opened.elapsed() >= RESET_TIMEOUT_AFTER * patience {
                     this.retry_timeout = None;
                     step.patience = this.peers.patience;
                 } else if answer.is_err() {
-                    // A young stream that fell silent may have been merely slow.
+                    // A new stream that timed out may just be slow, so retry with a longer timeout.
                     let was_silent = began.elapsed() >= patience.min(KEEP_ALIVE);
                     this.retry_timeout = was_silent.then(|| lengthen(patience));
                 }
                 // After an error or a refused request, the Raft engine opens a new stream of append
                 // requests.
-                let go_on = matches!(answer, Ok(Ok(_)));
-                Some((answer, go_on.then_some((this, step))))
+                let should_continue = matches!(answer, Ok(Ok(_)));
+                Some((answer, should_continue.then_some((this, step))))
             });
             Ok(answers.boxed())
         })
@@ -542,7 +543,8 @@ impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
                     Ok(SnapshotResponse::new(vote))
                 }
                 Err(status) => {
-                    // The quick failures of a server that is down would flood the log.
+                    // Log only slow failures: immediate ones, as with a server that is down, would
+                    // flood the log.
                     if began.elapsed() >= ping_timeout {
                         self.retry_timeout = Some(lengthen(ping_timeout));
                         tracing::warn!(

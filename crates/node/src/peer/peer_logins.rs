@@ -1,4 +1,4 @@
-//! Transport of recent logins between servers. The service keeps them and gives them their meaning.
+//! Transport of recent logins between servers. The service layer stores and interprets them.
 
 use futures_util::future::join_all;
 use tokio::time::timeout;

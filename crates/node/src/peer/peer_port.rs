@@ -15,21 +15,21 @@ use tonic::{Status, service::Routes};
 use crate::{PeerCertificateName, PeerService};
 
 /// Creates the protocol of the port for the other servers of the cluster.
-pub fn protocol(gate: &PeerService) -> PortProtocolConfig {
+pub fn protocol(peer_service: &PeerService) -> PortProtocolConfig {
     let PortProtocolConfig {
         handler: http,
         without_tls,
-    } = PortProtocolConfig::http(router(gate));
-    let gate = gate.clone();
+    } = PortProtocolConfig::http(router(peer_service));
+    let peer_service = peer_service.clone();
     let handler: ConnectionHandler = Box::new(move |stream, remote, phase| {
-        let (gate, holder) = (gate.clone(), remote.holder.clone());
+        let (peer_service, holder) = (peer_service.clone(), remote.holder.clone());
         let served = http(stream, remote, phase);
         Box::pin(async move {
-            let goes_on = served.await;
+            let result = served.await;
             if let Holder::Server(name) = &holder {
-                gate.connection_ended(name);
+                peer_service.connection_ended(name);
             }
-            goes_on
+            result
         })
     });
     PortProtocolConfig {
@@ -38,9 +38,9 @@ pub fn protocol(gate: &PeerService) -> PortProtocolConfig {
     }
 }
 
-fn router(gate: &PeerService) -> axum::Router {
+fn router(peer_service: &PeerService) -> axum::Router {
     Routes::default()
-        .add_service(gate.service())
+        .add_service(peer_service.service())
         .into_axum_router()
         .layer(middleware::from_fn(name_peer))
 }

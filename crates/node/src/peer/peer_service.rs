@@ -84,12 +84,12 @@ struct RunningRaftEngine {
 impl PeerService {
     pub(crate) fn new(
         config: &ClusterNodeConfig,
-        outside: &Seams,
+        seams: &Seams,
         identity: Option<ServerIdentity>,
     ) -> Self {
-        let disk = Arc::clone(&outside.disk);
+        let disk = Arc::clone(&seams.disk);
         let mut mark = [0; 8];
-        outside.entropy.fill(&mut mark);
+        seams.entropy.fill(&mut mark);
         let given = Arc::default();
         let inner = PeerServiceInner {
             roll: Arc::new(ClusterMemberRegistry::new(
@@ -112,8 +112,8 @@ impl PeerService {
                 config.timing,
             )))),
             deaths: Arc::default(),
-            clock: Arc::clone(&outside.clock),
-            room: Arc::new(FreeDiskSpaceMonitor::new(Arc::clone(&outside.disk), config)),
+            clock: Arc::clone(&seams.clock),
+            room: Arc::new(FreeDiskSpaceMonitor::new(Arc::clone(&seams.disk), config)),
             running: OnceLock::new(),
             node: OnceLock::new(),
         };
@@ -241,8 +241,9 @@ impl PeerService {
         &self.inner.room
     }
 
-    /// A member that calls an empty server by a server ID proves that a cluster exists, and that
-    /// this server has lost its data. Only members introduce themselves.
+    /// Records that a cluster exists if a member calls this server while it has no identity. Only
+    /// members send an introduction, and the server id in it proves that this server has lost its
+    /// data.
     fn note_caller(&self, metadata: &MetadataMap) {
         let identity = &self.inner.identity;
         let is_empty = identity.known().is_none();

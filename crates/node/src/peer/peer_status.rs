@@ -49,7 +49,7 @@ impl RaftNode {
                 .peers
                 .vote_connection_client(other.id, &other.server);
             let answer = timeout(ANSWER_TIMEOUT, client.describe(proto::DescribeRequest {}));
-            let said = match answer.await {
+            let result = match answer.await {
                 Ok(Ok(answer)) => {
                     let proto::DescribeResponse { status, site } = answer.into_inner();
                     Ok(ServerStatusForPeers { status, site })
@@ -60,7 +60,7 @@ impl RaftNode {
                     ANSWER_TIMEOUT.as_millis()
                 )),
             };
-            (other.id, said)
+            (other.id, result)
         });
         join_all(asked).await
     }

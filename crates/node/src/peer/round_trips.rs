@@ -7,11 +7,11 @@ use std::{
 
 use parking_lot::Mutex;
 
-/// Number of measurements that are kept for each member. The shortest counts, because lost packets,
-/// new connections and busy machines only add time.
-const KEPT: usize = 10;
+/// Number of measurements that are kept for each member. The shortest is used, because lost
+/// packets, new connections and busy hosts only add time.
+const SAMPLES_MAX: usize = 10;
 /// Number of measurements that a member needs before it counts.
-const NEEDED: usize = 5;
+const SAMPLES_MIN: usize = 5;
 
 /// The last measurements, by server id.
 #[derive(Debug, Default)]
@@ -20,9 +20,9 @@ pub(crate) struct RoundTrips(Mutex<BTreeMap<u64, VecDeque<Duration>>>);
 impl RoundTrips {
     pub(crate) fn record(&self, server: u64, took: Duration) {
         let mut all = self.0.lock();
-        let last = all.entry(server).or_default();
-        last.truncate(KEPT - 1);
-        last.push_front(took);
+        let samples = all.entry(server).or_default();
+        samples.truncate(SAMPLES_MAX - 1);
+        samples.push_front(took);
     }
 
     pub(crate) fn retain(&self, is_member: impl Fn(u64) -> bool) {
@@ -34,12 +34,12 @@ impl RoundTrips {
         self.longest_to(|_| true)
     }
 
-    /// Round-trip time to the farthest of the members whose ids `counts` accepts.
-    pub(crate) fn longest_to(&self, counts: impl Fn(u64) -> bool) -> Option<Duration> {
+    /// Round-trip time to the farthest of the members whose ids `include` accepts.
+    pub(crate) fn longest_to(&self, include: impl Fn(u64) -> bool) -> Option<Duration> {
         let all = self.0.lock();
         let measured = (all.iter())
-            .filter_map(|(server, last)| (counts(*server) && last.len() >= NEEDED).then_some(last));
-        measured.filter_map(|last| last.iter().min()).max().copied()
+            .filter_map(|(server, samples)| (include(*server) && samples.len() >= SAMPLES_MIN).then_some(samples));
+        measured.filter_map(|samples| samples.iter().min()).max().copied()
     }
 }
 
@@ -59,7 +59,7 @@ mod tests {
         assert_eq!(longest_ms(1, &[300, 2, 2, 2]), None);
         assert_eq!(longest_ms(1, &[900]), Some(2));
         assert_eq!(longest_ms(2, &[101, 100, 400, 100, 100]), Some(100));
-        assert_eq!(longest_ms(2, &[150; KEPT]), Some(150));
+        assert_eq!(longest_ms(2, &[150; SAMPLES_MAX]), Some(150));
         trips.retain(|server| server == 1);
         assert_eq!(longest_ms(1, &[]), Some(2));
     }

@@ -370,7 +370,8 @@ pub(crate) fn append_result_from(
     )
 }
 
-/// Drops an empty hint, which the engine would take for an empty log, and one that would overflow.
+/// Decodes a conflict hint. Returns `None` for an empty hint, which the engine would mistake for an
+/// empty log, and for one whose index would overflow.
 fn hint_from(samples: Vec<state::LogId>) -> Option<ConflictHint<TypeConfig>> {
     let is_usable = samples.last()?.index < u64::MAX;
     is_usable.then(|| ConflictHint::new(samples.into_iter().map(log_id_from).collect()))

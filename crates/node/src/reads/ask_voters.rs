@@ -56,8 +56,8 @@ pub(crate) struct LeadershipCheckStreams {
     voters: Vec<LeadershipCheckTaskHandle>,
     /// The cluster membership from which the list of voters was made.
     members: Option<Arc<StoredMembership>>,
-    conversations: JoinSet<()>,
-    tell: mpsc::Sender<LeadershipCheckResponse>,
+    tasks: JoinSet<()>,
+    answer_sender: mpsc::Sender<LeadershipCheckResponse>,
     answers: mpsc::Receiver<LeadershipCheckResponse>,
     /// Number of the last question that was sent to the voters for a read barrier.
     asked: u64,
@@ -75,15 +75,15 @@ impl LeadershipCheckStreams {
     /// Creates the streams for leadership checks, without any voters yet. `patience` is the
     /// time-out for an answer, and `pause` the delay before an unreachable voter is asked again.
     pub(crate) fn new(peers: PeerClientFactory, patience: Duration, pause: Duration) -> Self {
-        let (tell, answers) = mpsc::channel(ANSWERS_MAX);
+        let (answer_sender, answers) = mpsc::channel(ANSWERS_MAX);
         Self {
             peers,
             patience,
             pause,
             voters: Vec::new(),
             members: None,
-            conversations: JoinSet::new(),
-            tell,
+            tasks: JoinSet::new(),
+            answer_sender,
             answers,
             asked: 0,
         }
@@ -94,7 +94,7 @@ impl LeadershipCheckStreams {
     pub(crate) fn follow(&mut self, members: &Arc<StoredMembership>, this: u64) {
         // If the task of a voter's stream has panicked, the panic is passed on to the caller. Tasks
         // that ended without a panic belong to removed voters.
-        while let Some(ended) = self.conversations.try_join_next() {
+        while let Some(ended) = self.tasks.try_join_next() {
             if let Some(panic) = ended.err().and_then(|error| error.try_into_panic().ok()) {
                 std::panic::resume_unwind(panic);
             }
@@ -125,11 +125,11 @@ impl LeadershipCheckStreams {
                 from: id,
                 name: server.name.clone(),
                 questions,
-                tell: self.tell.clone(),
+                answer_sender: self.answer_sender.clone(),
                 patience: self.patience,
                 pause: self.pause,
             };
-            self.conversations.spawn(conversation.hold(client));
+            self.tasks.spawn(conversation.run(client));
             self.voters.push(LeadershipCheckTaskHandle {
                 id,
                 server: server.clone(),
@@ -148,15 +148,15 @@ impl LeadershipCheckStreams {
         self.voters.sort_by_key(|voter| !ids.contains(&voter.id));
     }
 
-    /// Asks the voters that `whom` selects whether `vote` is still their latest Raft vote. Returns
-    /// the sequence number of this leadership check.
-    pub(crate) fn ask(&mut self, vote: &RaftVote, whom: impl Fn(u64) -> bool) -> u64 {
+    /// Asks the selected voters whether `vote` is still their latest Raft vote. Returns the
+    /// sequence number of this leadership check.
+    pub(crate) fn ask(&mut self, vote: &RaftVote, is_selected: impl Fn(u64) -> bool) -> u64 {
         self.asked += 1;
         let question = proto::BarrierRequest {
             id: self.asked,
             vote: Some(wire::vote_message(vote)),
         };
-        for voter in self.voters.iter().filter(|voter| whom(voter.id)) {
+        for voter in self.voters.iter().filter(|voter| is_selected(voter.id)) {
             voter.question.send_replace(question);
         }
         self.asked
@@ -175,7 +175,7 @@ struct LeadershipCheckTask {
     from: u64,
     name: String,
     questions: watch::Receiver<proto::BarrierRequest>,
-    tell: mpsc::Sender<LeadershipCheckResponse>,
+    answer_sender: mpsc::Sender<LeadershipCheckResponse>,
     patience: Duration,
     pause: Duration,
 }
@@ -191,12 +191,12 @@ enum StreamError {
 impl LeadershipCheckTask {
     /// Sends leadership checks to the voter until their channel is closed. After an error, the next
     /// check opens a new stream.
-    async fn hold(mut self, connect: impl Fn() -> PeerGrpcClient) {
+    async fn run(mut self, connect: impl Fn() -> PeerGrpcClient) {
         let mut client = connect();
         while self.questions.changed().await.is_ok() {
             // A leadership check that was lost with its stream is not resent here, because the read
             // barrier retries it.
-            let why = match self.on_one_stream(&mut client).await {
+            let why = match self.run_stream(&mut client).await {
                 Ok(()) => continue,
                 Err(StreamError::Broken(status)) => status_text(&status),
                 Err(StreamError::Silent) => {
@@ -210,24 +210,24 @@ impl LeadershipCheckTask {
         }
     }
 
-    async fn on_one_stream(&mut self, client: &mut PeerGrpcClient) -> Result<(), StreamError> {
+    async fn run_stream(&mut self, client: &mut PeerGrpcClient) -> Result<(), StreamError> {
         let opened = client.barriers(newest(self.questions.clone())).await;
         let mut answers = opened.map_err(StreamError::Broken)?.into_inner();
         let mut answered = 0;
-        let mut owed = false;
+        let mut is_overdue = false;
         loop {
             let answer = match timeout(self.patience, answers.next()).await {
                 Ok(Some(answer)) => answer.map_err(StreamError::Broken)?,
                 Ok(None) => return Ok(()),
                 // A leadership check may have been sent just before this time-out, so the task
                 // waits one more period for the answer.
-                Err(_) if !owed => {
-                    owed = self.questions.borrow().id != answered;
+                Err(_) if !is_overdue => {
+                    is_overdue = self.questions.borrow().id != answered;
                     continue;
                 }
                 Err(_) => return Err(StreamError::Silent),
             };
-            (answered, owed) = (answer.id, false);
+            (answered, is_overdue) = (answer.id, false);
             // Marks the leadership checks so far as seen, so that only a new check opens another
             // stream if this one ends.
             self.questions.mark_unchanged();
@@ -236,7 +236,7 @@ impl LeadershipCheckTask {
                 question: answer.id,
                 held: answer.held,
             };
-            if self.tell.send(answer).await.is_err() {
+            if self.answer_sender.send(answer).await.is_err() {
                 return Ok(());
             }
         }

@@ -32,7 +32,7 @@ impl LastRaftVoteToPersist {
     }
 
     /// Records that a Raft vote is on disk.
-    pub(crate) fn note_kept(&self, vote: &RaftVote, took: Duration) {
+    pub(crate) fn record_persisted(&self, vote: &RaftVote, took: Duration) {
         *self.saved.lock() = Some((Instant::now(), took));
         let term = vote.leader_id.term;
         self.kept.fetch_max(term, Ordering::Relaxed);
@@ -43,7 +43,7 @@ impl LastRaftVoteToPersist {
     }
 
     /// Raft term of the last vote that is on disk.
-    pub(crate) fn kept_term(&self) -> u64 {
+    pub(crate) fn persisted_term(&self) -> u64 {
         self.kept.load(Ordering::Relaxed)
     }
 

@@ -86,13 +86,13 @@ impl ReadBarrier {
         let own = OwnState {
             raft,
             given,
-            told: peers.sent_commit_index().clone(),
+            announced_commit: peers.sent_commit_index().clone(),
         };
         let rounds = ReadBarrierTask {
             own: own.clone(),
             voters: LeadershipCheckStreams::new(peers, election, ask_again),
             ask_again,
-            begun: None,
+            confirmed_term: None,
         };
         (
             Self {
@@ -104,10 +104,11 @@ impl ReadBarrier {
         )
     }
 
-    /// Like [`pass`](Self::pass), for a read that began before the witness looked at its vote.
+    /// Like [`pass`](Self::pass), but skips asking the voters if this server and the witness are a
+    /// majority. The read must have begun before the witness read its vote.
     pub(crate) async fn pass_with(&self, witness: Option<Witness>) -> Result<(), ReadBarrierError> {
         if let Some(witness) = witness {
-            let shown = self.own.told.index();
+            let announced_index = self.own.announced_commit.index();
             let Leadership {
                 this,
                 vote,
@@ -117,7 +118,7 @@ impl ReadBarrier {
                 && is_majority(members.membership(), &[this, witness.server])
             {
                 let applied = self.own.applied(|last| {
-                    last.leader_id.term >= vote.leader_id.term && last.index >= shown
+                    last.leader_id.term >= vote.leader_id.term && last.index >= announced_index
                 });
                 return timeout(self.patience, applied)
                     .await
@@ -130,12 +131,12 @@ impl ReadBarrier {
     /// Waits until a read transaction of this server shows every change that was acknowledged
     /// before this call.
     pub(crate) async fn pass(&self) -> Result<(), ReadBarrierError> {
-        let (tell, told) = oneshot::channel();
+        let (sender, receiver) = oneshot::channel();
         self.waiting
-            .send(tell)
+            .send(sender)
             .await
             .map_err(|_| ReadBarrierError::Stopped)?;
-        told.await.map_err(|_| ReadBarrierError::Stopped)?
+        receiver.await.map_err(|_| ReadBarrierError::Stopped)?
     }
 }
 
@@ -145,7 +146,7 @@ struct ReadBarrierTask {
     /// Pause before the voters that have not confirmed this server's leadership are asked again.
     ask_again: Duration,
     /// The last term in which this server was the leader and had applied an entry of that term.
-    begun: Option<u64>,
+    confirmed_term: Option<u64>,
 }
 
 impl ReadBarrierTask {
@@ -167,20 +168,20 @@ impl ReadBarrierTask {
     }
 
     async fn round(&mut self) -> Result<(), ReadBarrierError> {
-        let shown = self.own.told.index();
+        let announced_index = self.own.announced_commit.index();
         let Leadership {
             this,
             vote,
             members,
         } = self.own.leadership()?;
-        let begins = self.begin(&vote).await?;
+        let is_first_of_term = self.begin(&vote).await?;
         self.voters.follow(&members, this);
         let members = members.membership();
         let mut first = vec![this];
         for id in self.voters.ids() {
             // The first read barrier of a Raft term asks all voters, so that the streams to them
             // are open when later barriers need them.
-            if begins || !is_majority(members, &first) {
+            if is_first_of_term || !is_majority(members, &first) {
                 first.push(id);
             }
         }
@@ -208,18 +209,18 @@ impl ReadBarrierTask {
         if late {
             self.voters.prefer(&round.held);
         }
-        self.own.applied(|last| last.index >= shown).await
+        self.own.applied(|last| last.index >= announced_index).await
     }
 
     /// Waits until this leader has applied an entry of its own term, and so all entries of earlier
     /// terms. Returns true if this is the first read barrier of the term.
     async fn begin(&mut self, vote: &RaftVote) -> Result<bool, ReadBarrierError> {
         let term = vote.leader_id.term;
-        if self.begun == Some(term) {
+        if self.confirmed_term == Some(term) {
             return Ok(false);
         }
         self.own.applied(|last| last.leader_id.term >= term).await?;
-        self.begun = Some(term);
+        self.confirmed_term = Some(term);
         Ok(true)
     }
 }
@@ -229,7 +230,7 @@ impl ReadBarrierTask {
 struct OwnState {
     raft: RaftEngine,
     given: Arc<LastRaftVoteToPersist>,
-    told: AnnouncedCommit,
+    announced_commit: AnnouncedCommit,
 }
 
 impl OwnState {
@@ -334,10 +335,10 @@ impl ReadBarrierRound {
 
 /// Returns true if the servers with these ids are a majority of the voters. While the voters
 /// change, they must be a majority of the old and of the new voters.
-fn is_majority(members: &RaftMembership, these: &[u64]) -> bool {
+fn is_majority(members: &RaftMembership, ids: &[u64]) -> bool {
     let configs = members.get_joint_config();
     configs.iter().all(|voters| {
-        let among = voters.iter().filter(|id| these.contains(id)).count();
+        let among = voters.iter().filter(|id| ids.contains(id)).count();
         among > voters.len() / 2
     })
 }

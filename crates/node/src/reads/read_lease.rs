@@ -1,9 +1,10 @@
 //! Read leases: a server answers from its own state, and still sees every acknowledged change.
 //!
-//! A *holder* notes its time and asks the leader, which passes a read barrier, records it, and
-//! names a revision. That is the holder's *floor*: it answers only from a state that has it. The
-//! leader acknowledges a change once each holder has raised its floor to it, or that lease has run
-//! out. `docs/decisions/consensus.md` has the argument.
+//! A *holder* records the current time and requests a lease. The leader passes a read barrier,
+//! records the lease, and returns a revision. That revision is the holder's *floor*: the holder
+//! serves reads only after it has applied it. The leader acknowledges a change once each holder has
+//! raised its floor to that change, or its lease has expired. `docs/decisions/consensus.md`
+//! explains why this is safe.
 //!
 //! `holder` and `leader` are the two ends. `ledger` decides what the leader waits for, and
 //! `suspensions` who gets no lease.
@@ -29,12 +30,12 @@ use crate::ClusterMember;
 /// The changes that a read must see.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Freshness {
-    /// All acknowledged ones but [logins](Impact::Login). A server with a lease sends no message
-    /// for that.
+    /// All acknowledged changes except [logins](Impact::Login). A server with a lease checks this
+    /// without sending a message.
     Leased,
-    /// All that were acknowledged or shown anywhere.
+    /// All changes that any server has acknowledged or exposed to a reader.
     Committed,
-    /// The same, and no holder of a lease lacks one of them.
+    /// Like `Committed`, and every lease holder also sees these changes.
     #[default]
     Settled,
 }
@@ -63,7 +64,7 @@ pub(crate) struct Leases {
     ledger: Mutex<Ledger>,
     suspensions: Mutex<Suspensions>,
     held: Mutex<Held>,
-    /// Wakes the task that renews.
+    /// Wakes the renewal task.
     switched_on: Notify,
 }
 
@@ -78,8 +79,8 @@ impl Leases {
         })
     }
 
-    /// Takes note of a state whose entries this process has not applied itself: at a start, and
-    /// from a snapshot.
+    /// Records a state whose entries this process has not applied itself: after startup, or after
+    /// installing a snapshot.
     pub(crate) fn opened(&self, store: &DirectoryStore) -> Result<(), Fault> {
         let view = store.read()?;
         if let Some(length) = view.read_lease()? {
@@ -92,7 +93,8 @@ impl Leases {
         Ok(())
     }
 
-    /// Takes note of a committed entry before any reader sees it. `length` is the setting after it.
+    /// Records a committed entry before any reader sees it. `length` is the setting `read_lease`
+    /// after that entry.
     pub(crate) fn applied(&self, at: RaftLogPosition, impact: Impact, length: Duration) {
         let mut ledger = self.ledger.lock();
         if ledger.length() != length {

@@ -102,7 +102,8 @@ impl RaftNode {
         }))
     }
 
-    /// Right after a snapshot, the log can still have entries that were never committed.
+    /// Whether the log has the applied entry. Right after a snapshot, it may still have entries
+    /// that were never committed instead.
     fn is_logged(&self, applied: RaftLogPosition) -> Result<bool, Fault> {
         let newest = self.read_log(applied.index..applied.index + 1)?.pop();
         Ok(newest.is_some_and(|(at, _)| at == applied))

@@ -25,11 +25,11 @@ impl LastSyncedRaftLogIndex {
     /// Records that the Raft log is synced to disk up to this index.
     pub(crate) fn note(&self, index: Option<u64>) {
         self.0.send_if_modified(|known| {
-            let further = index > known.index;
-            if further {
+            let has_advanced = index > known.index;
+            if has_advanced {
                 known.index = index;
             }
-            further
+            has_advanced
         });
     }
 
@@ -48,8 +48,8 @@ impl LastSyncedRaftLogIndex {
     /// the log failed.
     async fn wait_synced(&self, index: u64) -> Result<(), Fault> {
         let mut known = self.0.subscribe();
-        let told = known.wait_for(|known| known.failed || known.index >= Some(index));
-        match told.await {
+        let result = known.wait_for(|known| known.failed || known.index >= Some(index));
+        match result.await {
             Ok(known) if known.index >= Some(index) => Ok(()),
             // The channel cannot be closed, because `self` owns its sender.
             Ok(_) | Err(_) => Err(Fault::new(
@@ -82,7 +82,7 @@ impl CheckpointWriter {
     }
 
     /// Waits until every log entry that was applied to the state is synced in this server's log.
-    async fn log_is_there(&self) -> Result<(), Fault> {
+    async fn wait_for_log_sync(&self) -> Result<(), Fault> {
         let received = self.store.durable().received.map(|at| at.index);
         match self.store.last_sum() {
             Some((applied, _)) if Some(applied) > received => {
@@ -101,9 +101,9 @@ impl CheckpointWriter {
         // The checkpoint waits twice for the log to be synced: first without the state's write
         // lock, while entries are still applied, and then briefly with the lock.
         let checkpoint_guard = self.store.lock_checkpoint().await;
-        self.log_is_there().await?;
+        self.wait_for_log_sync().await?;
         let writer_guard = self.store.lock_writer().await;
-        self.log_is_there().await?;
+        self.wait_for_log_sync().await?;
         let store = Arc::clone(&self.store);
         let begin = move || {
             let _writer_guard = writer_guard;

@@ -78,7 +78,9 @@ pub(crate) async fn compare(
         let members = current_members(&raft);
         let members = members.membership();
         let this = peers.this();
-        let (mut voters, mut is_voter, mut asked) = (0, false, Vec::new());
+        let mut voters = 0;
+        let mut is_voter = false;
+        let mut asked = Vec::new();
         for id in members.voter_ids() {
             voters += 1;
             is_voter |= id == this;
@@ -135,8 +137,9 @@ pub(crate) async fn compare(
                         let end = Fault::new("comparing the state with the other servers", why);
                         fault.send_replace(Some(end));
                     }
-                    // Either the server's own log leads to the other state, or nobody has looked at
-                    // the earlier one.
+                    // The file from an earlier mismatch still exists. Either replaying this
+                    // server's log reproduces the wrong state, or no admin has examined that file
+                    // yet.
                     Ok(false) => {
                         let what = format!(
                             "{why}, and {DIFFERING_STATE} already holds a state from an earlier \
@@ -153,8 +156,8 @@ pub(crate) async fn compare(
     }
 }
 
-/// Whether this server has applied an entry of its present leader. Until then its log may be
-/// another one than the leader's, which `divergence` detects without setting the state aside.
+/// Whether this server has applied an entry of its present leader. Until then, its log may differ
+/// from the leader's, which `divergence` detects without moving the state aside.
 fn follows_current_log(raft: &RaftEngine) -> bool {
     raft.metrics().pick(|metrics| {
         let applied_term = metrics.last_applied.map(|last| last.leader_id.term);
@@ -186,11 +189,11 @@ fn judge(
     answers: &[(String, StateRowHashSum)],
 ) -> Verdict {
     let names = |of: &dyn Fn(StateRowHashSum) -> bool| -> Vec<String> {
-        let those = answers.iter().filter(|(_, sum)| of(*sum));
-        those.map(|(name, _)| name.clone()).collect()
+        let matching = answers.iter().filter(|(_, sum)| of(*sum));
+        matching.map(|(name, _)| name.clone()).collect()
     };
-    let differ = names(&|sum| sum != own);
-    if differ.is_empty() || is_planted(PlantedBug::SumNotCompared) {
+    let differing = names(&|sum| sum != own);
+    if differing.is_empty() || is_planted(PlantedBug::SumNotCompared) {
         return Verdict::Same;
     }
     let majority = voters / 2 + 1;
@@ -200,11 +203,11 @@ fn judge(
             return Verdict::Wrong(same);
         }
     }
-    let with_own = answers.len() - differ.len() + usize::from(is_voter);
-    if with_own >= majority {
-        Verdict::OthersDiffer(differ)
+    let agreeing = answers.len() - differing.len() + usize::from(is_voter);
+    if agreeing >= majority {
+        Verdict::OthersDiffer(differing)
     } else {
-        Verdict::Undecided(differ)
+        Verdict::Undecided(differing)
     }
 }
 

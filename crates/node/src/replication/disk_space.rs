@@ -22,7 +22,7 @@ use crate::{
 
 /// Interval at which a server checks its free disk space and asks the other servers for theirs.
 /// Under full load, a disk loses about 30 MB in this time.
-const EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Time-out for another server's answer with its free disk space. The server is asked again in the
 /// next round.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(500);
@@ -208,17 +208,17 @@ pub(crate) async fn watch_room(
     own: Arc<FreeDiskSpaceMonitor>,
     shortage: watch::Sender<Option<Arc<VotersShortOfDiskSpace>>>,
 ) {
-    let mut timer = interval(EVERY);
+    let mut timer = interval(CHECK_INTERVAL);
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     // For each other voter by server id, the time and the result of its last answer about free disk
     // space.
     let mut heard: BTreeMap<u64, (Instant, VoterDiskSpaceStatus)> = BTreeMap::new();
     loop {
         timer.tick().await;
-        let looking = Arc::clone(&own);
+        let monitor = Arc::clone(&own);
         if peers
             .threads()
-            .run_in_pool(move || looking.refresh())
+            .run_in_pool(move || monitor.refresh())
             .await
             .is_err()
         {
@@ -247,7 +247,7 @@ pub(crate) async fn watch_room(
             let known = match heard.get(id) {
                 Some((at, _)) if at.elapsed() > SILENCE_MAX => VoterDiskSpaceStatus::Silent,
                 Some((_, known)) => known.clone(),
-                None => known_of(own.found()),
+                None => classify(own.found()),
             };
             (server.name.clone(), known)
         });
@@ -269,7 +269,7 @@ pub(crate) async fn watch_room(
     }
 }
 
-fn known_of(room: FreeDiskSpaceStatus) -> VoterDiskSpaceStatus {
+fn classify(room: FreeDiskSpaceStatus) -> VoterDiskSpaceStatus {
     if room.is_low {
         VoterDiskSpaceStatus::Low(room)
     } else {
@@ -293,7 +293,7 @@ async fn ask(
                 reserve_bytes,
                 is_low,
             } = answer.into_inner();
-            Some(known_of(FreeDiskSpaceStatus {
+            Some(classify(FreeDiskSpaceStatus {
                 data_dir,
                 free_bytes,
                 reserve_bytes,

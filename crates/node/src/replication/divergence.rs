@@ -2,8 +2,9 @@
 //! or state is replaced.
 //!
 //! Raft rules this out while every disk keeps what it acknowledged. It happens when a server
-//! returns with an older copy of its data directory and helps to elect a leader while all who could
-//! tell are down. The server that was down may then have the only copy of acknowledged changes.
+//! returns with an older copy of its data directory and helps to elect a leader while all servers
+//! that could detect this are down. The server that was down may then have the only copy of
+//! acknowledged changes.
 //!
 //! **Invariant:** neither a leader's entries nor its snapshot replace what a server knows to be
 //! committed. The server stops instead, and `salvage` reads its changes. See
@@ -61,7 +62,7 @@ impl DivergenceDetector {
         }
         let entries = request.entries.iter().map(|entry| &entry.log_id);
         let mut theirs = request.prev_log_id.iter().chain(entries).map(wire::log_pos);
-        match theirs.find(|theirs| !fit_in_one_log(*theirs, committed)) {
+        match theirs.find(|theirs| !can_share_log(*theirs, committed)) {
             None => Ok(()),
             Some(theirs) => Err(self.stop(format!(
                 "entry {} of term {} is committed here, but the leader has entry {} of term {}",
@@ -98,7 +99,7 @@ fn are_rival_leaders(one: StoredRaftVote, other: StoredRaftVote) -> bool {
 }
 
 /// Whether one log can have entries at both positions. Terms never decrease in a log.
-fn fit_in_one_log(one: RaftLogPosition, other: RaftLogPosition) -> bool {
+fn can_share_log(one: RaftLogPosition, other: RaftLogPosition) -> bool {
     let (earlier, later) = (one.min(other), one.max(other));
     earlier.term == later.term || earlier.index < later.index
 }
@@ -135,7 +136,7 @@ mod tests {
             (2, 11, false),
         ] {
             let theirs = RaftLogPosition { term, index };
-            assert_eq!(fit_in_one_log(theirs, committed), fits, "{theirs}");
+            assert_eq!(can_share_log(theirs, committed), fits, "{theirs}");
         }
     }
 }

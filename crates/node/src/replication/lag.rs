@@ -49,7 +49,7 @@ impl Lag {
 
 /// Follows the commits that this process hears of, and the entries that it applies.
 pub(crate) struct LagTracker {
-    /// Time without a leader that an ordinary election stays below.
+    /// Longest time without a leader that an ordinary election explains.
     silence_max: Duration,
     state: Mutex<State>,
 }

@@ -57,7 +57,8 @@ pub(crate) async fn run(
                  replace the file with a checkpoint; then create a backup and test the disk"
             );
         }
-        // If the file's last entry was truncated, it takes a purge of an entry from a later term.
+        // If the file's last entry was truncated, the file is only removed by purging an entry from
+        // a later term.
         let unpurged = log.state().purged.map_or(0, |at| at.index + 1);
         let index = last.map_or(0, |at| at.index).max(unpurged);
         if purge(&raft, index, every).await.is_err() {

@@ -154,11 +154,11 @@ fn indexes_of(range: &impl RangeBounds<u64>) -> Range<u64> {
 pub(crate) async fn write_durably(
     write: impl FnOnce(RaftLogFlushCallback) -> io::Result<()>,
 ) -> io::Result<()> {
-    let (tell, told) = oneshot::channel();
+    let (sender, receiver) = oneshot::channel();
     // The Raft engine does not wait for the result any more if it is shutting down, so an error
     // is ignored.
-    write(Box::new(move |result| drop(tell.send(result))))?;
-    told.await
+    write(Box::new(move |result| drop(sender.send(result))))?;
+    receiver.await
         .map_err(|_| io::Error::other("the log was closed"))?
 }
 
@@ -225,10 +225,10 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
 
     async fn save_vote(&mut self, vote: &RaftVote) -> Result<(), io::Error> {
         self.given.note(*vote);
-        let kept = wire::log_vote(vote);
+        let stored = wire::log_vote(vote);
         let began = Instant::now();
-        write_durably(|done| self.log.save_vote(kept, done)).await?;
-        self.given.note_kept(vote, began.elapsed());
+        write_durably(|done| self.log.save_vote(stored, done)).await?;
+        self.given.record_persisted(vote, began.elapsed());
         Ok(())
     }
 
@@ -263,13 +263,13 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
             .acquire_many_owned(bytes.min(UNSYNCED_BYTES_MAX) as u32)
             .await
             .map_err(io::Error::other)?;
-        tell_entries("appended", first, last);
+        trace_entries("appended", first, last);
         let flushed = self.flushed.clone();
         self.log.append(
             entries,
             Box::new(move |result| {
                 drop(permits);
-                tell_entries("synced", first, last);
+                trace_entries("synced", first, last);
                 match &result {
                     Ok(()) => flushed.note(Some(last)),
                     Err(_) => flushed.fail(),
@@ -302,7 +302,7 @@ impl RaftLogStorage<TypeConfig> for RaftLogStore {
 
 /// Traces when Raft log entries are appended, synced and applied. Enabled by the log target
 /// `quorid::entries`.
-pub(crate) fn tell_entries(event: &'static str, first: u64, last: u64) {
+pub(crate) fn trace_entries(event: &'static str, first: u64, last: u64) {
     tracing::trace!(
         target: "quorid::entries",
         event,

@@ -33,7 +33,7 @@ impl RaftNode {
         let state = self.state();
         let leads = state.leads();
         // A leader stays ready under any load, so an import cannot empty a load balancer.
-        let keeps_up = tracker.keeps_up() || leads && self.has_applied_term(state.term);
+        let keeps_up = tracker.keeps_up() || (leads && self.has_applied_term(state.term));
         if !leads && !tracker.has_contact() {
             Err(NotReady::NoLeader)
         } else if self.is_stalled() {

@@ -24,7 +24,7 @@ use tracing::info;
 
 use super::{
     checkpoints::{CheckpointWriter, LastSyncedRaftLogIndex},
-    log_store::{RaftLogStore, tell_entries},
+    log_store::{RaftLogStore, trace_entries},
 };
 use crate::{
     peer::wire,
@@ -106,7 +106,8 @@ impl DirectoryRaftStateMachine {
                     .map(|answers| (answers, waiting))
             };
             let applied = self.threads.apply(apply).await;
-            // The engine must end by a panic too, because only then the server may restart.
+            // Propagate a panic to the engine, because the server may only restart if the engine
+            // has ended with one.
             let (answers, rest) = applied.expect("applying commands does not panic")?;
             waiting = rest;
             if let Some((index, _)) = self.store.last_sum() {
@@ -119,8 +120,8 @@ impl DirectoryRaftStateMachine {
                     began,
                 });
             }
-            // A quick batch is done without a yield, and heartbeats must not wait for a series of
-            // them.
+            // A quick batch completes without yielding, so yield here to keep a series of them from
+            // delaying heartbeats.
             yield_now().await;
         }
         Ok(())
@@ -161,14 +162,14 @@ impl Applier {
             .iter()
             .any(|(entry, _)| command_bytes(entry) >= LARGE_COMMAND_BYTES)
         {
-            // Readers share this view meanwhile. Without one, their threads would wait for the
-            // batch.
+            // Open a view for readers to share during a long batch. Otherwise their threads would
+            // block until it ends.
             self.store.view()?;
         }
         let mut answers = Vec::new();
         let first = waiting.front().map_or(0, |(entry, _)| entry.log_id.index);
         let mut last = first;
-        let again = is_planted(PlantedBug::CommandAppliedTwice)
+        let applies_twice = is_planted(PlantedBug::CommandAppliedTwice)
             && self.store.durable().applied == self.store.read()?.position()?.applied;
         let (level, raised) = self.store.write(|state| {
             let level = state.level()?;
@@ -196,7 +197,7 @@ impl Applier {
                         if responder.is_none() && is_planted(PlantedBug::SumNotCompared) {
                             state.plant_outcome(&proposal.0)?;
                         }
-                        if again {
+                        if applies_twice {
                             state.command(at, &as_another_request(&proposal.0)?)?;
                         }
                         Some(outcome)
@@ -218,7 +219,7 @@ impl Applier {
                 "the directory is at feature level {raised}"
             );
         }
-        tell_entries("applied", first, last);
+        trace_entries("applied", first, last);
         Ok(answers)
     }
 
@@ -288,8 +289,8 @@ impl RaftStateMachine<TypeConfig> for DirectoryRaftStateMachine {
         let loaded = match snapshot {
             RaftSnapshotData::Incoming(loaded) => *loaded,
             RaftSnapshotData::Outgoing(mut reader) => {
-                // In tests, a snapshot may come from another state on this machine. Its rows were
-                // not sent over the network, so they are copied here.
+                // In tests, a snapshot may come from another state on this host. Its rows were not
+                // sent over the network, so they are copied here.
                 let mut loader = self.store.loader()?;
                 while let Some(chunk) = reader.next_chunk()? {
                     loader.add(&chunk)?;

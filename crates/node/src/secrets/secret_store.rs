@@ -94,7 +94,7 @@ impl ClusterSecretStore {
         self.stored.read().clone()
     }
 
-    /// Stores a secret. It is on disk when this returns. Ends the server if its disk fails.
+    /// Stores a secret. It is on disk when this returns. Stops the server if its disk fails.
     pub(crate) async fn add(self: &Arc<Self>, secret: ClusterSecret) -> Result<(), Fault> {
         let store = Arc::clone(self);
         let work = move || {
@@ -112,7 +112,7 @@ impl ClusterSecretStore {
     pub(crate) async fn salvage(self: &Arc<Self>, fingerprint: [u8; 16]) -> Result<(), Fault> {
         let store = Arc::clone(self);
         let search = move || {
-            let _one = store.changing.lock();
+            let _guard = store.changing.lock();
             if store.get(fingerprint).is_some() {
                 return None;
             }
@@ -130,7 +130,7 @@ impl ClusterSecretStore {
     }
 
     fn write(&self, secret: ClusterSecret) -> Result<(), Fault> {
-        let _one = self.changing.lock();
+        let _guard = self.changing.lock();
         if self.get(secret.fingerprint()).is_some() {
             return Ok(());
         }

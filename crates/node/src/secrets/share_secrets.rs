@@ -58,7 +58,7 @@ impl RaftNode {
         self.inner.secrets.add(secret).await?;
         let members = current_members(self.raft());
         let members = members.membership();
-        let (peers, patience) = (&self.inner.peers, self.config().write_timeout);
+        let (peers, send_timeout) = (&self.inner.peers, self.config().write_timeout);
         let others = members.nodes().filter(|(id, _)| **id != peers.this());
         let mut answers: FuturesUnordered<_> = others
             .map(|(id, member)| {
@@ -66,7 +66,7 @@ impl RaftNode {
                 let secret = bytes.clone();
                 let send = async move {
                     let request = proto::StoreSecretRequest { secret };
-                    timeout(patience, client.store_secret(request)).await
+                    timeout(send_timeout, client.store_secret(request)).await
                 };
                 // Each transfer of the secret is a separate task, so that it continues after a
                 // majority has answered and this function has returned.
@@ -74,10 +74,10 @@ impl RaftNode {
                 async { matches!(sent.await, Ok(Ok(Ok(_)))).then_some(*id) }
             })
             .collect();
-        let mut having = BTreeSet::from([peers.this()]);
-        while !is_majority(members, &having) {
+        let mut holders = BTreeSet::from([peers.this()]);
+        while !is_majority(members, &holders) {
             let answer = answers.next().await;
-            having.extend(answer.ok_or(ServerUnavailable::NoQuorum)?);
+            holders.extend(answer.ok_or(ServerUnavailable::NoQuorum)?);
         }
         Ok(())
     }

@@ -11,7 +11,7 @@ use quorid_runtime::seams::Executor;
 use quorid_state::DirectoryStore;
 use quorid_storage::{Fault, SnapshotChunk, SnapshotReader, SnapshotTotals};
 
-use super::send_snapshot::{read_on, stalled};
+use super::send_snapshot::{read_next_chunk, stalled};
 use crate::RaftNode;
 
 /// A backup that is being read, while the server continues to apply changes. The caller should read
@@ -126,7 +126,7 @@ impl StateBackupReader {
         let Some(reader) = self.reader.take() else {
             return Ok(None);
         };
-        let (chunk, reader) = read_on(reader, &*self.threads).await?;
+        let (chunk, reader) = read_next_chunk(reader, &*self.threads).await?;
         self.reader = Some(reader);
         Ok(chunk)
     }

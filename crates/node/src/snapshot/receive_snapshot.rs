@@ -33,7 +33,7 @@ pub(crate) async fn receive(
     supports: FeatureLevel,
     parts: Streaming<proto::SnapshotPart>,
 ) -> Result<SnapshotResponse<TypeConfig>, Status> {
-    let one = Arc::clone(receiving).lock_owned().await;
+    let guard = Arc::clone(receiving).lock_owned().await;
     let why = "the leader's log no longer has the entries that this server is missing";
     let (vote, snapshot) = load(store, threads, supports, parts, (0, why)).await?;
     let check = move || check(&vote, &snapshot).map(|()| snapshot);
@@ -45,7 +45,7 @@ pub(crate) async fn receive(
             .install_full_snapshot(vote, snapshot)
             .await
             .or_unavailable();
-        drop(one);
+        drop(guard);
         response
     });
     install.await.or_internal()?
@@ -69,9 +69,9 @@ pub(crate) async fn load(
     let begin = move || SnapshotReceiver::begin(&store, supports, head);
     let mut receiver = threads.run_in_pool(begin).await.or_internal()??;
     if receiver.revision() < revision {
-        let has = receiver.revision();
+        let actual = receiver.revision();
         return Err(Status::failed_precondition(format!(
-            "it is behind: it is at revision {has}, but revision {revision} is required"
+            "it is behind: it is at revision {actual}, but revision {revision} is required"
         )));
     }
     info!(

@@ -59,7 +59,7 @@ pub(crate) fn snapshot_parts(
         async move {
             let reader = reader?;
             progress.fetch_add(1, Ordering::Relaxed);
-            match read_on(reader, &*threads).await {
+            match read_next_chunk(reader, &*threads).await {
                 Ok((Some(chunk), reader)) => {
                     let chunk = proto::snapshot_part::Part::Chunk(chunk.into());
                     Some((part(chunk), Some(reader)))
@@ -84,7 +84,7 @@ pub(crate) fn snapshot_parts(
 }
 
 /// Reads the next chunk of a snapshot from disk in the thread pool.
-pub(crate) async fn read_on(
+pub(crate) async fn read_next_chunk(
     mut reader: SnapshotReader,
     threads: &dyn Executor,
 ) -> Result<(Option<SnapshotChunk>, SnapshotReader), Fault> {

@@ -76,8 +76,8 @@ pub(crate) async fn find_cluster(
             });
         }
         StartRefusal::check_identity(&identity)?;
-        let begins = !identity.formed && log_is_empty && !config.join && config.is_first();
-        if !begins {
+        let resumes_forming = !identity.formed && log_is_empty && !config.join && config.is_first();
+        if !resumes_forming {
             return Ok(Enlistment {
                 identity,
                 initial_members: None,
@@ -183,8 +183,8 @@ pub(crate) async fn check_address(
         Ok(Err(_)) | Err(_) => return Ok(()),
     };
     let same = answer.server_id == id && answer.cluster_id == identity.cluster_id;
-    // An answer from this very process shows no copy: the address that the cluster knows and the
-    // configured address may both lead to this server.
+    // An answer from this process itself does not indicate a copy: the address that the cluster
+    // knows and the configured address may both point to this server.
     if !same || answer.mark == peers.roll().mark() {
         return Ok(());
     }
@@ -220,7 +220,8 @@ async fn agree(
             return Ok(Some(formed.clone()));
         }
         let mut missing = Vec::new();
-        // A disagreement does not matter if a later server has the cluster.
+        // A configuration mismatch is ignored if a later server turns out to be a member of an
+        // existing cluster.
         let mut refusal = None;
         for other in config.others() {
             match hello(config, dialer, other).await {
@@ -379,17 +380,17 @@ async fn form(
 /// the server supports.
 pub(crate) async fn enlist(
     dialer: &PeerDialer,
-    fresh: &NamedServer,
+    server: &NamedServer,
     cluster_id: &str,
     server_id: u64,
 ) -> Result<FeatureLevel, Status> {
-    let mut client = PeerClient::new(dialer.channel(fresh));
-    let order = proto::EnlistRequest {
+    let mut client = PeerClient::new(dialer.channel(server));
+    let request = proto::EnlistRequest {
         cluster_id: cluster_id.to_owned(),
         server_id,
-        name: fresh.name.clone(),
+        name: server.name.clone(),
     };
-    match timeout(HELLO_TIMEOUT, client.enlist(order)).await {
+    match timeout(HELLO_TIMEOUT, client.enlist(request)).await {
         Ok(answer) => Ok(FeatureLevel(answer?.into_inner().level)),
         Err(_) => Err(Status::deadline_exceeded("no answer")),
     }

@@ -108,7 +108,7 @@ pub(crate) async fn complete(
 /// After a snapshot was fetched, removes log entries beyond it if their term is older than the
 /// snapshot's. Such entries were never committed, and the Raft engine would report the log as
 /// corrupted.
-pub(crate) async fn cut_off_replaced(
+pub(crate) async fn truncate_superseded(
     log: &dyn DurableRaftLog,
     store: &DirectoryStore,
 ) -> io::Result<()> {

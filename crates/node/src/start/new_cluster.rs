@@ -25,7 +25,7 @@ use crate::{
 /// revisions of changes that the old cluster lost, so no other change may get these revisions. The
 /// number is more than a cluster needs in a week, and the digits of the old revision stay
 /// recognizable.
-const REVISIONS_LEFT_OUT: u64 = 10_000_000_000;
+const SKIPPED_REVISIONS: u64 = 10_000_000_000;
 
 /// Upper limit for Raft terms, revisions and server ids. Request ids have 60 bits for a revision.
 const NUMBER_MAX: u64 = 1 << 60;
@@ -83,16 +83,16 @@ pub fn begin_new_cluster(
     entropy: &dyn RandomByteSource,
 ) -> Result<ServerIdentity, Fault> {
     const BEGINNING: &str = "beginning a new cluster";
-    let (view, held) = (state.read()?, log.state());
+    let (view, log_state) = (state.read()?, log.state());
     let last = view.position()?.applied.unwrap_or_default();
     let terms = [
         last.term,
-        held.last.map_or(0, |at| at.term),
-        held.vote.map_or(0, |vote| vote.term),
+        log_state.last.map_or(0, |at| at.term),
+        log_state.vote.map_or(0, |vote| vote.term),
     ];
     // The log position and the server ids may come from a damaged or forged backup, so they are
     // checked against a limit.
-    let beyond = |number: u64, by| {
+    let increment = |number: u64, by| {
         let next = number.checked_add(by).filter(|next| *next < NUMBER_MAX);
         next.ok_or_else(|| {
             Fault::new(
@@ -105,10 +105,10 @@ pub fn begin_new_cluster(
         })
     };
     let at = RaftLogPosition {
-        term: beyond(terms.into_iter().max().unwrap_or(0), 1)?,
-        index: beyond(last.index, REVISIONS_LEFT_OUT)?,
+        term: increment(terms.into_iter().max().unwrap_or(0), 1)?,
+        index: increment(last.index, SKIPPED_REVISIONS)?,
     };
-    let id = beyond(view.server_id_max()?, 1)?;
+    let id = increment(view.server_id_max()?, 1)?;
     let level = FeatureLevel::SUPPORTED;
     let member = RaftMember {
         server: server.clone(),
@@ -155,7 +155,7 @@ pub fn begin_new_cluster(
 
 /// Writes to the Raft log and waits until the data is on disk.
 fn write_durably(write: impl FnOnce(RaftLogFlushCallback) -> io::Result<()>) -> io::Result<()> {
-    let (tell, told) = mpsc::channel();
-    write(Box::new(move |result| drop(tell.send(result))))?;
-    told.recv().map_err(io::Error::other)?
+    let (sender, receiver) = mpsc::channel();
+    write(Box::new(move |result| drop(sender.send(result))))?;
+    receiver.recv().map_err(io::Error::other)?
 }

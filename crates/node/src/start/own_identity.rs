@@ -98,7 +98,7 @@ impl OwnServerIdentityStore {
 
     /// Makes this server a permanent member of a cluster.
     pub(crate) fn enlist(&self, cluster_id: &str, server_id: u64) -> Result<(), EnlistError> {
-        let _one = self.changing.lock();
+        let _guard = self.changing.lock();
         if let Some(known) = self.known.borrow().as_ref() {
             if known.cluster_id == cluster_id && known.server_id == server_id {
                 return Ok(());
@@ -193,7 +193,7 @@ impl OwnServerIdentityStore {
 
     /// Changes this server's identity on disk. Does nothing if the server belongs to no cluster.
     fn change(&self, change: impl FnOnce(&mut ServerIdentity)) -> Result<(), Fault> {
-        let _one = self.changing.lock();
+        let _guard = self.changing.lock();
         let known = self.known.borrow().clone();
         let Some(known) = known else {
             return Ok(());

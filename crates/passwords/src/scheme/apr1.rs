@@ -65,7 +65,7 @@ impl<'t> Apr1Hash<'t> {
             }
             digest = next.chain_update(end).finalize();
         }
-        let made = Base64ShaCrypt::encode_string(&ORDER.map(|at| digest[at]));
-        same(made.as_bytes(), self.hash.as_bytes())
+        let computed = Base64ShaCrypt::encode_string(&ORDER.map(|at| digest[at]));
+        same(computed.as_bytes(), self.hash.as_bytes())
     }
 }

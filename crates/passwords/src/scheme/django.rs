@@ -13,7 +13,7 @@ const DJANGO: PasswordHashSchemeExample = PasswordHashSchemeExample {
 /// Returns the stored form of a hash of Django. `None` if the text does not begin like one.
 pub(super) fn convert(text: &str) -> Result<Option<String>, UnsupportedHash> {
     let parts: Vec<_> = text.split('$').collect();
-    // Django uses the text of a salt, where other programs decode it first.
+    // Django uses the salt's text as is, whereas the stored formats have it in base64.
     let encoded = |salt: &str| ANY_BASE64.encode(salt);
     Ok(Some(match parts.as_slice() {
         ["pbkdf2_sha256", iterations, salt, hash] => {

@@ -34,7 +34,7 @@ impl<'t> PhpassHash<'t> {
     /// Parses a hash that is given as its id, such as `P`, and the text after its second `$`.
     pub(super) fn parse(id: &str, rest: &'t str) -> Result<Self, UnsupportedHash> {
         let (function, hash_chars): (RoundFunction, _) = match id {
-            // Drupal cuts the hash off.
+            // Drupal truncates the hash.
             "S" => (digest::<Sha512>, 43),
             _ => (digest::<Md5>, 22),
         };
@@ -54,11 +54,11 @@ impl<'t> PhpassHash<'t> {
     }
 
     pub(super) fn verify(&self, password: &[u8]) -> bool {
-        let mut made = (self.function)([self.salt.as_bytes(), password]);
+        let mut computed = (self.function)([self.salt.as_bytes(), password]);
         for _ in 0..1_u32 << self.cost {
-            made = (self.function)([&made, password]);
+            computed = (self.function)([&computed, password]);
         }
-        let made = Base64ShaCrypt::encode_string(&made);
-        same(&made.as_bytes()[..self.hash.len()], self.hash.as_bytes())
+        let computed = Base64ShaCrypt::encode_string(&computed);
+        same(&computed.as_bytes()[..self.hash.len()], self.hash.as_bytes())
     }
 }

@@ -1,4 +1,4 @@
-//! Tells hashes from clear-text passwords in files that have both under one name.
+//! Distinguishes hashes from clear-text passwords in files that have both in the same field.
 
 use super::{given_hash, has_hash_scheme};
 
@@ -6,7 +6,7 @@ use super::{given_hash, has_hash_scheme};
 const DIGEST_CHARS_MIN: usize = 22;
 
 /// Whether a text is a password hash that names its scheme, supported or not. A password such as
-/// `$6$econd` is none.
+/// `$6$econd` is not.
 #[must_use]
 pub fn is_hash(text: &str) -> bool {
     // `/etc/shadow` has `!` before the hash of a locked account.
@@ -42,7 +42,7 @@ pub fn is_bare_digest(text: &str) -> bool {
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || b"+/".contains(&byte));
     DIGEST_BYTES.into_iter().any(|bytes| {
-        is_hex && hex.len() == 2 * bytes || is_base64 && base64.len() == (4 * bytes).div_ceil(3)
+        (is_hex && hex.len() == 2 * bytes) || (is_base64 && base64.len() == (4 * bytes).div_ceil(3))
     })
 }
 

@@ -13,14 +13,14 @@ use tokio::{sync::oneshot, time::Instant};
 use super::Overloaded;
 use crate::source::SourceAddress;
 
-/// Longest expected wait with which a request is accepted. The client libraries end a try after two
-/// seconds.
+/// Longest expected wait with which a request is accepted. The client libraries abort an attempt
+/// after two seconds.
 pub(super) const WAIT_MAX: Duration = Duration::from_millis(500);
-/// Time for which requests must have waited without a break before one is refused. A burst is no
-/// overload.
+/// Time for which the queue must have been non-empty before a request is refused, so that a burst
+/// is not treated as overload.
 pub(super) const BURST_MAX: Duration = Duration::from_secs(1);
-/// Number of requests that are served for each refused one that returns. A refusal costs about as
-/// much as a lookup, so the refused must stay away for longer the more they are.
+/// Number of requests to serve between two retries of refused requests. A refusal costs about as
+/// much as a lookup, so the retry delay must grow with the number of refused clients.
 const SERVED_PER_RETRY: u32 = 8;
 /// Bounds of the time after which a refused client should return.
 const RETRY_AFTER: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(10);
@@ -121,7 +121,7 @@ impl State {
         let own = self.waiting.get(&from).map_or(0, VecDeque::len);
         let ahead = self.count.min((own + 1) * self.turns.len());
         let ahead = u32::try_from(ahead).unwrap_or(u32::MAX);
-        // The average says nothing about a queue that stands still.
+        // If the queue is stuck, the average is too low, so use the time since it last advanced.
         (self.interval.0 * ahead).max(now - self.advanced)
     }
 
@@ -162,8 +162,8 @@ impl Drop for Permit {
             drop(state);
             match next.send(Self(Some(Arc::clone(&queue)))) {
                 Ok(()) => return,
-                // The request was cancelled. Dropping the permit whole would recurse once for each
-                // such request.
+                // The request was cancelled. Defuse the permit, because dropping it normally would
+                // recurse once for each such request.
                 Err(mut unwanted) => unwanted.0 = None,
             }
         }

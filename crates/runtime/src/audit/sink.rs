@@ -17,7 +17,8 @@ use super::{AuditLogDestination, PATIENCE};
 const SYSLOG_SOCKET: &str = "/dev/log";
 /// Syslog priority of audit log lines: facility `authpriv`, severity `info`.
 const SYSLOG_PRIORITY: u8 = 10 * 8 + 6;
-/// Denied requests get one in this many bytes of a file, and of the limit for their own files.
+/// Denied requests may fill 1/`DENIED_SHARE` of a file. Their overflow files get the same fraction
+/// of the size limit.
 const DENIED_SHARE: u64 = 4;
 
 pub(super) enum AuditLineSink {
@@ -137,20 +138,20 @@ impl AuditLogFile {
             self.file.write_all(b"\n")?;
             self.torn = false;
         }
-        let (mut written, mut ended) = (0, Ok(()));
-        while written < lines.len() && ended.is_ok() {
+        let (mut written, mut result) = (0, Ok(()));
+        while written < lines.len() && result.is_ok() {
             match self.file.write(&lines[written..]) {
-                Ok(0) => ended = Err(ErrorKind::WriteZero.into()),
+                Ok(0) => result = Err(ErrorKind::WriteZero.into()),
                 Ok(bytes) => written += bytes,
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
-                Err(error) => ended = Err(error),
+                Err(error) => result = Err(error),
             }
         }
-        let whole = lines[..written].iter().rposition(|byte| *byte == b'\n');
-        let whole = whole.map_or(0, |end| end + 1);
-        self.torn = whole < written;
-        lines.drain(..whole);
-        ended
+        let complete_bytes = lines[..written].iter().rposition(|byte| *byte == b'\n');
+        let complete_bytes = complete_bytes.map_or(0, |end| end + 1);
+        self.torn = complete_bytes < written;
+        lines.drain(..complete_bytes);
+        result
     }
 
     /// Returns true if the path of the audit log now leads to another file or to none, for example

@@ -32,7 +32,7 @@ async fn stuck_becomes(audit: &AuditLineQueue, stuck: i64) {
     let deadline = Instant::now() + Duration::from_secs(20);
     while audit.health.stuck.get() != stuck {
         assert!(Instant::now() < deadline, "it never is {stuck}");
-        tokio::time::sleep(AGAIN / 10).await;
+        tokio::time::sleep(RETRY_PAUSE / 10).await;
     }
 }
 

@@ -1,4 +1,4 @@
-//! The outgoing proxy: which requests take it, and the tunnel through it (`CONNECT`, RFC 9110,
+//! The outgoing proxy: which requests use it, and the tunnel through it (`CONNECT`, RFC 9110,
 //! section 9.3.6).
 
 use std::{fmt, io, net::IpAddr, str::FromStr};
@@ -13,14 +13,14 @@ use crate::seams::{BoxedIo, Network};
 
 const HEAD_BYTES_MAX: usize = 16 << 10;
 
-/// An outgoing proxy, and the requests that take it.
+/// An outgoing proxy, and the requests that use it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Proxy {
     /// Address and login.
     pub address: ProxyAddress,
     /// Destinations that are reached directly.
     pub exceptions: Vec<ProxyException>,
-    /// Whether `http` URLs and loopback addresses take the proxy too.
+    /// Whether `http` URLs and loopback addresses use the proxy too.
     pub takes_all: bool,
 }
 
@@ -70,13 +70,13 @@ impl Proxy {
             .exceptions
             .iter()
             .any(|exception| exception.matches(&host, port));
-        !is_exception && (self.takes_all || has_tls && !is_loopback(&host))
+        !is_exception && (self.takes_all || (has_tls && !is_loopback(&host)))
     }
 
     /// Opens a tunnel to `target`, which is `host:port`. The proxy resolves the name.
     ///
-    /// A refusal is an error of the connection, so that no caller takes the proxy's status for the
-    /// answer of an app.
+    /// A refusal is reported as a connection error, so that no caller mistakes the proxy's status
+    /// for an app's response.
     pub(super) async fn connect(&self, network: &dyn Network, target: &str) -> io::Result<BoxedIo> {
         let tunnel = self.address.tunnel(network, target).await;
         tunnel.map_err(|error| {
@@ -233,7 +233,7 @@ impl Hosts {
     }
 }
 
-/// Whether the host of a URL is this machine.
+/// Whether the host of a URL is the local host.
 #[must_use]
 pub fn is_local(url: &str) -> bool {
     let url = Uri::from_str(url).unwrap_or_default();

@@ -77,10 +77,10 @@ async fn result_of<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
     start: impl FnOnce(Box<dyn FnOnce() + Send>),
 ) -> Result<T, Fault> {
-    let (tell, told) = oneshot::channel();
+    let (sender, receiver) = oneshot::channel();
     // An error means that the caller does not wait for the result any more.
-    start(Box::new(move || drop(tell.send(work()))));
-    told.await.or_fault("working on another thread")
+    start(Box::new(move || drop(sender.send(work()))));
+    receiver.await.or_fault("working on another thread")
 }
 
 /// Runs all background work on the caller's thread.
@@ -110,7 +110,7 @@ pub struct SystemThreadExecutor {
     connections: Vec<ConnectionRuntimeThread>,
     /// Number of calls of `connection_runtime`. It determines the thread that the next call
     /// returns.
-    asked: AtomicUsize,
+    calls: AtomicUsize,
     /// Queue of the thread that applies commands. Without one, the pool applies them.
     applier: Option<mpsc::Sender<Box<dyn FnOnce() + Send>>>,
 }
@@ -134,7 +134,7 @@ impl SystemThreadExecutor {
         let connections = (0..connections).map(ConnectionRuntimeThread::start);
         Ok(Self {
             connections: connections.collect::<io::Result<_>>()?,
-            asked: AtomicUsize::new(0),
+            calls: AtomicUsize::new(0),
             applier: Some(applier),
         })
     }
@@ -185,8 +185,8 @@ impl Executor for SystemThreadExecutor {
         if self.connections.is_empty() {
             return Handle::current();
         }
-        let asked = self.asked.fetch_add(1, Ordering::Relaxed);
-        let thread = &self.connections[asked % self.connections.len()];
+        let calls = self.calls.fetch_add(1, Ordering::Relaxed);
+        let thread = &self.connections[calls % self.connections.len()];
         thread.runtime.clone()
     }
 }
@@ -203,14 +203,14 @@ mod tests {
         let name = || thread::current().name().unwrap_or_default().to_owned();
         let mut names = Vec::new();
         for _ in 0..3 {
-            let (tell, told) = oneshot::channel();
-            let connection = async move { drop(tell.send(name())) };
+            let (sender, receiver) = oneshot::channel();
+            let connection = async move { drop(sender.send(name())) };
             threads
                 .connection_runtime()
                 .spawn(connection)
                 .await
                 .expect("served");
-            names.push(told.await.expect("a name"));
+            names.push(receiver.await.expect("a name"));
         }
         assert_eq!(names, ["connections-0", "connections-1", "connections-0"]);
         let endless = threads
@@ -223,9 +223,9 @@ mod tests {
     #[tokio::test]
     async fn a_task_continues_while_a_batch_hangs() {
         let threads: Arc<dyn Executor> = Arc::new(SystemThreadExecutor::start(0).expect("threads"));
-        let (tell, told) = mpsc::channel();
-        let batch = threads.apply(move || told.recv().expect("told"));
-        let here = async { tell.send(7).expect("it waits") };
+        let (sender, receiver) = mpsc::channel();
+        let batch = threads.apply(move || receiver.recv().expect("told"));
+        let here = async { sender.send(7).expect("it waits") };
         let (seven, ()) = tokio::join!(biased; batch, here);
         assert_eq!(seven.expect("done"), 7);
     }
@@ -233,9 +233,9 @@ mod tests {
     #[tokio::test]
     async fn a_task_continues_while_work_runs_on_another_thread() {
         let threads: Arc<dyn Executor> = Arc::new(SystemThreadExecutor::default());
-        let (tell, told) = mpsc::channel();
-        let elsewhere = threads.run_in_pool(move || told.recv().expect("told"));
-        let here = async { tell.send(7).expect("it waits") };
+        let (sender, receiver) = mpsc::channel();
+        let elsewhere = threads.run_in_pool(move || receiver.recv().expect("told"));
+        let here = async { sender.send(7).expect("it waits") };
         let (seven, ()) = tokio::join!(elsewhere, here);
         assert_eq!(seven.expect("done"), 7);
         let panics = threads.run_in_pool(|| panic!("on purpose")).await;

@@ -27,11 +27,11 @@ use crate::{
 };
 
 /// Maximum time that a request trace waits for others in the same batch.
-const GATHER: Duration = Duration::from_millis(500);
+const BATCH_DELAY: Duration = Duration::from_millis(500);
 /// Maximum number of request traces that are sent to the collector in one batch.
 const BATCH_MAX: usize = 512;
 /// Time-out for sending one batch of traces to the collector.
-const PATIENCE: Duration = Duration::from_secs(5);
+const SEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// Pause before a batch of traces is sent once more to a collector that was busy.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -87,10 +87,10 @@ pub(super) struct TraceExporter {
 impl TraceExporter {
     /// Sends completed request traces to the collector until the server stops.
     pub(super) async fn run(self, mut ended: mpsc::Receiver<CompletedTrace>) {
-        let mut fails = false;
+        let mut was_failing = false;
         let mut batch = Vec::new();
         while ended.recv_many(&mut batch, BATCH_MAX).await > 0 {
-            let until = Instant::now() + GATHER;
+            let until = Instant::now() + BATCH_DELAY;
             while batch.len() < BATCH_MAX {
                 let room = BATCH_MAX - batch.len();
                 let more = ended.recv_many(&mut batch, room);
@@ -100,21 +100,21 @@ impl TraceExporter {
             }
             let traces = batch.len();
             let body = Bytes::from(self.encode(batch.drain(..)));
-            let sent = timeout(PATIENCE, self.send_with_retry(body)).await;
-            let sent = sent.unwrap_or(Err(Error::TimedOut(PATIENCE)));
+            let sent = timeout(SEND_TIMEOUT, self.send_with_retry(body)).await;
+            let sent = sent.unwrap_or(Err(Error::TimedOut(SEND_TIMEOUT)));
             if sent.is_err() {
                 self.lost.inc_by(traces as u64);
             }
             match &sent {
-                Err(error) if !fails => {
+                Err(error) if !was_failing => {
                     warn!(event = "traces_failed", collector = %self.collector, %error, "cannot send traces to the collector at {}: {error}", self.collector);
                 }
-                Ok(()) if fails => {
+                Ok(()) if was_failing => {
                     info!(event = "traces_work", collector = %self.collector, "the collector at {} accepts traces again", self.collector);
                 }
                 Ok(()) | Err(_) => {}
             }
-            fails = sent.is_err();
+            was_failing = sent.is_err();
         }
     }
 

@@ -1,4 +1,4 @@
-//! Table of the accounts' invitations, and an index for each stage without an answer. Separate
+//! Table of the accounts' invitations, and an index for each stage before acceptance. Separate
 //! tables give the number of invitations in a stage without a scan.
 
 use prost::Message as _;
@@ -52,7 +52,7 @@ fn index(stage: InvitationStage) -> Option<&'static StateTable> {
 
 impl ReadView {
     /// Up to `limit` invitations in these stages that follow the account `after`, in the order of
-    /// the accounts' ids. Answered ones are never listed.
+    /// the accounts' ids. Accepted invitations are never listed.
     pub fn invitations(
         &self,
         stages: &[InvitationStage],
@@ -122,7 +122,7 @@ fn count_indexed(rows: &impl StateTableReader) -> Result<u64, Fault> {
 /// Checks that an invitation belongs to an account. A snapshot loads the objects first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let account = decode(value)?.account;
-    if account != object_id(key)? || !object::is_there(batch, &account)? {
+    if account != object_id(key)? || !object::exists(batch, &account)? {
         return invalid_row("an invitation belongs to no account, or is stored under another id");
     }
     Ok(())
@@ -141,8 +141,8 @@ fn check_indexed(
     Ok(())
 }
 
-/// Checks that every invitation without an answer is in an index. `check_indexed` has checked the
-/// other direction.
+/// Checks that every pending invitation is in an index. `check_indexed` has checked the other
+/// direction.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let (mut unanswered, indexed) = (0, count_indexed(view)?);
     view.scan(&TABLE, None, |_, value| {

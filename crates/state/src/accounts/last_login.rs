@@ -21,7 +21,7 @@ pub(crate) const TABLE: StateTable = StateTable {
 /// Checks that a last login belongs to an account. A snapshot loads the objects first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     decode(value)?;
-    if object::is_there(batch, &object_id(key)?)? {
+    if object::exists(batch, &object_id(key)?)? {
         Ok(())
     } else {
         invalid_row("a last login is stored for an account that does not exist")

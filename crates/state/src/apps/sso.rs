@@ -1,4 +1,4 @@
-//! Tables of single sign-on: its configuration, and pending back-channel back-channel logouts.
+//! Tables of single sign-on: its configuration, and pending back-channel logouts.
 
 use prost::Message as _;
 use quorid_directory::{
@@ -26,7 +26,7 @@ pub(crate) const TABLE: StateTable = StateTable {
     ..table(19, "sso", check_configuration)
 };
 
-/// Pending back-channel back-channel logouts, which tell apps that a session has ended. Key:
+/// Pending back-channel logouts, which tell apps that a session has ended. Key:
 /// session (token id, 8 bytes) and app (16 bytes). Value: `LogoutNotice`.
 pub(crate) const NOTICES: StateTable = table(20, "logout_notices", |_, key, value| {
     notice(key, value).map(drop)
@@ -68,13 +68,12 @@ pub(crate) fn put(batch: &mut TableWriteBatch<'_>, sso: &SsoConfiguration) -> Re
     batch.insert(&TABLE, KEY, &encode_as::<proto::SsoConfiguration>(sso))
 }
 
-/// Table key of the back-channel back-channel logout for this session and app.
+/// Table key of the back-channel logout for this session and app.
 pub(crate) fn notice_key(session: &TokenId, app: &ObjectId) -> Vec<u8> {
     [session.as_bytes().as_slice(), app.as_bytes()].concat()
 }
 
-/// Splits the table key of a back-channel back-channel logout into the ids of the session and the
-/// app.
+/// Splits the table key of a back-channel logout into the session id and the app id.
 fn session_and_app(key: &[u8]) -> Result<(TokenId, ObjectId), Fault> {
     let (session, app) = key.split_at_checked(8).unwrap_or_default();
     Ok((token::token_id(session)?, object_id(app)?))
@@ -122,7 +121,7 @@ pub(crate) fn put_notice(
     batch.insert(&NOTICES, &key, &value.encode_to_vec())
 }
 
-/// Up to `limit` back-channel back-channel logouts that were not delivered to their apps yet.
+/// Up to `limit` back-channel logouts that were not delivered to their apps yet.
 pub(crate) fn notices(
     rows: &impl StateTableReader,
     after: Option<(TokenId, ObjectId)>,

@@ -1,7 +1,7 @@
 //! Index of tokens by account and app, so that a login does not read the grants of other apps.
 //!
-//! **Invariant:** the index has all tokens of an account, or none. From feature level 14, an
-//! account enters it with the next token that is stored for it.
+//! **Invariant:** the index has all tokens of an account, or none. From feature level 14, all
+//! tokens of an account are indexed when its next token is stored.
 
 use quorid_directory::{AccountToken, ObjectId};
 use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWriteBatch};
@@ -58,9 +58,10 @@ fn contains(rows: &impl StateTableReader, token: &AccountToken) -> Result<bool, 
 
 fn has_account(rows: &impl StateTableReader, account: &ObjectId) -> Result<bool, Fault> {
     let account = account.as_bytes();
-    Ok(first_rows(rows, &TABLE, Some(account), 1, |key, _| {
+    let next_row_matches = first_rows(rows, &TABLE, Some(account), 1, |key, _| {
         Ok(key.starts_with(account))
-    })? == [true])
+    })?;
+    Ok(next_row_matches == [true])
 }
 
 fn prefix(account: &ObjectId, app: Option<&ObjectId>) -> Vec<u8> {

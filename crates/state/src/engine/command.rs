@@ -68,8 +68,8 @@ impl PartlyDecodedLogCommand {
         Time(self.0.time_ms)
     }
 
-    /// Fails if a server that supports this feature level could not apply the encoded command. Of a
-    /// command above that level, it reads only the level and the time.
+    /// Fails if a server that supports this feature level could not apply the encoded command. If
+    /// the command is above that level, only its level and time are read.
     pub fn check(bytes: &[u8], supports: FeatureLevel) -> Result<(), Fault> {
         let command = Self::read(bytes)?;
         if command.level() > supports {

@@ -1,4 +1,4 @@
-//! Tables of the deadlines, and of the ends of memberships.
+//! Tables of deadlines and of membership expiry times.
 
 use quorid_directory::{
     Deadline, DueTask, EndChange, GroupMembership, Joining, ObjectId, Revision, RulePass,
@@ -19,7 +19,7 @@ use crate::{
     table,
 };
 
-/// Ends of memberships. Key: group id and member id (16 bytes each). Value: time (8 bytes,
+/// Expiry times of memberships. Key: group id and member id (16 bytes each). Value: time (8 bytes,
 /// big-endian, Unix ms).
 pub(crate) const ENDS: StateTable =
     table(35, "membership_ends", |_, _, value| number(value).map(drop));
@@ -46,8 +46,8 @@ pub(crate) fn set_end(
     membership: &GroupMembership,
     new: Option<Time>,
 ) -> Result<(), Fault> {
-    let (GroupMembership { group, member, .. }, task) =
-        (membership, DueTask::EndMembership(*membership));
+    let GroupMembership { group, member, .. } = membership;
+    let task = DueTask::EndMembership(*membership);
     if let Some(time) = end(batch, group, member)? {
         batch.remove(&TABLE, &key(&Deadline { time, task }))?;
         batch.remove(&ENDS, &end_key(group, member))?;
@@ -64,7 +64,7 @@ pub(crate) fn first(rows: &impl StateTableReader, limit: usize) -> Result<Vec<De
 }
 
 impl ReadView {
-    /// The ends of a group's memberships, each with its member, which may be deleted.
+    /// The expiry times of a group's memberships, each with its member, which may be deleted.
     pub fn membership_ends(&self, group: &ObjectId) -> Result<Vec<(Time, ObjectId)>, Fault> {
         rows_with_prefix(self.rows(), &ENDS, group.as_bytes(), |key, value| {
             Ok((
@@ -142,10 +142,11 @@ fn number(bytes: &[u8]) -> Result<u64, Fault> {
     ))
 }
 
-/// Checks that the deadline of a membership is its end. A snapshot loads the ends first.
+/// Checks that the deadline of a membership equals its expiry time. A snapshot loads the expiry
+/// times first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let Deadline { time, task } = decode(key)?;
-    let fits = match task {
+    let matches = match task {
         DueTask::EndMembership(membership) => {
             end(batch, &membership.group, &membership.member)? == Some(time)
         }
@@ -158,13 +159,13 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
         | DueTask::EndSession(_)
         | DueTask::ScheduleSessions(_) => true,
     };
-    if !fits || !value.is_empty() {
+    if !matches || !value.is_empty() {
         return invalid_row("a deadline does not match its membership's expiry time");
     }
     Ok(())
 }
 
-/// Checks that every end has a deadline. `check_row` has checked the other direction.
+/// Checks that every expiry time has a deadline. `check_row` has checked the other direction.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let (mut deadlines, ends) = (0, view.count(&ENDS)?);
     view.scan(&TABLE, None, |key, _| {

@@ -83,9 +83,9 @@ macro_rules! implement_readers {
         impl DirectoryHistoryReader for $Type {
             fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Fault> {
                 let stored = change::find(self.rows(), revision)?;
-                let shown =
-                    stored.map(|record| $crate::history::redaction::shown(self.rows(), record));
-                shown.transpose()
+                let redacted =
+                    stored.map(|record| $crate::history::redaction::apply_deferred(self.rows(), record));
+                redacted.transpose()
             }
 
             table_lookups! {
@@ -99,7 +99,7 @@ macro_rules! implement_readers {
 implement_readers!(ReadView);
 implement_readers!(StateWriteBatch<'_, '_>);
 
-/// A batch changes groups, so it cannot use the cache that a view has for these.
+/// Uncached group lookups. A batch changes groups, so it cannot use a view's group cache.
 impl StateWriteBatch<'_, '_> {
     fn direct_groups(&self, member: &ObjectId) -> Result<Vec<ObjectId>, Fault> {
         member::groups_of(self.rows(), member)

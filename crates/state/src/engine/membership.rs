@@ -10,7 +10,7 @@ use crate::proto;
 /// The server ids in a cluster membership.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MembershipServerIds {
-    /// The voters. There are two sets while a change of voters is half made.
+    /// The voters. There are two sets during joint consensus.
     pub voters: Vec<BTreeSet<u64>>,
     /// Server ids of all members of the cluster, voters and learners.
     pub members: BTreeSet<u64>,

@@ -105,27 +105,32 @@ impl ReadView {
     }
 
     /// One page of the API tokens for which `is_wanted` returns true, in the order of account and
-    /// id, after the position `after`. The page has at most `limit` tokens, and at most `looked_at`
-    /// tokens are read for the page. Also returns the position after which the next page begins, if
-    /// there may be more tokens.
+    /// id, after the position `after`. The page has at most `limit` tokens, and at most
+    /// `scan_limit` tokens are read for it. Also returns the position after which the next page
+    /// begins, if there may be more tokens.
     pub fn tokens(
         &self,
         after: Option<ApiTokenCursor>,
         limit: usize,
-        looked_at: usize,
+        scan_limit: usize,
         is_wanted: impl Fn(&AccountToken) -> bool,
     ) -> Result<(Vec<AccountToken>, Option<ApiTokenCursor>), Fault> {
-        let (mut found, mut seen, mut last, mut more) = (Vec::new(), 0, after, false);
+        let mut found = Vec::new();
+        let mut scanned = 0;
+        let mut last = after;
+        let mut has_more = false;
         token::scan(&*self.rows, after, |token| {
-            more = found.len() == limit || seen == looked_at;
-            if !more {
-                seen += 1;
+            has_more = found.len() == limit || scanned == scan_limit;
+            if !has_more {
+                scanned += 1;
                 last = Some((token.account, token.id));
-                found.extend(Some(token).filter(&is_wanted));
+                if is_wanted(&token) {
+                    found.push(token);
+                }
             }
-            Ok(!more)
+            Ok(!has_more)
         })?;
-        Ok((found, if more { last } else { None }))
+        Ok((found, if has_more { last } else { None }))
     }
 
     /// Returns an account or group as it was right after a change, for the response to a retried
@@ -161,7 +166,7 @@ impl ReadView {
         limit: usize,
         bytes_max: u64,
     ) -> Result<ObjectHistoryPage, Fault> {
-        let mut at = match from {
+        let mut cursor = match from {
             Some(from) => from,
             None => ObjectHistoryCursor {
                 own: match self.object(id)? {
@@ -171,27 +176,29 @@ impl ReadView {
                 mention: self.mentions(id, None, 1)?.pop(),
             },
         };
-        let (mut changes, mut bytes, mut older_are_gone) = (Vec::new(), 0, false);
+        let mut changes = Vec::new();
+        let mut bytes = 0;
+        let mut is_truncated = false;
         while changes.len() < limit
             && bytes <= bytes_max
-            && let Some(revision) = at.own.max(at.mention)
+            && let Some(revision) = cursor.own.max(cursor.mention)
         {
             let record = self.change(revision)?;
-            if at.own == Some(revision) {
-                older_are_gone = record.is_none();
-                at.own = record.as_ref().and_then(|record| record.previous_of(id));
+            if cursor.own == Some(revision) {
+                is_truncated = record.is_none();
+                cursor.own = record.as_ref().and_then(|record| record.previous_of(id));
             }
-            if at.mention == Some(revision) {
-                at.mention = self.mentions(id, Some(revision), 1)?.pop();
+            if cursor.mention == Some(revision) {
+                cursor.mention = self.mentions(id, Some(revision), 1)?.pop();
             }
             bytes += record.as_ref().map_or(0, ChangeRecord::bytes);
             changes.extend(record.map(|record| (revision, record)));
         }
-        let more = at.own.is_some() || at.mention.is_some();
+        let has_more = cursor.own.is_some() || cursor.mention.is_some();
         Ok(ObjectHistoryPage {
             changes,
-            next: more.then_some(at),
-            is_truncated: older_are_gone,
+            next: has_more.then_some(cursor),
+            is_truncated,
         })
     }
 
@@ -210,9 +217,9 @@ impl ReadView {
     /// of the other kind.
     pub fn find(
         &self,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
     ) -> Result<Result<DirectoryObject, Rejection>, Fault> {
-        named.find_in(self, |id| self.object(id))
+        selector.find_in(self, |id| self.object(id))
     }
 
     /// The object that has this text as the value of a unique attribute.
@@ -233,9 +240,9 @@ impl ReadView {
     /// restored or is of the other kind.
     pub fn find_deleted(
         &self,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
     ) -> Result<Result<Tombstone, Rejection>, Fault> {
-        named.find_deleted(self)
+        selector.find_deleted(self)
     }
 
     /// One page of the deleted accounts and groups that can be restored, in the order of their ids,
@@ -247,16 +254,16 @@ impl ReadView {
         limit: usize,
         bytes_max: usize,
     ) -> Result<(Vec<Tombstone>, bool), Fault> {
-        let (mut found, mut bytes, mut more) = (Vec::new(), 0, false);
+        let (mut found, mut bytes, mut has_more) = (Vec::new(), 0, false);
         tombstone::scan(&*self.rows, after, |tombstone, size| {
-            more = found.len() == limit || (bytes > bytes_max && !found.is_empty());
-            if !more {
+            has_more = found.len() == limit || (bytes > bytes_max && !found.is_empty());
+            if !has_more {
                 bytes += size;
                 found.push(tombstone);
             }
-            Ok(!more)
+            Ok(!has_more)
         })?;
-        Ok((found, more))
+        Ok((found, has_more))
     }
 
     /// Number of deleted accounts and groups that can be restored.
@@ -272,37 +279,37 @@ impl ReadView {
         after: Option<&UsernameReservation>,
         limit: usize,
     ) -> Result<(Vec<(UsernameReservation, Time)>, bool), Fault> {
-        let (mut found, mut more) = (Vec::new(), false);
+        let (mut found, mut has_more) = (Vec::new(), false);
         expirations::scan_reserved(&*self.rows, after, |reserved, until| {
-            more = found.len() == limit;
-            if !more {
+            has_more = found.len() == limit;
+            if !has_more {
                 found.push((reserved, until));
             }
-            Ok(!more)
+            Ok(!has_more)
         })?;
-        Ok((found, more))
+        Ok((found, has_more))
     }
 
-    /// One page of the objects of `source` for which `fits` returns true, in the order of their
+    /// One page of the objects of `source` for which `matches` returns true, in the order of their
     /// ids, after the id `after`. Also returns the id after which the next page begins, if there
     /// may be more objects.
     pub fn objects(
         &self,
         source: &SearchCandidateSource,
         after: Option<ObjectId>,
-        stretch: SearchPageLimits,
-        fits: impl FnMut(&DirectoryObject) -> Result<bool, Fault>,
+        limits: SearchPageLimits,
+        matches: impl FnMut(&DirectoryObject) -> Result<bool, Fault>,
     ) -> Result<(Vec<DirectoryObject>, Option<ObjectId>), Fault> {
         if let SearchCandidateSource::Prefiltered(prefilter) = source
             && let Some(step) =
                 self.search_index
-                    .step(self, prefilter, after, stretch.objects_read)?
+                    .step(self, prefilter, after, limits.objects_read)?
         {
             let ids = SearchCandidateSource::Ids(step.ids);
-            let (found, next) = object::list(&*self.rows, &ids, after, stretch, fits)?;
+            let (found, next) = object::list(&*self.rows, &ids, after, limits, matches)?;
             return Ok((found, next.or(step.until)));
         }
-        object::list(&*self.rows, source, after, stretch, fits)
+        object::list(&*self.rows, source, after, limits, matches)
     }
 
     /// Objects that have a value with this prefix, at most `limit`. The attribute must be unique or
@@ -353,19 +360,19 @@ impl ReadView {
         bytes_max: usize,
         is_wanted: impl Fn(&ObjectId) -> bool,
     ) -> Result<(Vec<DirectoryObject>, bool), Fault> {
-        let (mut groups, mut bytes, mut more) = (Vec::new(), 0, false);
+        let (mut groups, mut bytes, mut has_more) = (Vec::new(), 0, false);
         unique::scan(&*self.rows, GROUP_NAME, after, |id| {
             if !is_wanted(&id) {
                 return Ok(true);
             }
-            more = groups.len() == limit || (bytes > bytes_max && !groups.is_empty());
-            if !more && let Some(group) = self.object(&id)? {
+            has_more = groups.len() == limit || (bytes > bytes_max && !groups.is_empty());
+            if !has_more && let Some(group) = self.object(&id)? {
                 bytes += object::encode(&group).len();
                 groups.push(group);
             }
-            Ok(!more)
+            Ok(!has_more)
         })?;
-        Ok((groups, more))
+        Ok((groups, has_more))
     }
 
     /// All groups of which the object is a member, directly or through other groups. The nearest
@@ -411,7 +418,7 @@ impl ReadView {
                 }
             }
         }
-        // The members of each group are in order already, which this sort uses.
+        // The members of each group are already sorted, which makes this stable sort fast.
         found.sort();
         found.dedup();
         Ok(Some(found))
@@ -470,8 +477,7 @@ impl ReadView {
         sso::version(&*self.rows)
     }
 
-    /// Up to `limit` pending back-channel back-channel logouts that follow the session and app
-    /// `after`.
+    /// Up to `limit` pending back-channel logouts that follow the session and app `after`.
     pub fn backchannel_logouts(
         &self,
         after: Option<(TokenId, ObjectId)>,

@@ -140,8 +140,8 @@ pub(crate) fn setting(
     Ok(stored.checked_sub(1))
 }
 
-/// The length of read leases; `None` if the directory has never had any. A reset leaves the row of
-/// a setting.
+/// The length of read leases; `None` if the directory has never had any. Resetting a setting does
+/// not remove its row.
 pub(crate) fn read_lease(rows: &impl StateTableReader) -> Result<Option<Duration>, Fault> {
     let lease = DirectorySetting::ReadLease;
     if rows.value(lease.stored_name(), |_| Ok(()))?.is_none() {

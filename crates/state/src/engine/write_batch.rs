@@ -67,12 +67,12 @@ pub struct StateWriteBatch<'b, 't> {
     oldest: VecDeque<RequestId>,
     /// Number of outcomes that the next prefetch reads. The first one is small, because many
     /// batches have one command.
-    outcomes_ahead: usize,
+    outcomes_to_prefetch: usize,
     outcome_count: u64,
-    recorded: HistoryExtent,
+    history: HistoryExtent,
     /// The tombstone or reserved value that expires first, as a cache: `None` if it has to be read,
     /// `Some(None)` if there is none.
-    first_due: Option<Option<Expiry>>,
+    next_expiry: Option<Option<Expiry>>,
     rules: LazyRules,
     rule_cache: RuleCache,
     /// The objects that this write batch has stored or removed, and its last revision.
@@ -133,15 +133,15 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             read_lease: single_values::read_lease(batch)?,
             added_groups: 0,
             oldest: VecDeque::new(),
-            outcomes_ahead: OUTCOMES_AHEAD_MIN,
-            first_due: None,
+            outcomes_to_prefetch: OUTCOMES_AHEAD_MIN,
+            next_expiry: None,
             rules: LazyRules::new(rule_cache.get(batch.sum())),
             rule_cache,
             changed: Vec::new(),
             revision: None,
             touched: Vec::new(),
             outcome_count: batch.count(&outcome::TABLE)?,
-            recorded: HistoryExtent {
+            history: HistoryExtent {
                 bytes: batch.number(CHANGES_BYTES)?,
                 floor: Revision(batch.number(CHANGES_FLOOR)?),
                 changed: false,
@@ -179,8 +179,8 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         Ok(self.command_with_impact(at, command)?.0)
     }
 
-    /// Like [`command`](Self::command). In a directory that has never had read leases, each command
-    /// counts as a change.
+    /// Like [`command`](Self::command). Also returns the command's impact, which is always
+    /// `Impact::Change` if the directory has never had read leases.
     pub fn command_with_impact(
         &mut self,
         at: RaftLogPosition,
@@ -258,8 +258,8 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
     /// Records that the change history of all objects begins after this revision, and that earlier
     /// changes are not stored.
     pub fn begin_history(&mut self, after: Revision) {
-        self.recorded.floor = after;
-        self.recorded.changed = true;
+        self.history.floor = after;
+        self.history.changed = true;
     }
 
     /// Records that the write batch has the effects of all log entries up to this position.
@@ -374,13 +374,13 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 staged::remove_member(self.batch, *change, member)
             }
             StateChangeEvent::TombstoneStored(tombstone) => {
-                self.first_due = None;
-                let ends = ExpiringItem::Tombstone(tombstone.object.id);
-                expirations::put(self.batch, tombstone.until, &ends)?;
+                self.next_expiry = None;
+                let item = ExpiringItem::Tombstone(tombstone.object.id);
+                expirations::put(self.batch, tombstone.until, &item)?;
                 tombstone::put(self.batch, tombstone)
             }
             StateChangeEvent::TombstoneRemoved { id } => {
-                self.first_due = None;
+                self.next_expiry = None;
                 let removed = tombstone::remove(self.batch, id)?;
                 expirations::remove(self.batch, removed.until, &ExpiringItem::Tombstone(*id))
             }
@@ -391,11 +391,11 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 tombstone::remove_former(self.batch, gone, membership)
             }
             StateChangeEvent::NameReserved { reserved, until } => {
-                self.first_due = None;
+                self.next_expiry = None;
                 expirations::reserve(self.batch, reserved, *until)
             }
             StateChangeEvent::ReservationEnded { reserved } => {
-                self.first_due = None;
+                self.next_expiry = None;
                 expirations::end_reservation(self.batch, reserved)
             }
             StateChangeEvent::AttributeDefined(row) => {
@@ -404,17 +404,17 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 schema::put(self.batch, row)
             }
             StateChangeEvent::ChangeRecorded { revision, record } => {
-                self.remember(*revision, record)
+                self.add_history_record(*revision, record)
             }
             StateChangeEvent::ChangeRedacted {
                 revision,
                 keeps_permissions,
             } => {
-                self.recorded.bytes -= change::redact(self.batch, *revision, *keeps_permissions)?;
-                self.recorded.changed = true;
+                self.history.bytes -= change::redact(self.batch, *revision, *keeps_permissions)?;
+                self.history.changed = true;
                 // The cached sizes of the oldest records of changes may be wrong now, so the cache
                 // is cleared.
-                self.recorded.oldest.clear();
+                self.history.oldest.clear();
                 Ok(())
             }
             StateChangeEvent::RedactionDeferred { object, next } => {
@@ -425,7 +425,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             StateChangeEvent::RedactionEnded { object } => {
                 self.batch.remove(&redaction::TABLE, object.as_bytes())
             }
-            StateChangeEvent::ChangeForgotten { revision } => self.forget(*revision),
+            StateChangeEvent::ChangeForgotten { revision } => self.remove_history_record(*revision),
             StateChangeEvent::NumberCounterAdvanced { next } => {
                 self.next_number = *next;
                 self.next_number_changed = true;
@@ -500,39 +500,39 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
     fn read_ahead(&mut self) -> Result<(), Fault> {
         if self.oldest.len() < OUTCOMES_AHEAD_MIN && self.oldest.len() as u64 != self.outcome_count
         {
-            self.oldest = outcome::oldest(self.batch, self.outcomes_ahead)?;
-            self.outcomes_ahead = OLDEST_AHEAD;
+            self.oldest = outcome::oldest(self.batch, self.outcomes_to_prefetch)?;
+            self.outcomes_to_prefetch = OLDEST_AHEAD;
         }
-        if self.first_due.is_none() {
-            self.first_due = Some(expirations::first(self.batch, 1)?.pop());
+        if self.next_expiry.is_none() {
+            self.next_expiry = Some(expirations::first(self.batch, 1)?.pop());
         }
-        if self.recorded.oldest.is_empty() {
+        if self.history.oldest.is_empty() {
             // Reading the oldest record of the change history is enough to see whether it must be
             // deleted. After the first deletion, more deletions are likely, so more records are
             // read ahead.
-            let ahead = if self.recorded.has_deleted {
+            let ahead = if self.history.has_deleted {
                 OLDEST_AHEAD
             } else {
                 1
             };
-            self.recorded.oldest = change::oldest(self.batch, ahead)?;
+            self.history.oldest = change::oldest(self.batch, ahead)?;
         }
         Ok(())
     }
 
-    fn remember(&mut self, revision: Revision, record: &HistoryRecord) -> Result<(), Fault> {
+    fn add_history_record(&mut self, revision: Revision, record: &HistoryRecord) -> Result<(), Fault> {
         change::put(self.batch, revision, record)?;
-        self.recorded.bytes += record.bytes();
-        self.recorded.changed = true;
+        self.history.bytes += record.bytes();
+        self.history.changed = true;
         Ok(())
     }
 
-    fn forget(&mut self, revision: Revision) -> Result<(), Fault> {
-        self.recorded.bytes -= change::remove(self.batch, revision)?;
-        self.recorded.floor = revision;
-        self.recorded.changed = true;
-        self.recorded.has_deleted = true;
-        let first = self.recorded.oldest.pop_front();
+    fn remove_history_record(&mut self, revision: Revision) -> Result<(), Fault> {
+        self.history.bytes -= change::remove(self.batch, revision)?;
+        self.history.floor = revision;
+        self.history.changed = true;
+        self.history.has_deleted = true;
+        let first = self.history.oldest.pop_front();
         assert!(first.is_none_or(|first| first.revision == revision));
         Ok(())
     }
@@ -564,8 +564,8 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         {
             counts::update(self.batch, self.added_groups)?;
         }
-        if self.recorded.changed {
-            let HistoryExtent { bytes, floor, .. } = self.recorded;
+        if self.history.changed {
+            let HistoryExtent { bytes, floor, .. } = self.history;
             self.batch.set_value(CHANGES_BYTES, &bytes.to_be_bytes())?;
             self.batch
                 .set_value(CHANGES_FLOOR, &floor.0.to_be_bytes())?;
@@ -597,7 +597,7 @@ impl StateView for StateWriteBatch<'_, '_> {
     }
 
     fn next_expirations(&self, limit: usize) -> Result<Vec<Expiry>, Fault> {
-        match &self.first_due {
+        match &self.next_expiry {
             Some(None) => Ok(Vec::new()),
             Some(Some(first)) if limit == 1 => Ok(vec![first.clone()]),
             Some(Some(_)) | None => expirations::first(self.batch, limit),
@@ -616,11 +616,11 @@ impl StateView for StateWriteBatch<'_, '_> {
     }
 
     fn changes_bytes(&self) -> Result<u64, Fault> {
-        Ok(self.recorded.bytes)
+        Ok(self.history.bytes)
     }
 
     fn oldest_changes(&self, limit: usize) -> Result<Vec<HistoryRecordSummary>, Fault> {
-        let ahead = &self.recorded.oldest;
+        let ahead = &self.history.oldest;
         if ahead.len() >= limit {
             return Ok(ahead.iter().copied().take(limit).collect());
         }

@@ -23,7 +23,7 @@ use crate::{
 pub(crate) const REQUESTS: StateTable = table(42, "membership_requests", |_, key, value| {
     let request = decode(value)?;
     let is_open = request.state == RequestState::Open;
-    if key == by_account(&request.key) || is_open && key == by_group(&request.key) {
+    if key == by_account(&request.key) || (is_open && key == by_group(&request.key)) {
         return Ok(());
     }
     invalid_row("a membership request is stored under another request's key")

@@ -1,5 +1,5 @@
-//! Texts and parents of the groups that readers of one view have met. Lists of users, logins and
-//! tokens need the same groups again and again.
+//! Cache of the texts and parents of groups, shared by the readers of one view. User listings,
+//! logins and tokens need the same groups repeatedly.
 
 use std::collections::HashMap;
 
@@ -10,7 +10,7 @@ use quorid_storage::Fault;
 use super::member;
 use crate::{ReadView, model::object};
 
-/// Size above which nothing more is remembered. That is enough for about 8,000 groups.
+/// Size above which nothing more is cached. That is enough for about 8,000 groups.
 const BYTES_MAX: usize = 2 << 20;
 
 /// The values of [`CLAIMED_ATTRIBUTES`]. The first is the name.
@@ -62,16 +62,16 @@ impl ReadView {
             return Ok(parents.clone());
         }
         let parents = member::groups_of(self.rows(), member)?;
-        let known = &mut *self.group_cache.0.lock();
-        known.fill(member, size_of_val(&*parents), |group| {
+        let cache = &mut *self.group_cache.0.lock();
+        cache.fill(member, size_of_val(&*parents), |group| {
             group.parents = Some(parents.clone());
         });
         // Only ids that turn out to be groups get an entry, so that a list of users does not fill
         // the cache.
         for parent in &parents {
-            if known.bytes < BYTES_MAX {
-                known.by_id.entry(*parent).or_insert_with(|| {
-                    known.bytes += size_of::<(ObjectId, Group)>();
+            if cache.bytes < BYTES_MAX {
+                cache.by_id.entry(*parent).or_insert_with(|| {
+                    cache.bytes += size_of::<(ObjectId, Group)>();
                     Group::default()
                 });
             }
@@ -92,12 +92,12 @@ impl ReadView {
         let texts = object::texts_of(self.rows(), id, CLAIMED_ATTRIBUTES)?.unwrap_or_default();
         let result = read(&texts);
         let values = texts.iter().flatten();
-        // A vector has room for at least four values.
+        // A non-empty `Vec` allocates room for at least four values.
         let bytes = values
             .map(|text| 4 * size_of::<String>() + text.len())
             .sum();
-        let mut known = self.group_cache.0.lock();
-        known.fill(id, bytes, |group| group.texts = Some(texts));
+        let mut cache = self.group_cache.0.lock();
+        cache.fill(id, bytes, |group| group.texts = Some(texts));
         Ok(result)
     }
 }

@@ -5,8 +5,8 @@
 //! out, and every reader of a group's members checks first that the group exists.
 //!
 //! **Invariant:** the staged members of a committed change override the membership rows of their
-//! group. Readers get memberships only from `groups_of` and `list`, and the rules from
-//! `CurrentGroupMembers`.
+//! group. Readers get memberships only from `groups_of` and `step`; the directory's rules get them
+//! from `CurrentGroupMembers`.
 
 use std::collections::BTreeMap;
 
@@ -56,7 +56,7 @@ pub(crate) const SUSPENDED: StateTable = StateTable {
     ..table(21, "suspended", check_suspended)
 };
 
-/// Checks that the member of a membership exists, and that its group is no account. A snapshot
+/// Checks that the member of a membership exists, and that its group is not an account. A snapshot
 /// loads the objects first. `check_groups` checks the memberships of accounts whose group is
 /// missing.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
@@ -64,10 +64,10 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     let kind_of =
         |id| -> Result<_, Fault> { Ok(object::find(batch, id)?.map(|object| object.kind)) };
     let may_be_suspended = membership.kind.is_account();
-    let fits = kind_of(&membership.group)?
-        .map_or(may_be_suspended, |kind| kind == ObjectKind::Group)
-        && kind_of(&membership.member)? == Some(membership.kind);
-    if !fits || !value.is_empty() {
+    let is_group_valid =
+        kind_of(&membership.group)?.map_or(may_be_suspended, |kind| kind == ObjectKind::Group);
+    let is_valid = is_group_valid && kind_of(&membership.member)? == Some(membership.kind);
+    if !is_valid || !value.is_empty() {
         return invalid_row("a membership names a group or a member that does not exist");
     }
     Ok(())
@@ -78,7 +78,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 fn check_group_of(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let (member, group) = member_and_group(key)?;
     let kind = object::find(batch, &member)?.map(|object| object.kind);
-    let there = match kind {
+    let exists = match kind {
         Some(kind) => is_member(
             batch,
             &GroupMembership {
@@ -89,7 +89,7 @@ fn check_group_of(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
         )?,
         None => false,
     };
-    if !there || !value.is_empty() {
+    if !exists || !value.is_empty() {
         return invalid_row("a membership is stored for the member but not for the group");
     }
     Ok(())
@@ -195,7 +195,7 @@ pub(crate) fn of_kind(
     limit: usize,
 ) -> Result<Vec<ObjectId>, Fault> {
     let mut members = Vec::new();
-    scan(rows, group, Some(&start_of(group, kind)), |membership| {
+    scan(rows, group, Some(&kind_prefix(group, kind)), |membership| {
         let more = membership.kind == kind && members.len() < limit;
         if more {
             members.push(membership.member);
@@ -244,7 +244,7 @@ fn merged_step(
         kind: change.kind,
         member: change.member,
     };
-    // Beyond the end of a full list, rows of its table may be missing.
+    // A list that hit the limit may be incomplete, so the step ends where the first such list ends.
     let staged_end = staged.get(rows_max - 1).map(membership);
     let mut next = [stored.next, staged_end].into_iter().flatten().min();
     let mut merged: BTreeMap<_, _> = stored
@@ -303,12 +303,12 @@ fn scan(
 }
 
 pub(crate) fn row_key(membership: &GroupMembership) -> Vec<u8> {
-    let kind = start_of(&membership.group, membership.kind);
+    let kind = kind_prefix(&membership.group, membership.kind);
     [kind.as_slice(), membership.member.as_bytes()].concat()
 }
 
 /// First part of the table keys of all members of one kind (accounts or groups) in a group.
-fn start_of(group: &ObjectId, kind: ObjectKind) -> Vec<u8> {
+fn kind_prefix(group: &ObjectId, kind: ObjectKind) -> Vec<u8> {
     [group.as_bytes().as_slice(), &[kind.byte()]].concat()
 }
 

@@ -6,8 +6,8 @@ use parking_lot::Mutex;
 use quorid_directory::RuleSet;
 use quorid_storage::StateRowHashSum;
 
-/// The rules of one state. The sum over its rows names that state, so neither a failed batch nor a
-/// snapshot can make them wrong.
+/// The rules of one state, keyed by the hash sum of its rows. So a failed batch or an installed
+/// snapshot causes a cache miss, never stale rules.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct RuleCache(Arc<Mutex<Option<(StateRowHashSum, RuleSet)>>>);
 

@@ -7,8 +7,8 @@ use quorid_storage::{Fault, IntoStorageFault as _, RaftLogPosition};
 
 use crate::{DirectoryStore, encode_command};
 
-/// Writes, in memory, the history records that committed large changes of a group's members still
-/// lack. Otherwise `quorid salvage` would redo only a part of such a change.
+/// Finishes, in memory, the committed staged changes of group members, which writes their missing
+/// history records. Otherwise `quorid salvage` would redo only a part of such a change.
 pub fn settle_committed_changes(state: &DirectoryStore) -> Result<(), Fault> {
     loop {
         let view = state.read()?;

@@ -51,10 +51,10 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 fn check_member(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let GroupMemberChange { kind, member, .. } = decode_member(key, value)?;
     let (change, _) = key.split_at_checked(size_of::<u64>()).unwrap_or_default();
-    let fits = kind.is_account()
+    let is_valid = kind.is_account()
         && object::find(batch, &member)?.is_some_and(|object| object.kind == kind)
         && batch.get(&TABLE, change, |_| Ok(()))?.is_some();
-    if fits {
+    if is_valid {
         Ok(())
     } else {
         invalid_row("a staged member names a change or an account that does not exist")

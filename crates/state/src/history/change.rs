@@ -83,15 +83,15 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
             "the changes have {bytes} bytes, but the stored total is {counted}"
         ));
     }
-    let mut lacking = None;
+    let mut unrecorded = None;
     let mut has_record = |id: ObjectId, revision: Revision| -> Result<bool, Fault> {
         if revision > floor {
             let record = find(view, revision)?.and_then(HistoryRecord::into_object);
             if !record.is_some_and(|record| record.changed(&id)) {
-                lacking = Some(id);
+                unrecorded = Some(id);
             }
         }
-        Ok(lacking.is_none())
+        Ok(unrecorded.is_none())
     };
     view.scan(&object::TABLE, None, |_, object| {
         let object = object::decode(object)?;
@@ -100,7 +100,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     tombstone::scan(view, None, |tombstone, _| {
         has_record(tombstone.object.id, tombstone.revision)
     })?;
-    match lacking {
+    match unrecorded {
         Some(id) => inconsistent(format!("the last change of {id} is missing")),
         None => Ok(()),
     }
@@ -148,8 +148,8 @@ pub(crate) fn last_until(
     Ok((last > 0).then_some(Revision(last)))
 }
 
-/// The revision of the last change in `own`, if `other` has a history of that revision without this
-/// change.
+/// The revision of the last change in `own`, if the history of `other` covers that revision but
+/// does not contain this change.
 pub(crate) fn last_missing_in(
     own: &StateReadView,
     other: &StateReadView,
@@ -177,7 +177,7 @@ pub(crate) fn scan(
     mut row: impl FnMut(Revision, HistoryRecord) -> Result<bool, Fault>,
 ) -> Result<(), Fault> {
     rows.scan(&TABLE, Some(&after.0.to_be_bytes()), |key, record| {
-        row(revision_of(key)?, redaction::shown(rows, decode(record)?)?)
+        row(revision_of(key)?, redaction::apply_deferred(rows, decode(record)?)?)
     })
 }
 
@@ -196,8 +196,8 @@ pub(crate) fn mentions(
         None => id.as_bytes().to_vec(),
     };
     rows.scan(&MENTIONS, Some(&after), |key, _| {
-        let (of, revision) = mention_of(key)?;
-        let more = of == *id && revisions.len() < limit;
+        let (mentioned, revision) = mention_of(key)?;
+        let more = mentioned == *id && revisions.len() < limit;
         if more {
             revisions.push(revision);
         }
@@ -211,13 +211,13 @@ pub(crate) fn oldest(
     rows: &impl StateTableReader,
     limit: usize,
 ) -> Result<VecDeque<HistoryRecordSummary>, Fault> {
-    let summary = |key: &[u8], record: &[u8]| Ok(kept(revision_of(key)?, &decode(record)?));
+    let summary = |key: &[u8], record: &[u8]| Ok(summarize(revision_of(key)?, &decode(record)?));
     Ok(first_rows(rows, &TABLE, Some(&0_u64.to_be_bytes()), limit, summary)?.into())
 }
 
 /// The revision, time and size of a change. They determine when the record of the change is deleted
 /// from the history.
-pub(crate) fn kept(revision: Revision, record: &HistoryRecord) -> HistoryRecordSummary {
+pub(crate) fn summarize(revision: Revision, record: &HistoryRecord) -> HistoryRecordSummary {
     HistoryRecordSummary {
         revision,
         time: record.stamp().time,
@@ -266,14 +266,14 @@ pub(crate) fn revision_of(key: &[u8]) -> Result<Revision, Fault> {
 }
 
 fn mention_key(id: &ObjectId, revision: Revision) -> Vec<u8> {
-    let down = u64::MAX - revision.0;
-    [id.as_bytes().as_slice(), &down.to_be_bytes()].concat()
+    let inverted = u64::MAX - revision.0;
+    [id.as_bytes().as_slice(), &inverted.to_be_bytes()].concat()
 }
 
 fn mention_of(key: &[u8]) -> Result<(ObjectId, Revision), Fault> {
-    let (id, down) = key.split_at_checked(16).unwrap_or_default();
-    let Revision(down) = revision_of(down)?;
-    Ok((object_id(id)?, Revision(u64::MAX - down)))
+    let (id, inverted) = key.split_at_checked(16).unwrap_or_default();
+    let Revision(inverted) = revision_of(inverted)?;
+    Ok((object_id(id)?, Revision(u64::MAX - inverted)))
 }
 
 pub(crate) fn encode(recorded: &HistoryRecord) -> Vec<u8> {

@@ -55,11 +55,11 @@ fn check_reserved(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
 /// time. A snapshot loads both tables first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let due = due_of(key)?;
-    let ends = match &due.item {
+    let expiry = match &due.item {
         ExpiringItem::Tombstone(id) => tombstone::find(batch, id)?.map(|tombstone| tombstone.until),
         ExpiringItem::Reservation(reserved) => reserved_until(batch, reserved)?,
     };
-    if ends != Some(due.time) || !value.is_empty() {
+    if expiry != Some(due.time) || !value.is_empty() {
         return invalid_row(
             "a row in the expiry index has no tombstone or reservation with that expiry time",
         );
@@ -70,11 +70,11 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 /// Checks that each tombstone and each reserved value has a row in the expiry index. `check_row`
 /// has checked that each row of the index has a tombstone or reserved value.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
-    let ending = view.count(&tombstone::TABLE)? + view.count(&RESERVED)?;
+    let expiring = view.count(&tombstone::TABLE)? + view.count(&RESERVED)?;
     let due = view.count(&TABLE)?;
-    if ending != due {
+    if expiring != due {
         return inconsistent(format!(
-            "there are {ending} tombstones and reservations, but the expiry index has {due} rows"
+            "there are {expiring} tombstones and reservations, but the expiry index has {due} rows"
         ));
     }
     Ok(())
@@ -132,17 +132,17 @@ pub(crate) fn end_reservation(
 pub(crate) fn put(
     batch: &mut TableWriteBatch<'_>,
     time: Time,
-    ends: &ExpiringItem,
+    item: &ExpiringItem,
 ) -> Result<(), Fault> {
-    batch.insert(&TABLE, &due_key(time, ends), &[])
+    batch.insert(&TABLE, &due_key(time, item), &[])
 }
 
 pub(crate) fn remove(
     batch: &mut TableWriteBatch<'_>,
     time: Time,
-    ends: &ExpiringItem,
+    item: &ExpiringItem,
 ) -> Result<(), Fault> {
-    batch.remove(&TABLE, &due_key(time, ends))
+    batch.remove(&TABLE, &due_key(time, item))
 }
 
 /// The tombstones and reserved values that expire first, at most `limit`.
@@ -163,8 +163,8 @@ fn reserved_of_key(key: &[u8]) -> Result<UsernameReservation, Fault> {
     })
 }
 
-fn due_key(time: Time, ends: &ExpiringItem) -> Vec<u8> {
-    let (tag, rest) = match ends {
+fn due_key(time: Time, item: &ExpiringItem) -> Vec<u8> {
+    let (tag, rest) = match item {
         ExpiringItem::Tombstone(id) => (TOMBSTONE, id.as_bytes().to_vec()),
         ExpiringItem::Reservation(reserved) => (RESERVATION, reserved_key(reserved)),
     };

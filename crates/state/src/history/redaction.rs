@@ -18,7 +18,7 @@ pub(crate) const TABLE: StateTable = table(22, "redactions", check_row);
 
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     revision_of(value)?;
-    if object::is_there(batch, &object_id(key)?)? {
+    if object::exists(batch, &object_id(key)?)? {
         invalid_row("the history of an existing object is being redacted")
     } else {
         Ok(())
@@ -31,8 +31,8 @@ pub(crate) fn first(rows: &impl StateTableReader) -> Result<Option<(ObjectId, Re
     Ok(first_rows(rows, &TABLE, None, 1, row)?.pop())
 }
 
-/// A stored history record as readers get it.
-pub(crate) fn shown(
+/// Redacts a stored history record if its object has a deferred redaction.
+pub(crate) fn apply_deferred(
     rows: &impl StateTableReader,
     stored: HistoryRecord,
 ) -> Result<HistoryRecord, Fault> {

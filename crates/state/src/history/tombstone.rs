@@ -35,26 +35,26 @@ pub(crate) const FORMER: StateTable = table(10, "former", check_former);
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let tombstone = decode(value)?;
     let object = &tombstone.object;
-    let wrong = |why: &str| invalid_row(format!("{} {why}", object.id));
+    let invalid = |why: &str| invalid_row(format!("{} {why}", object.id));
     if object.id.as_bytes().as_slice() != key {
-        return wrong("is deleted, and stored under the id of another object");
+        return invalid("is deleted, and stored under the id of another object");
     }
     if object::find(batch, &object.id)?.is_some() {
-        return wrong("exists, but is also stored as deleted");
+        return invalid("exists, but is also stored as deleted");
     }
     if object.password_version.is_some() != tombstone.verifier.is_some() {
-        return wrong("is deleted, and has a password or a verifier but not both");
+        return invalid("is deleted, and has a password or a verifier but not both");
     }
     let schema = schema::for_object(batch, object)?;
     if let Some((attribute, violation)) = object.violation(&schema) {
-        return wrong(&format!(
+        return invalid(&format!(
             "is deleted: {}: {violation}",
             schema.name(attribute)
         ));
     }
     for (key, _) in object.unique_keys(&schema) {
         if unique::find(batch, &key)? != Some(object.id) {
-            return wrong("is deleted, and one of its unique values does not point to it");
+            return invalid("is deleted, and one of its unique values does not point to it");
         }
     }
     Ok(())
@@ -63,9 +63,9 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 /// Checks that a stored former membership belongs to a deleted object. A snapshot loads the
 /// tombstones first.
 fn check_former(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    let (gone, membership) = former_of(key)?;
-    let is_of_it = [membership.group, membership.member].contains(&gone);
-    if !is_of_it || find(batch, &gone)?.is_none() || !value.is_empty() {
+    let (deleted_id, membership) = former_of(key)?;
+    let involves_deleted = [membership.group, membership.member].contains(&deleted_id);
+    if !involves_deleted || find(batch, &deleted_id)?.is_none() || !value.is_empty() {
         let why = "a former membership belongs to no deleted object";
         return invalid_row(why);
     }
@@ -116,36 +116,36 @@ pub(crate) fn scan(
 /// The group memberships that ended when this object was deleted, in the order of their keys.
 pub(crate) fn former(
     rows: &impl StateTableReader,
-    gone: &ObjectId,
+    deleted_id: &ObjectId,
 ) -> Result<Vec<GroupMembership>, Fault> {
-    rows_with_prefix(rows, &FORMER, gone.as_bytes(), |key, _| {
+    rows_with_prefix(rows, &FORMER, deleted_id.as_bytes(), |key, _| {
         Ok(former_of(key)?.1)
     })
 }
 
 pub(crate) fn put_former(
     batch: &mut TableWriteBatch<'_>,
-    gone: &ObjectId,
+    deleted_id: &ObjectId,
     membership: &GroupMembership,
 ) -> Result<(), Fault> {
-    batch.insert(&FORMER, &former_key(gone, membership), &[])
+    batch.insert(&FORMER, &former_key(deleted_id, membership), &[])
 }
 
 pub(crate) fn remove_former(
     batch: &mut TableWriteBatch<'_>,
-    gone: &ObjectId,
+    deleted_id: &ObjectId,
     membership: &GroupMembership,
 ) -> Result<(), Fault> {
-    batch.remove(&FORMER, &former_key(gone, membership))
+    batch.remove(&FORMER, &former_key(deleted_id, membership))
 }
 
-fn former_key(gone: &ObjectId, membership: &GroupMembership) -> Vec<u8> {
-    [gone.as_bytes().as_slice(), &member::row_key(membership)].concat()
+fn former_key(deleted_id: &ObjectId, membership: &GroupMembership) -> Vec<u8> {
+    [deleted_id.as_bytes().as_slice(), &member::row_key(membership)].concat()
 }
 
 fn former_of(key: &[u8]) -> Result<(ObjectId, GroupMembership), Fault> {
-    let (gone, membership) = key.split_at_checked(16).unwrap_or_default();
-    Ok((object_id(gone)?, member::membership(membership)?))
+    let (deleted_id, membership) = key.split_at_checked(16).unwrap_or_default();
+    Ok((object_id(deleted_id)?, member::membership(membership)?))
 }
 
 pub(crate) fn encode(tombstone: &Tombstone) -> Vec<u8> {

@@ -1,7 +1,7 @@
 //! The numbers of accounts and of groups, which share a table.
 //!
-//! The number of groups is stored from feature level 14. Below it, an earlier version may have
-//! changed the state.
+//! The number of groups is stored from feature level 14. Below that level it cannot be trusted,
+//! because an older version may have changed the state without updating it.
 
 use quorid_directory::{FeatureLevel, GROUP_NAME};
 use quorid_storage::{Fault, StateReadView, StateTableReader, TableWriteBatch};
@@ -18,8 +18,8 @@ pub(crate) fn accounts_and_groups(rows: &impl StateTableReader) -> Result<(u64, 
     Ok((rows.count(&object::TABLE)?.saturating_sub(groups), groups))
 }
 
-/// Stores the number of groups after a batch that has added so many, or has raised the feature
-/// level.
+/// Updates the stored number of groups after a batch that has added `added` groups, or has raised
+/// the feature level.
 pub(crate) fn update(batch: &mut TableWriteBatch<'_>, added: i64) -> Result<(), Fault> {
     let groups = match stored(batch)? {
         Some(before) => before.saturating_add_signed(added),
@@ -48,7 +48,7 @@ fn stored(rows: &impl StateTableReader) -> Result<Option<u64>, Fault> {
 fn count_groups(rows: &impl StateTableReader) -> Result<u64, Fault> {
     let mut groups = 0;
     unique::scan(rows, GROUP_NAME, None, |id| {
-        groups += u64::from(object::is_there(rows, &id)?);
+        groups += u64::from(object::exists(rows, &id)?);
         Ok(true)
     })?;
     Ok(groups)

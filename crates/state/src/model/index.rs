@@ -25,19 +25,19 @@ pub(crate) const TABLE: StateTable = StateTable {
 /// Checks a row of the index of attribute values: its object has this value. A snapshot loads the
 /// objects first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    let wrong = || {
+    let mismatch = || {
         let why = "an index row does not match its object";
         Fault::new("storing a received snapshot", why)
     };
-    let (_, id) = key.split_last_chunk::<16>().ok_or_else(wrong)?;
-    let object = object::find(batch, &ObjectId::from_bytes(*id))?.ok_or_else(wrong)?;
+    let (_, id) = key.split_last_chunk::<16>().ok_or_else(mismatch)?;
+    let object = object::find(batch, &ObjectId::from_bytes(*id))?.ok_or_else(mismatch)?;
     let schema = schema::for_object(batch, &object)?;
     let keys = object.index_keys(&schema);
-    let fits = keys
+    let matches = keys
         .iter()
         .any(|index_key| row_key(index_key, object.id) == key);
-    if !fits || !value.is_empty() {
-        return Err(wrong());
+    if !matches || !value.is_empty() {
+        return Err(mismatch());
     }
     Ok(())
 }
@@ -61,7 +61,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
 
 /// Replaces the rows of an object in the index of attribute values. `after` is the changed object,
 /// or `None` if the object is removed.
-pub(crate) fn keep(
+pub(crate) fn update(
     batch: &mut TableWriteBatch<'_>,
     schema: &Schema,
     id: &ObjectId,
@@ -119,20 +119,20 @@ pub(crate) fn all_with(
     Ok((!has_more).then_some(ids))
 }
 
-/// The objects that have a value whose key begins with `begins`, at most `limit`. Those with
-/// shorter values are first, and an object occurs once for each such value.
+/// Up to `limit` objects that have a value whose key starts with `prefix`. Objects with shorter
+/// values come first, and an object occurs once for each such value.
 pub(crate) fn holders_with_prefix(
     rows: &impl StateTableReader,
-    begins: &SearchKey,
+    prefix: &SearchKey,
     limit: usize,
 ) -> Result<Vec<ObjectId>, Fault> {
-    let attribute = begins.attribute.0.to_be_bytes();
+    let attribute = prefix.attribute.0.to_be_bytes();
     let mut holders = Vec::new();
     // The rows are sorted by the length of the value first, so each length that occurs has a range
     // of its own.
-    let mut next_length = u16::try_from(begins.key.len()).ok();
+    let mut next_length = u16::try_from(prefix.key.len()).ok();
     while let Some(length) = next_length.take() {
-        let range = [&attribute[..], &length.to_be_bytes(), &begins.key].concat();
+        let range = [&attribute[..], &length.to_be_bytes(), &prefix.key].concat();
         rows.scan(&TABLE, Some(&range), |key, _| {
             if holders.len() == limit {
                 return Ok(false);
@@ -141,8 +141,8 @@ pub(crate) fn holders_with_prefix(
                 holders.extend(key.last_chunk().copied().map(ObjectId::from_bytes));
                 return Ok(true);
             }
-            let found = key.strip_prefix(&attribute).and_then(<[u8]>::first_chunk);
-            next_length = found
+            let next_row_length = key.strip_prefix(&attribute).and_then(<[u8]>::first_chunk);
+            next_length = next_row_length
                 .and_then(|bytes| Some(u16::from_be_bytes(*bytes).max(length.checked_add(1)?)));
             Ok(false)
         })?;

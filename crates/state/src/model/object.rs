@@ -66,8 +66,8 @@ pub(crate) fn after(
     })
 }
 
-/// The ids of all accounts, in ascending order. It decodes no object: the index of group names
-/// tells the others apart.
+/// The ids of all accounts, in ascending order. Skips the ids in the index of group names, so that
+/// no object has to be decoded.
 pub(crate) fn account_ids(rows: &impl StateTableReader) -> Result<Vec<ObjectId>, Fault> {
     let mut groups = BTreeSet::new();
     unique::scan(rows, GROUP_NAME, None, |id| {
@@ -76,13 +76,16 @@ pub(crate) fn account_ids(rows: &impl StateTableReader) -> Result<Vec<ObjectId>,
     })?;
     let mut accounts = Vec::new();
     rows.scan(&TABLE, None, |key, _| {
-        accounts.extend(Some(object_id(key)?).filter(|id| !groups.contains(id)));
+        let id = object_id(key)?;
+        if !groups.contains(&id) {
+            accounts.push(id);
+        }
         Ok(true)
     })?;
     Ok(accounts)
 }
 
-pub(crate) fn is_there(rows: &impl StateTableReader, id: &ObjectId) -> Result<bool, Fault> {
+pub(crate) fn exists(rows: &impl StateTableReader, id: &ObjectId) -> Result<bool, Fault> {
     let found = rows.get(&TABLE, id.as_bytes(), |_| Ok(()))?;
     Ok(found.is_some())
 }
@@ -96,10 +99,10 @@ pub(crate) fn texts_of<const N: usize>(
     attributes: [AttributeNumber; N],
 ) -> Result<Option<[Vec<String>; N]>, Fault> {
     rows.get(&TABLE, id.as_bytes(), |bytes| {
-        let read = proto::ObjectAttributes::decode(bytes).or_fault("reading a stored object")?;
+        let message = proto::ObjectAttributes::decode(bytes).or_fault("reading a stored object")?;
         let mut texts = [const { Vec::new() }; N];
-        for stored in read.attributes {
-            let Some(at) = attributes
+        for stored in message.attributes {
+            let Some(position) = attributes
                 .iter()
                 .position(|attribute| attribute.0 == stored.number)
             else {
@@ -109,7 +112,7 @@ pub(crate) fn texts_of<const N: usize>(
                 let AttributeValue::Text(text) = load(value)? else {
                     return Err(missing("text of an attribute"));
                 };
-                texts[at].push(text);
+                texts[position].push(text);
             }
         }
         Ok(texts)
@@ -137,15 +140,15 @@ pub(crate) fn put(
 ) -> Result<bool, Fault> {
     let encoded = encode(object);
     let replaced = batch.replace(&TABLE, object.id.as_bytes(), &encoded)?;
-    // A change of members gives a group only a new version.
+    // Skip reindexing if the attributes are unchanged, as after a membership change.
     if replaced
         .as_deref()
-        .is_some_and(|replaced| from_attributes(replaced) == from_attributes(&encoded))
+        .is_some_and(|replaced| attributes_suffix(replaced) == attributes_suffix(&encoded))
     {
         return Ok(false);
     }
     let before = replaced.as_deref().map(decode).transpose()?;
-    index::keep(batch, schema, &object.id, before.as_ref(), Some(object))?;
+    index::update(batch, schema, &object.id, before.as_ref(), Some(object))?;
     Ok(before.is_none())
 }
 
@@ -156,7 +159,7 @@ pub(crate) fn remove(
     id: &ObjectId,
 ) -> Result<Option<DirectoryObject>, Fault> {
     let before = find(batch, id)?;
-    index::keep(batch, schema, id, before.as_ref(), None)?;
+    index::update(batch, schema, id, before.as_ref(), None)?;
     batch.remove(&TABLE, id.as_bytes())?;
     Ok(before)
 }
@@ -186,23 +189,23 @@ impl SearchPageLimits {
     };
 }
 
-/// One page of the objects of `source` for which `fits` returns true, in the order of their ids,
+/// One page of the objects of `source` for which `matches` returns true, in the order of their ids,
 /// after the id `after`. Also returns the id after which the next page begins, if there may be more
 /// objects.
 pub(crate) fn list(
     rows: &impl StateTableReader,
     source: &SearchCandidateSource,
     after: Option<ObjectId>,
-    stretch: SearchPageLimits,
-    mut fits: impl FnMut(&DirectoryObject) -> Result<bool, Fault>,
+    limits: SearchPageLimits,
+    mut matches: impl FnMut(&DirectoryObject) -> Result<bool, Fault>,
 ) -> Result<(Vec<DirectoryObject>, Option<ObjectId>), Fault> {
-    let mut page = SearchPageBuilder::new(after, stretch);
+    let mut page = SearchPageBuilder::new(after, limits);
     let read = |value: &[u8]| Ok((decode(value)?, value.len()));
     match source {
         SearchCandidateSource::All | SearchCandidateSource::Prefiltered(_) => {
             let after = after.as_ref().map(|id| id.as_bytes().as_slice());
             rows.scan(&TABLE, after, |_, value| {
-                Ok(!page.is_full() && page.take(decode(value)?, value.len(), &mut fits)?)
+                Ok(!page.is_full() && page.offer(decode(value)?, value.len(), &mut matches)?)
             })?;
         }
         SearchCandidateSource::Indexed(key) => index::scan(rows, key, after, |id| {
@@ -210,85 +213,85 @@ pub(crate) fn list(
                 return Ok(false);
             }
             match rows.get(&TABLE, id.as_bytes(), read)? {
-                Some((object, bytes)) => page.take(object, bytes, &mut fits),
+                Some((object, bytes)) => page.offer(object, bytes, &mut matches),
                 None => Err(Fault::new("reading the index", "an object is missing")),
             }
         })?,
         SearchCandidateSource::Ids(ids) => {
-            let begin = after.map_or(0, |after| ids.partition_point(|id| *id <= after));
-            for id in &ids[begin..] {
+            let start = after.map_or(0, |after| ids.partition_point(|id| *id <= after));
+            for id in &ids[start..] {
                 if page.is_full() {
                     break;
                 }
                 if let Some((object, bytes)) = rows.get(&TABLE, id.as_bytes(), read)?
-                    && !page.take(object, bytes, &mut fits)?
+                    && !page.offer(object, bytes, &mut matches)?
                 {
                     break;
                 }
             }
         }
     }
-    Ok(page.whole())
+    Ok(page.finish())
 }
 
 /// A page of a search result that is being filled.
 struct SearchPageBuilder {
-    stretch: SearchPageLimits,
+    limits: SearchPageLimits,
     objects: Vec<DirectoryObject>,
     bytes: usize,
-    looked_at: usize,
-    bytes_looked_at: usize,
-    last: Option<ObjectId>,
-    more: bool,
+    objects_read: usize,
+    bytes_read: usize,
+    last_read: Option<ObjectId>,
+    has_more: bool,
 }
 
 impl SearchPageBuilder {
-    fn new(after: Option<ObjectId>, stretch: SearchPageLimits) -> Self {
+    fn new(after: Option<ObjectId>, limits: SearchPageLimits) -> Self {
         Self {
-            stretch,
+            limits,
             objects: Vec::new(),
             bytes: 0,
-            looked_at: 0,
-            bytes_looked_at: 0,
-            last: after,
-            more: false,
+            objects_read: 0,
+            bytes_read: 0,
+            last_read: after,
+            has_more: false,
         }
     }
 
-    /// Returns true if the page of a search result has reached a limit. Call it only when there is
-    /// another object to read, because then the result has another page.
+    /// Returns true if the page has reached a limit, and records that in `has_more`. So call it
+    /// only when there is another object to read.
     fn is_full(&mut self) -> bool {
-        self.more = self.looked_at == self.stretch.objects_read
-            || self.bytes_looked_at >= self.stretch.bytes_read
-            || self.objects.len() == self.stretch.objects;
-        self.more
+        self.has_more = self.objects_read == self.limits.objects_read
+            || self.bytes_read >= self.limits.bytes_read
+            || self.objects.len() == self.limits.objects;
+        self.has_more
     }
 
-    /// Adds an object to the page of a search result if `fits` returns true for the object. Returns
-    /// true if the page has room for another one.
-    fn take(
+    /// Adds the object to the page if it matches. Returns false, and ends the page before this
+    /// object, if adding it would exceed the size limit.
+    fn offer(
         &mut self,
         object: DirectoryObject,
         bytes: usize,
-        fits: &mut impl FnMut(&DirectoryObject) -> Result<bool, Fault>,
+        matches: &mut impl FnMut(&DirectoryObject) -> Result<bool, Fault>,
     ) -> Result<bool, Fault> {
         let id = object.id;
-        if fits(&object)? {
+        if matches(&object)? {
             self.bytes += bytes;
-            self.more = self.bytes > self.stretch.bytes && !self.objects.is_empty();
-            if self.more {
+            self.has_more = self.bytes > self.limits.bytes && !self.objects.is_empty();
+            if self.has_more {
                 return Ok(false);
             }
             self.objects.push(object);
         }
-        self.looked_at += 1;
-        self.bytes_looked_at += bytes;
-        self.last = Some(id);
+        self.objects_read += 1;
+        self.bytes_read += bytes;
+        self.last_read = Some(id);
         Ok(true)
     }
 
-    fn whole(self) -> (Vec<DirectoryObject>, Option<ObjectId>) {
-        (self.objects, if self.more { self.last } else { None })
+    fn finish(self) -> (Vec<DirectoryObject>, Option<ObjectId>) {
+        (self.objects, if self.has_more { self.last_read } else { None })
     }
 }
 
@@ -296,8 +299,8 @@ pub(crate) fn encode(object: &DirectoryObject) -> Vec<u8> {
     encode_as::<proto::Object>(object)
 }
 
-/// The end of an encoded object, from its attributes on.
-fn from_attributes(mut encoded: &[u8]) -> Result<&[u8], DecodeError> {
+/// The part of an encoded object that starts at its `attributes` field.
+fn attributes_suffix(mut encoded: &[u8]) -> Result<&[u8], DecodeError> {
     const ATTRIBUTES_FIELD: u32 = 7;
     while !encoded.is_empty() {
         let mut rest = encoded;

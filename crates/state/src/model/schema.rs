@@ -32,29 +32,29 @@ fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fa
 /// Reads the whole schema: the built-in attributes, and those that admins have added.
 pub(crate) fn read(rows: &impl StateTableReader) -> Result<Schema, Fault> {
     let mut schema = Schema::default();
-    let mut wrong = None;
+    let mut problem = None;
     rows.scan(&TABLE, None, |key, value| {
         let row = decode(key, value)?;
         if schema.name_holder(&row.name).is_some() {
-            wrong = Some("two attributes have the same name");
+            problem = Some("two attributes have the same name");
         } else if schema.site_attributes().len() == DirectoryLimit::SiteAttributes.max() {
-            wrong = Some("there are too many attributes");
+            problem = Some("there are too many attributes");
         } else {
             schema = schema.with(row);
         }
-        Ok(wrong.is_none())
+        Ok(problem.is_none())
     })?;
-    match wrong {
+    match problem {
         Some(why) => Err(Fault::new(READING, why)),
         None => Ok(schema),
     }
 }
 
-/// Returns the current schema. Reads it only if the cached schema `known` has another number of
-/// attributes than the directory.
-pub(crate) fn as_of(rows: &impl StateTableReader, known: Schema) -> Result<Schema, Fault> {
-    if rows.count(&TABLE)? == known.site_attributes().len() as u64 {
-        Ok(known)
+/// Returns the current schema. Reads it only if `cached` has a different number of attributes than
+/// the directory.
+pub(crate) fn as_of(rows: &impl StateTableReader, cached: Schema) -> Result<Schema, Fault> {
+    if rows.count(&TABLE)? == cached.site_attributes().len() as u64 {
+        Ok(cached)
     } else {
         read(rows)
     }

@@ -1,12 +1,13 @@
 //! Index in memory for searches by parts of names, and for changes since a time or revision.
 //!
-//! It is derived from the objects, and is no part of the format or the digest. The first search
-//! that needs it fills it in place of its scan, so it costs nothing at a start, or where nobody
-//! searches. Writes only note the ids that they change, and the next search reads those objects.
+//! The index is derived from the objects, and is not part of the storage format or the digest. The
+//! first search that needs it builds it instead of scanning, so it costs nothing at startup or on
+//! servers without searches. Writes only record the changed ids, and the next search reads those
+//! objects.
 //!
-//! **Invariant:** it only proposes candidates, and misses no match at the reader's revision. It
-//! follows the newest reader, so it adds the objects that have changed since that revision. A
-//! reader that is too old for that scans.
+//! **Invariant:** the index only proposes candidates, and misses no match at the reader's revision.
+//! It reflects the newest reader's revision, so for an older reader it adds the objects that have
+//! changed since. A reader that is too old for that falls back to a scan.
 
 mod block;
 mod prefilter;
@@ -65,13 +66,13 @@ struct Content {
     floor: Revision,
 }
 
-/// The objects that the index is known to have.
+/// Which objects have been indexed so far.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 enum Extent {
     /// No search has needed the index, so writes skip it.
     #[default]
     Unused,
-    /// Those up to this id, and those that were written since the first use.
+    /// The objects up to this id, and those that were written since the first use.
     Until(ObjectId),
     All,
 }
@@ -91,12 +92,13 @@ impl SearchIndex {
         }
     }
 
-    /// Empties the index. Only readers at `floor` or later may use it, and none without a floor.
+    /// Empties the index. Only readers at `floor` or later may use it; with `None`, no reader may.
     pub(crate) fn reset(&self, floor: Option<Revision>) {
         *self.content.write() = Content::empty(floor.unwrap_or(NEVER));
     }
 
-    /// Notes a batch of writes. Call it before any reader can see the batch.
+    /// Records the objects that a write batch has changed. Call it before any reader can see the
+    /// batch.
     pub(crate) fn update(&self, revision: Revision, changed: &[ObjectId]) {
         if changed.is_empty() {
             return;
@@ -140,11 +142,11 @@ impl SearchIndex {
             }));
         }
         let extent = self.content.read().extent;
-        if !extent.reaches_beyond(after) {
+        if !extent.extends_past(after) {
             self.fill(view, revision, reads_max)?;
         }
         let content = self.content.read();
-        let is_usable = revision >= content.floor && content.extent.reaches_beyond(after);
+        let is_usable = revision >= content.floor && content.extent.extends_past(after);
         Ok(is_usable.then(|| content.candidates(prefilter, after, revision)))
     }
 
@@ -282,7 +284,7 @@ impl SearchIndex {
 }
 
 impl Extent {
-    fn reaches_beyond(self, id: ObjectId) -> bool {
+    fn extends_past(self, id: ObjectId) -> bool {
         match self {
             Self::Unused => false,
             Self::Until(end) => id < end,
@@ -330,7 +332,8 @@ impl Content {
         self.signatures.insert(at, position, &row.signature);
     }
 
-    /// Returns the block for a new id that belongs into the block `at`, or after the last one.
+    /// Returns the position of a block with room for `id`, whose sort position is in block `at` or
+    /// after the last block. Splits or adds a block if needed.
     fn make_room(&mut self, at: usize, id: &ObjectId) -> usize {
         match self.blocks.get_mut(at) {
             Some(block) if block.is_full() => {
@@ -338,7 +341,7 @@ impl Content {
                 let is_upper = *id > block.last_id();
                 self.blocks.insert(at + 1, upper);
                 self.signatures.split(at, ROWS_MAX / 2);
-                at + usize::from(is_upper)
+                if is_upper { at + 1 } else { at }
             }
             Some(_) => at,
             None => {
@@ -378,7 +381,7 @@ impl Content {
                 let block = &self.blocks[at];
                 ids.extend(block::positions(*rows).map(|row| block.ids()[row]));
                 let is_last_of_span = at + 1 == first + SPAN_BLOCKS;
-                let is_enough = ids.len() >= CANDIDATES_MAX || is_last_of_span && work >= WORK_MAX;
+                let is_enough = ids.len() >= CANDIDATES_MAX || (is_last_of_span && work >= WORK_MAX);
                 if is_enough && at + 1 < self.blocks.len() {
                     until = Some(until.map_or(block.last_id(), |end| end.min(block.last_id())));
                     break 'spans;

@@ -18,13 +18,13 @@ const IDS_MAX: usize = 100_000;
 /// would take longer than it saves.
 const HOLDERS_MAX: usize = 4_096;
 
-/// Number of candidates that are faster to read than the search index is to scan.
+/// Up to this many candidates, reading them is faster than scanning the search index.
 const FEW_IDS: usize = 64;
 
-/// Number of candidates whose groups are faster to read than the members of a group.
+/// Up to this many candidates, reading their groups is faster than listing a group's members.
 const FEW_MEMBERS: usize = 8;
 
-/// Maximum number of members that a filter lists in place of their groups.
+/// Maximum number of member ids that may replace the membership conditions of a filter.
 const LISTED_MAX: usize = 1_000;
 
 /// The objects that a search has to read, in the order of their ids.
@@ -45,8 +45,8 @@ impl ReadView {
     /// Finds a set of objects that contains every match of a search filter, by the indexes. The
     /// filter must be [resolved](SearchFilter::resolved).
     ///
-    /// Uses only the indexes of attributes for which `is_visible` returns true. Whether a page has
-    /// a successor depends on the candidates, so it would reveal hidden values.
+    /// Uses only the indexes of attributes for which `is_visible` returns true. Whether there is a
+    /// next page depends on the candidates, so using other indexes would reveal hidden values.
     ///
     /// It may rewrite the filter into one that has the same result in this view, and is cheaper to
     /// evaluate.
@@ -66,19 +66,19 @@ impl ReadView {
 
     /// Replaces conditions on membership by the ids of the members, which saves reading each
     /// candidate's groups.
-    fn list_members(&self, filter: &mut SearchFilter, left: &mut usize) -> Result<(), Fault> {
+    fn list_members(&self, filter: &mut SearchFilter, budget: &mut usize) -> Result<(), Fault> {
         if let SearchFilter::And(filters) | SearchFilter::Or(filters) = filter {
             return filters
                 .iter_mut()
-                .try_for_each(|filter| self.list_members(filter, left));
+                .try_for_each(|filter| self.list_members(filter, budget));
         }
         if let SearchFilter::MemberOf {
             group,
             at_any_depth: true,
         } = filter
-            && *left > 0
+            && *budget > 0
             && let SearchCandidateSource::Ids(ids) =
-                candidates_of(self.members_at_any_depth(group, *left)?, left)
+                candidates_of(self.members_at_any_depth(group, *budget)?, budget)
         {
             *filter = SearchFilter::Ids(ids.into_iter().collect());
         }
@@ -94,8 +94,8 @@ impl ReadView {
             let source = self.narrowest_source(filter, is_visible)?;
             return self.with_variants(source, filter, is_visible);
         };
-        let mut ids_left = IDS_MAX;
-        let source = self.source_within(lookup, is_visible, &mut ids_left)?;
+        let mut id_budget = IDS_MAX;
+        let source = self.source_within(lookup, is_visible, &mut id_budget)?;
         let is_unique = || {
             lookup
                 .unique_key(self.schema())
@@ -151,17 +151,17 @@ impl ReadView {
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
     ) -> Result<SearchCandidateSource, Fault> {
-        let mut ids_left = IDS_MAX;
-        let mut lookup = |filter: &SearchFilter| self.ids_within(filter, is_visible, &mut ids_left);
+        let mut id_budget = IDS_MAX;
+        let mut lookup = |filter: &SearchFilter| self.ids_within(filter, is_visible, &mut id_budget);
         let Some(prefilter) = Prefilter::new(filter, is_visible, &mut lookup)? else {
-            return self.source_within(filter, is_visible, &mut ids_left);
+            return self.source_within(filter, is_visible, &mut id_budget);
         };
         // This comes before the stored indexes, which may have to list a large group.
         if let Some(ids) = self.search_index.all_if_few(self, &prefilter)? {
             return Ok(SearchCandidateSource::Ids(ids));
         }
         Ok(
-            match self.source_within(filter, is_visible, &mut ids_left)? {
+            match self.source_within(filter, is_visible, &mut id_budget)? {
                 SearchCandidateSource::Ids(ids) if ids.len() > FEW_IDS => {
                     SearchCandidateSource::Prefiltered(prefilter.among(ids))
                 }
@@ -178,11 +178,11 @@ impl ReadView {
         &self,
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
-        left: &mut usize,
+        budget: &mut usize,
     ) -> Result<Option<Vec<ObjectId>>, Fault> {
-        Ok(match self.source_within(filter, is_visible, left)? {
-            SearchCandidateSource::Indexed(key) if *left > 0 => {
-                Some(charge_budget(self.indexed(&key)?, left))
+        Ok(match self.source_within(filter, is_visible, budget)? {
+            SearchCandidateSource::Indexed(key) if *budget > 0 => {
+                Some(charge_budget(self.indexed(&key)?, budget))
             }
             SearchCandidateSource::Ids(ids) => Some(ids),
             SearchCandidateSource::All
@@ -195,7 +195,7 @@ impl ReadView {
         &self,
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
-        left: &mut usize,
+        budget: &mut usize,
     ) -> Result<SearchCandidateSource, Fault> {
         if let Some(key) = filter.unique_key(self.schema())
             && is_visible(key.attribute)
@@ -214,17 +214,17 @@ impl ReadView {
         }
         if let Some(attribute) = filter.indexed_attribute(self.schema())
             && is_visible(attribute)
-            && let Some(ids) = index::all_with(self.rows(), attribute, HOLDERS_MAX.min(*left))?
+            && let Some(ids) = index::all_with(self.rows(), attribute, HOLDERS_MAX.min(*budget))?
         {
-            return Ok(SearchCandidateSource::Ids(charge_budget(ids, left)));
+            return Ok(SearchCandidateSource::Ids(charge_budget(ids, budget)));
         }
         if let Some((attribute, prefix)) = filter.index_prefix(self.schema())
             && is_visible(attribute)
         {
-            let limit = HOLDERS_MAX.min(*left);
+            let limit = HOLDERS_MAX.min(*budget);
             let mut ids = charge_budget(
                 self.holders_with_prefix(attribute, prefix, limit + 1)?,
-                left,
+                budget,
             );
             if ids.len() <= limit {
                 ids.sort_unstable();
@@ -235,7 +235,7 @@ impl ReadView {
         Ok(match filter {
             SearchFilter::And(filters) => {
                 for filter in filters {
-                    let source = self.source_within(filter, is_visible, left)?;
+                    let source = self.source_within(filter, is_visible, budget)?;
                     if source != SearchCandidateSource::All {
                         return Ok(source);
                     }
@@ -245,7 +245,7 @@ impl ReadView {
             SearchFilter::Or(filters) => {
                 let mut all = Vec::new();
                 for filter in filters {
-                    match self.ids_within(filter, is_visible, left)? {
+                    match self.ids_within(filter, is_visible, budget)? {
                         Some(mut ids) => all.append(&mut ids),
                         None => return Ok(SearchCandidateSource::All),
                     }
@@ -254,11 +254,11 @@ impl ReadView {
                 all.dedup();
                 SearchCandidateSource::Ids(all)
             }
-            SearchFilter::MemberOf { group, .. } if *left > 0 => {
-                candidates_of(self.members_at_any_depth(group, *left)?, left)
+            SearchFilter::MemberOf { group, .. } if *budget > 0 => {
+                candidates_of(self.members_at_any_depth(group, *budget)?, budget)
             }
-            SearchFilter::Kinds(kinds) if *kinds == ObjectKind::GROUPS && *left > 0 => {
-                candidates_of(self.holders_of_unique(GROUP_NAME, *left)?, left)
+            SearchFilter::Kinds(kinds) if *kinds == ObjectKind::GROUPS && *budget > 0 => {
+                candidates_of(self.holders_of_unique(GROUP_NAME, *budget)?, budget)
             }
             SearchFilter::Present { attribute }
                 if is_visible(*attribute)
@@ -267,9 +267,9 @@ impl ReadView {
                         .by_number(*attribute)
                         .is_some_and(|row| row.unique) =>
             {
-                let ids = self.holders_of_unique(*attribute, HOLDERS_MAX.min(*left))?;
+                let ids = self.holders_of_unique(*attribute, HOLDERS_MAX.min(*budget))?;
                 ids.map_or(SearchCandidateSource::All, |ids| {
-                    SearchCandidateSource::Ids(charge_budget(ids, left))
+                    SearchCandidateSource::Ids(charge_budget(ids, budget))
                 })
             }
             SearchFilter::Undefined => SearchCandidateSource::Ids(Vec::new()),
@@ -338,21 +338,21 @@ fn required_lookup<'f>(
     is_lookup.then_some(filter)
 }
 
-/// The search reads these ids. With `None` there were too many, so the search reads all objects and
-/// collects no more ids.
-fn candidates_of(ids: Option<Vec<ObjectId>>, left: &mut usize) -> SearchCandidateSource {
+/// Uses these ids as candidates. `None` means that there were too many: the search then reads all
+/// objects, and the budget is set to 0.
+fn candidates_of(ids: Option<Vec<ObjectId>>, budget: &mut usize) -> SearchCandidateSource {
     match ids {
-        Some(ids) => SearchCandidateSource::Ids(charge_budget(ids, left)),
+        Some(ids) => SearchCandidateSource::Ids(charge_budget(ids, budget)),
         None => {
-            *left = 0;
+            *budget = 0;
             SearchCandidateSource::All
         }
     }
 }
 
-/// Returns the ids that were found, and subtracts their number from `left`, the number of ids that
-/// the search may still collect.
-fn charge_budget<T>(ids: Vec<T>, left: &mut usize) -> Vec<T> {
-    *left = left.saturating_sub(ids.len());
+/// Returns the ids, and subtracts their number from `budget`, the number of ids that the search may
+/// still collect.
+fn charge_budget<T>(ids: Vec<T>, budget: &mut usize) -> Vec<T> {
+    *budget = budget.saturating_sub(ids.len());
     ids
 }

@@ -2,9 +2,9 @@
 //!
 //! **Invariant:** one index maps each unique value to its object. A deleted object keeps its rows
 //! there while it can be restored, and so does the last owner of a reserved username. So a row may
-//! lead to an object that does not have the value, and readers check. See
-//! docs/decisions/objects.md. The index has each value as it is spelled. The exact spelling
-//! decides, and `spelling.rs` in `directory` finds the others.
+//! point to an object that does not have the value, and readers must check that. See
+//! docs/decisions/objects.md. The index stores each value with its exact spelling, which takes
+//! precedence; `spelling.rs` in `directory` finds other spellings.
 
 use quorid_directory::{
     AttributeNumber, AttributeValue, LOGIN_NAME, ObjectId, Schema, UniqueValueKey,
@@ -34,10 +34,10 @@ pub(crate) const TABLE: StateTable = StateTable {
 /// `check_whole` counts them.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let id = object_id(value)?;
-    let is_kept =
+    let is_permanent_number =
         |key: UniqueValueKey| key.is_never_reused(Schema::builtin()) && number_of(&key).is_some();
-    let kept = unique_key(key).is_some_and(is_kept);
-    let has_it = match object::find(batch, &id)? {
+    let is_permanent = unique_key(key).is_some_and(is_permanent_number);
+    let is_current = match object::find(batch, &id)? {
         Some(holder) => {
             let schema = schema::for_object(batch, &holder)?;
             let mut keys = holder.unique_keys(&schema);
@@ -45,7 +45,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
         }
         None => false,
     };
-    if !has_it && !kept && !may_be_held(batch, key, &id)? {
+    if !is_current && !is_permanent && !may_be_held(batch, key, &id)? {
         return invalid_row("a unique value points to an object that does not have it");
     }
     Ok(())
@@ -53,8 +53,8 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 
 /// Returns true if a unique value may belong to a deleted object, or may be a reserved username.
 fn may_be_held(batch: &TableWriteBatch<'_>, key: &[u8], id: &ObjectId) -> Result<bool, Fault> {
-    let of = unique_key(key).map(|key| key.attribute);
-    Ok(of == Some(LOGIN_NAME) || object::find(batch, id)?.is_none())
+    let attribute = unique_key(key).map(|key| key.attribute);
+    Ok(attribute == Some(LOGIN_NAME) || object::find(batch, id)?.is_none())
 }
 
 /// Checks that every unique value of an object has a row in the index of unique values, and that
@@ -62,7 +62,7 @@ fn may_be_held(batch: &TableWriteBatch<'_>, key: &[u8], id: &ObjectId) -> Result
 /// assigned earlier.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let schema = &schema::read(view)?;
-    let (mut values, mut kept) = (0, 0);
+    let (mut values, mut permanent) = (0, 0);
     let mut missing = None;
     view.scan(&object::TABLE, None, |_, object| {
         let object = object::decode(object)?;
@@ -79,17 +79,17 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     }
     for row in schema.rows().iter().filter(|row| row.never_reused) {
         scan(view, row.number, None, |_| {
-            kept += 1;
+            permanent += 1;
             Ok(true)
         })?;
     }
     let deleted = tombstone::count_unique(view, schema)?;
     let reserved = view.count(&expirations::RESERVED)?;
     let rows = view.count(&TABLE)?;
-    if values + kept + deleted + reserved != rows {
+    if values + permanent + deleted + reserved != rows {
         return inconsistent(format!(
             "objects have {values} unique values and deleted objects have {deleted}; {reserved} \
-             are reserved and {kept} are permanently assigned, but the index has {rows} rows"
+             are reserved and {permanent} are permanently assigned, but the index has {rows} rows"
         ));
     }
     Ok(())
@@ -117,17 +117,17 @@ pub(crate) fn scan(
     })
 }
 
-/// The objects that have a unique value whose key begins with `begins`, in the order of the keys,
+/// The objects that have a unique value whose key begins with `prefix`, in the order of the keys,
 /// at most `limit`.
 pub(crate) fn holders_with_prefix(
     rows: &impl StateTableReader,
-    begins: &UniqueValueKey,
+    prefix: &UniqueValueKey,
     limit: usize,
 ) -> Result<Vec<ObjectId>, Fault> {
-    let mut holders: Vec<_> = find(rows, begins)?.into_iter().collect();
-    let begins = row_key(begins);
-    rows.scan(&TABLE, Some(&begins), |key, id| {
-        if holders.len() == limit || !key.starts_with(&begins) {
+    let mut holders: Vec<_> = find(rows, prefix)?.into_iter().collect();
+    let prefix = row_key(prefix);
+    rows.scan(&TABLE, Some(&prefix), |key, id| {
+        if holders.len() == limit || !key.starts_with(&prefix) {
             return Ok(false);
         }
         holders.push(object_id(id)?);

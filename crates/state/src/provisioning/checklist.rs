@@ -1,4 +1,5 @@
-//! Table with the checklist of each user: the apps in which she may have an account.
+//! Table with the offboarding checklist of each user: the apps in which the user may have an
+//! account.
 
 use prost::Message as _;
 use quorid_directory::{
@@ -44,7 +45,7 @@ pub(crate) fn set(
     }
 }
 
-/// Users who have left, each after the time at which they did.
+/// Time of departure and id of each user who has left.
 type Departures = Vec<(Time, ObjectId)>;
 
 impl ReadView {

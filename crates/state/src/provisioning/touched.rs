@@ -45,7 +45,8 @@ pub(crate) fn subject(event: &StateChangeEvent) -> Option<ObjectId> {
 }
 
 impl Touched {
-    /// Notes a batch of writes. Call it before any reader can see the batch.
+    /// Records the objects that a write batch has touched. Call it before any reader can see the
+    /// batch.
     pub(crate) fn add(&self, revision: Revision, objects: &[ObjectId]) {
         let mut entries = self.0.lock();
         for id in objects {
@@ -75,8 +76,8 @@ impl Touched {
 }
 
 impl ReadView {
-    /// Includes every user whose checklist, accounts in apps, attributes or groups have changed
-    /// after a revision that this process has read. `None` if too much has changed to know them.
+    /// A superset of the users whose checklist, accounts in apps, attributes or groups have changed
+    /// after `revision`, which this process must have read. `None` if too much has changed since.
     #[must_use]
     pub fn touched_after(&self, revision: Revision) -> Option<BTreeSet<ObjectId>> {
         self.touched.after(revision)

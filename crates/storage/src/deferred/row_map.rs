@@ -1,7 +1,7 @@
 //! An ordered map of rows whose clones share memory until one of them changes.
 //!
-//! Rows lie side by side in leaves. The persistent maps of libraries allocate each key, so half as
-//! many rows would fit.
+//! Rows are packed contiguously into leaves. The persistent maps in libraries allocate each key
+//! separately, so only half as many rows would fit.
 
 use std::{ops::Range, sync::Arc};
 
@@ -226,7 +226,7 @@ impl Leaf {
             is_in_first_half
         });
         let at = match self.slots.len() {
-            // Many short rows are divided by their number, unless some long ones fill a half.
+            // Split a leaf of many short rows by row count, unless long rows could fill one half.
             LEAF_ROWS if self.content.len() + ROW_BYTES_MAX <= CONTENT_BYTES => LEAF_ROWS / 2,
             _ => in_first.count(),
         };

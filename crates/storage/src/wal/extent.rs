@@ -13,8 +13,8 @@ use crate::{
     log::{LogPayload, RaftLogPosition},
 };
 
-/// Entries in one file, which take one read. That needs no lock: records never change, and the file
-/// stays open after a purge has removed it.
+/// Entries in one file, which are fetched with a single read. The read needs no lock: records never
+/// change, and the file stays open after a purge has removed it.
 pub(super) struct Extent {
     pub(super) file: Arc<LogFile>,
     /// At least one entry, with its offsets in the log.

@@ -39,7 +39,7 @@ pub struct RaftLogFilesSummary {
 
 /// Reads all records of the log in `folder` in order, without changing the files. `each` gets the
 /// offset of a record's file in the log, the offsets of the record in the log, and the record.
-/// Fails at any damage but a torn end.
+/// Fails on any damage except a torn tail.
 pub(crate) fn read_each(
     folder: &Path,
     mut each: impl FnMut(u64, Range<u64>, &LogRecord) -> io::Result<()>,
@@ -55,12 +55,12 @@ pub(crate) fn read_each(
     let after = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index.saturating_add(1));
     for (n, (start, path)) in files.iter().enumerate() {
         let file = LogFileContent::read(*start, path)?;
-        let follows = if n == 0 {
+        let is_contiguous = if n == 0 {
             *start == 0 || begun > 0
         } else {
             *start == end || n >= begun
         };
-        if !follows {
+        if !is_contiguous {
             return Err(file.refused(0, "the file before it is missing or truncated"));
         }
         content.files += 1;

@@ -60,7 +60,8 @@ fn check(file: &LogFile, bytes: u64) -> io::Result<()> {
         return Ok(());
     }
     let handle = file.handle()?;
-    // Without its folder the log cannot be mended. The server notices that, and stops.
+    // If the whole folder is gone, the log cannot be repaired; another check detects that and stops
+    // the server.
     if handle.metadata()?.nlink() == 0 && file.folder().exists() {
         return Err(io::Error::other("it was removed"));
     }

@@ -120,16 +120,16 @@ impl LogTail {
                     return;
                 }
                 // A gap may hide that a later leader has replaced the entries before this one.
-                let is_sure = self.gap.is_none()
+                let is_reliable = self.gap.is_none()
                     || self
                         .entries
                         .last()
                         .is_none_or(|(last, _)| last.term == at.term);
-                if at.index == self.next_index() && is_sure {
+                if at.index == self.next_index() && is_reliable {
                     self.entries.push((*at, payload.clone()));
                     self.gap = None;
                 } else {
-                    self.note_hole();
+                    self.record_missing_entry();
                 }
             }
             LogRecord::TruncatedAfter(last)
@@ -138,20 +138,20 @@ impl LogTail {
                 ..
             } => {
                 if !self.continue_from(*last) {
-                    self.note_hole();
+                    self.record_missing_entry();
                 }
             }
-            LogRecord::Purged(_) if self.summary.purged > self.last() => self.note_hole(),
+            LogRecord::Purged(_) if self.summary.purged > self.last() => self.record_missing_entry(),
             LogRecord::Vote(_) | LogRecord::Committed(_) | LogRecord::Purged(_) => {}
         }
     }
 
-    /// Makes `last` the end of the entries, if the checkpoint or one of them has it. Returns
-    /// whether that is so.
+    /// Truncates the entries after `last` and clears the gap, if the checkpoint or one of the
+    /// entries contains `last`. Returns false otherwise.
     fn continue_from(&mut self, last: Option<RaftLogPosition>) -> bool {
         let index = |at: Option<RaftLogPosition>| at.map(|at| at.index);
-        // Entries of an earlier term than a received snapshot's were never committed if they lie
-        // beyond it.
+        // An entry beyond a received snapshot was never committed if its term is older than the
+        // snapshot's.
         let kept = if last <= self.checkpoint || index(last) <= index(self.checkpoint) {
             0
         } else if let Ok(n) = self
@@ -171,7 +171,7 @@ impl LogTail {
         self.last().map_or(0, |last| last.index.saturating_add(1))
     }
 
-    fn note_hole(&mut self) {
+    fn record_missing_entry(&mut self) {
         let why = format!("entry {} is missing", self.next_index());
         self.skip(io::Error::new(io::ErrorKind::InvalidData, why));
     }

@@ -30,7 +30,7 @@ pub(super) fn cut(folder: &Path, end: u64) -> io::Result<()> {
     for (start, path) in files::list(folder)?.into_iter().rev() {
         let file = LogFileContent::read(start, &path)?;
         let valid_bytes = end.saturating_sub(start) as usize;
-        file.keep_from(valid_bytes, folder)?;
+        file.save_tail(valid_bytes, folder)?;
         if valid_bytes > 0 {
             return file.shorten(valid_bytes);
         }
@@ -61,21 +61,21 @@ impl LogFileContent {
         // They may begin within a sector, if its page reached the disk while a record was being
         // copied into it. Fewer than four missing bytes look like a checksum that ends in zeros.
         let written_end = self.zeros_from.next_multiple_of(SECTOR_BYTES);
-        let passes_end = error.kind() == io::ErrorKind::UnexpectedEof
+        let reads_past_end = error.kind() == io::ErrorKind::UnexpectedEof
             || *read_to > written_end
             || *read_to >= self.zeros_from + size_of::<u32>();
-        let is_short = passes_end && self.records_after(at).next().is_none();
+        let is_cut_off = reads_past_end && self.records_after(at).next().is_none();
         let sectors = at / SECTOR_BYTES..written_end.min(*read_to).div_ceil(SECTOR_BYTES);
-        if (is_short || self.lost_a_sector(at, sectors)) && !self.has_flipped_bit(at) {
+        if (is_cut_off || self.has_unwritten_sector(at, sectors)) && !self.has_flipped_bit(at) {
             return Ok(());
         }
         let why = format!("a power failure cannot explain the damage: {error}");
         Err(self.refused(at, &why))
     }
 
-    /// Whether the record at this offset is valid with one bit of its head changed. With another
-    /// type, length or flag, a record may be longer, so it would look cut off. A bit in a sector
-    /// that may be unwritten does not count.
+    /// Whether the record at this offset becomes valid if one bit of its head is flipped. A flipped
+    /// bit in the type, length or a flag can make a record seem longer, so that it looks cut off.
+    /// Bits in a sector that may be unwritten do not count.
     fn has_flipped_bit(&self, at: usize) -> bool {
         let flip = |bytes: Bytes, bit: usize| {
             let mut bytes = BytesMut::from(bytes);
@@ -87,7 +87,7 @@ impl LogFileContent {
             bytes = flip(bytes, bit);
             if LogRecord::decode(&bytes, 0).is_ok() {
                 let sector = (at + bit / 8) / SECTOR_BYTES;
-                return !self.lost_a_sector(at, sector..sector + 1);
+                return !self.has_unwritten_sector(at, sector..sector + 1);
             }
             bytes = flip(bytes, bit);
         }
@@ -117,7 +117,7 @@ impl LogFileContent {
     /// Whether one of these sectors was never written: its bytes from the damaged record at the
     /// offset `at` on are all zero. The first bytes of a record type are always zero, so they alone
     /// prove nothing.
-    fn lost_a_sector(&self, at: usize, mut sectors: Range<usize>) -> bool {
+    fn has_unwritten_sector(&self, at: usize, mut sectors: Range<usize>) -> bool {
         sectors.any(|sector| {
             let from = at.max(sector * SECTOR_BYTES);
             let to = self.bytes.len().min((sector + 1) * SECTOR_BYTES);
@@ -137,7 +137,7 @@ impl LogFileContent {
 
     /// Copies the written bytes from this offset on to another file in `folder`, and reports that
     /// they are cut off.
-    fn keep_from(&self, offset: usize, folder: &Path) -> io::Result<()> {
+    fn save_tail(&self, offset: usize, folder: &Path) -> io::Result<()> {
         let bytes = self.written_bytes_from(offset);
         if bytes == 0 {
             // No warning is needed for space that was allocated but never written.

@@ -234,7 +234,8 @@ impl LastLogFile {
         }
         if has_records {
             match self.preallocate() {
-                // The records did fit, and one of them may allow old files to be removed.
+                // Ignore a full disk: the records themselves were written, and one of them may
+                // allow old files to be removed.
                 Err(error) if error.kind() == io::ErrorKind::StorageFull => {}
                 done => done?,
             }

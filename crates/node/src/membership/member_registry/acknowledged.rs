@@ -7,31 +7,31 @@ use quorid_storage::{ExpectedProgress, StartMarks};
 use crate::peer::wire::proto;
 
 /// Describes the acknowledged data that is missing on a server's disk; `None` if nothing is
-/// missing. `known` is the progress that the server has acknowledged, `said` is the progress that
-/// it reports now, and `last_index` is the end of its log.
+/// missing. `known` is the progress that the server has acknowledged, `reported` is the progress
+/// that it reports now, and `last_index` is the end of its log.
 pub(super) fn missing_data(
     known: &ExpectedProgress,
-    said: &ExpectedProgress,
+    reported: &ExpectedProgress,
     last_index: u64,
 ) -> Option<String> {
-    if is_planted(PlantedBug::OldCopyAdmitted) || supersedes(said, known) {
+    if is_planted(PlantedBug::OldCopyAdmitted) || supersedes(reported, known) {
         return None;
     }
-    let other_start = has_other_start(said, known);
-    if said.starts < known.starts {
+    let other_start = has_other_start(reported, known);
+    if reported.starts < known.starts {
         Some(format!(
             "the cluster has seen it start {} times, but it reports {} starts",
-            known.starts, said.starts
+            known.starts, reported.starts
         ))
     } else if other_start {
         Some(format!(
             "start number {} was made by another process using its data directory",
             known.starts
         ))
-    } else if said.term < known.term {
+    } else if reported.term < known.term {
         Some(format!(
             "it voted in term {}, but has no record of any vote after term {}",
-            known.term, said.term
+            known.term, reported.term
         ))
     } else if last_index < known.index {
         Some(format!(
@@ -43,23 +43,24 @@ pub(super) fn missing_data(
     }
 }
 
-/// Whether a server has an entry of a later term than any in which `earlier` has seen it. The
-/// server then has everything that the entry's leader has from those terms (Raft, section 5.3), so
-/// it does not matter any more what it lost.
-pub(super) fn supersedes(said: &ExpectedProgress, earlier: &ExpectedProgress) -> bool {
-    said.committed_term > earlier.term
+/// Whether `reported` has a log entry from a later term than the last one recorded in `earlier`.
+/// The server then has everything that the entry's leader has from those terms (Raft, section 5.3),
+/// so it does not matter any more what it lost.
+pub(super) fn supersedes(reported: &ExpectedProgress, earlier: &ExpectedProgress) -> bool {
+    reported.committed_term > earlier.term
 }
 
 /// Whether a report has a lower term than is known, or a lower index and no entry of a later term.
-pub(super) fn is_behind(said: &ExpectedProgress, known: &ExpectedProgress) -> bool {
-    said.term < known.term || said.index < known.index && !supersedes(said, known)
+pub(super) fn is_behind(reported: &ExpectedProgress, known: &ExpectedProgress) -> bool {
+    reported.term < known.term || (reported.index < known.index && !supersedes(reported, known))
 }
 
-/// Whether `said` has another random number than `known` for the same count of starts.
-pub(super) fn has_other_start(said: &ExpectedProgress, known: &ExpectedProgress) -> bool {
-    let mut marks = (0..=said.starts)
+/// Whether `reported` and `known` have different random marks for the same start number, which
+/// means that two processes ran from copies of one data directory.
+pub(super) fn has_other_start(reported: &ExpectedProgress, known: &ExpectedProgress) -> bool {
+    let mut marks = (0..=reported.starts)
         .rev()
-        .zip([said.mark].into_iter().chain(said.earlier_marks));
+        .zip([reported.mark].into_iter().chain(reported.earlier_marks));
     known.mark != 0
         && marks.any(|(start, mark)| start == known.starts && mark != 0 && mark != known.mark)
 }

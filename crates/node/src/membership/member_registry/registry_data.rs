@@ -28,7 +28,7 @@ impl ClusterMemberList {
     }
 
     /// Replaces the addresses of members that have moved.
-    pub(super) fn found(mut self, moves: &BTreeMap<u64, AddressChange>) -> Self {
+    pub(super) fn with_moves(mut self, moves: &BTreeMap<u64, AddressChange>) -> Self {
         for (id, server) in &mut self.servers {
             if let Some(to) = moves.get(id).and_then(|change| change.destination(server)) {
                 *server = to.clone();
@@ -91,32 +91,33 @@ impl ClusterMemberRegistryData {
         self.acknowledged.get(&id).copied().unwrap_or_default()
     }
 
-    pub(super) fn take_committed(&mut self, members: ClusterMemberList) {
+    pub(super) fn update_committed(&mut self, members: ClusterMemberList) {
         if members.index > self.committed.index {
             self.committed = members;
         }
     }
 
-    /// Adds to what a member is known to have acknowledged. Returns true if the start of the member
-    /// was not known.
-    pub(super) fn take_acknowledged(&mut self, id: u64, said: ExpectedProgress) -> bool {
+    /// Adds to what a member is known to have acknowledged. Returns true if this reveals a new
+    /// start of the member.
+    pub(super) fn merge_acknowledged(&mut self, id: u64, reported: ExpectedProgress) -> bool {
         let known = self.acknowledged.entry(id).or_default();
         let before = *known;
-        if supersedes(&said, known) {
-            *known = said;
-        } else if !supersedes(known, &said)
-            && !has_other_start(&said, known)
-            && !has_other_start(known, &said)
+        if supersedes(&reported, known) {
+            *known = reported;
+        } else if !supersedes(known, &reported)
+            && !has_other_start(&reported, known)
+            && !has_other_start(known, &reported)
         {
-            // An older copy of the member's data directory must not replace the evidence against
-            // it, or add its term to it.
-            if said.starts > known.starts {
-                (known.starts, known.mark) = (said.starts, said.mark);
-                known.earlier_marks = said.earlier_marks;
+            // Merge only compatible reports. A report from an older copy of the member's data
+            // directory must neither overwrite the progress that exposes the copy, nor raise the
+            // recorded term.
+            if reported.starts > known.starts {
+                (known.starts, known.mark) = (reported.starts, reported.mark);
+                known.earlier_marks = reported.earlier_marks;
             }
-            known.term = known.term.max(said.term);
-            known.index = known.index.max(said.index);
-            known.committed_term = known.committed_term.max(said.committed_term);
+            known.term = known.term.max(reported.term);
+            known.index = known.index.max(reported.index);
+            known.committed_term = known.committed_term.max(reported.committed_term);
         }
         known.mark != before.mark
     }

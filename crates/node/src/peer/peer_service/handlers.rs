@@ -112,7 +112,7 @@ impl Peer for PeerService {
         request: Request<proto::EnlistRequest>,
     ) -> Result<Response<proto::EnlistResponse>, Status> {
         let peer = request.extensions().get::<PeerCertificateName>().cloned();
-        let order = request.into_inner();
+        let enlistment = request.into_inner();
         if let (Some(PeerCertificateName(peer)), Some(first)) =
             (peer, self.initial_servers().first())
             && peer != first.name
@@ -122,15 +122,15 @@ impl Peer for PeerService {
                 self.inner.name, first.name
             )));
         }
-        if order.name != self.inner.name {
+        if enlistment.name != self.inner.name {
             return Err(Status::failed_precondition(format!(
                 "this is server {}, not {}",
-                self.inner.name, order.name
+                self.inner.name, enlistment.name
             )));
         }
         self.inner
             .identity
-            .enlist(&order.cluster_id, order.server_id)
+            .enlist(&enlistment.cluster_id, enlistment.server_id)
             .map_err(|error| Status::failed_precondition(error.to_string()))?;
         Ok(Response::new(proto::EnlistResponse {
             level: self.inner.supports.0,
@@ -246,13 +246,13 @@ impl Peer for PeerService {
         let mut request = vote_request(message)?;
         check_vote(raft, from, &request.vote)?;
         if message.leadership_transfer {
-            // A term has one leader, so the handover comes from that of the previous term. It must
-            // not override the lease of any other leader.
+            // A term has one leader, so the handover comes from the leader of the previous term. It
+            // must not override the lease of any other leader.
             let followed = raft.server_metrics().pick(|now| now.vote);
             if followed.leader_id.term + 1 == request.vote.leader_id.term {
                 request.leadership_transfer_from = Some(followed);
             }
-            self.inner.leader.hear_handing_over();
+            self.inner.leader.record_handover();
         }
         let response = raft.vote(request).await;
         Ok(Response::new(vote_response(&response.or_unavailable()?)))
@@ -271,7 +271,7 @@ impl Peer for PeerService {
         if message.to == self.inner.roll.id() {
             self.inner.leader.record_offer(leader.leader_id.term + 1);
         }
-        self.inner.leader.hear_handing_over();
+        self.inner.leader.record_handover();
         let response = raft
             .handle_transfer_leader(request)
             .await

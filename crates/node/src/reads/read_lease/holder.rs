@@ -1,4 +1,4 @@
-//! The holder's end: renews this server's lease, and tells whether a read may use it.
+//! The holder's side: renews this server's lease, and decides whether a read may use it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,16 +20,16 @@ const REQUEST_TIME: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Held {
-    /// The lease ends when either clock says so. The monotonic one stands still while the machine
-    /// is suspended, and the other one can be set back.
+    /// Expiry by the monotonic and by the wall clock; the earlier one applies. The monotonic clock
+    /// stops while the host is suspended, and the wall clock can be set back.
     end: Option<(Instant, Time)>,
     floor: Revision,
-    /// Whether this process has given up leases for good.
+    /// Whether this process has permanently stopped using leases.
     is_returned: bool,
 }
 
 impl Held {
-    /// Takes a lease that was asked for at the given time.
+    /// Stores a lease, counting its length from the time at which it was requested.
     fn renew(&mut self, (instant, time): (Instant, Time), lease: Lease) {
         self.floor = self.floor.max(lease.floor);
         let length = lease.length - margin(lease.length);
@@ -46,7 +46,7 @@ impl Leases {
         (self.clock.monotonic(), self.clock.now())
     }
 
-    /// From now on, no read by a lease lacks this revision.
+    /// Makes all later leased reads wait for at least this revision.
     pub(crate) fn raise_floor(&self, floor: Revision) {
         let mut held = self.held.lock();
         held.floor = held.floor.max(floor);
@@ -67,11 +67,11 @@ pub(crate) async fn renew(
         }
         let began = Instant::now();
         let state = Arc::clone(&cluster.borrow_and_update());
-        let asked = leases.now();
+        let requested_at = leases.now();
         if let Some(node) = node.upgrade()
             && let Some(lease) = node.ask_for_lease(&state).await
         {
-            leases.held.lock().renew(asked, lease);
+            leases.held.lock().renew(requested_at, lease);
         }
         let next = began + (length / RENEWALS).max(INTERVAL_MIN);
         if let Ok(Err(_stopped)) = timeout_at(next, cluster.changed()).await {
@@ -81,8 +81,8 @@ pub(crate) async fn renew(
 }
 
 impl RaftNode {
-    /// The revision that a read needs, if this server holds a lease. A wrong clock would misjudge
-    /// what has expired.
+    /// The revision that a read needs, if this server holds a valid lease. `None` with a wrong
+    /// clock, which would misjudge expiry times.
     pub(crate) fn lease_floor(&self) -> Option<Revision> {
         let leases = &self.inner.leases;
         let held = *leases.held.lock();

@@ -1,4 +1,5 @@
-//! The leader's end: gives leases, and tells their holders of a change before it is acknowledged.
+//! The leader's side: grants leases, and notifies their holders of a change before it is
+//! acknowledged.
 
 use std::time::Duration;
 
@@ -14,12 +15,12 @@ use crate::{
     reads::read_barrier::Witness,
 };
 
-/// Interval at which a waiting change repeats a failed message, and looks for the floor in a
-/// renewal.
+/// Interval at which a waiting change retries a failed message, and checks whether a renewal has
+/// confirmed the floor.
 const PAUSE: Duration = Duration::from_millis(25);
 
 impl RaftNode {
-    /// Gives a lease to another member, or else to this server.
+    /// Grants a lease to the member in `renewal`, or to this server if that is `None`.
     pub(crate) async fn grant_lease(
         &self,
         renewal: Option<Renewal>,
@@ -42,9 +43,9 @@ impl RaftNode {
         Ok(ledger.grant(now, renewal, written))
     }
 
-    /// Waits until no lease lacks a change that this server has applied as the leader. That takes
-    /// at most the length of a lease and its margin. It need not lead any more: the leases of later
-    /// leaders have these changes.
+    /// Waits until every lease covers the changes that this server has applied as the leader. Takes
+    /// at most the length of a lease plus its margin. Also works after losing leadership, because
+    /// the leases of later leaders cover these changes.
     pub(crate) async fn await_holders(&self) {
         let leases = &self.inner.leases;
         let Some(pending) = leases.ledger.lock().pending(leases.clock.monotonic()) else {
@@ -63,9 +64,9 @@ impl RaftNode {
         wait.boxed().await;
     }
 
-    /// Waits until no lease lacks a change that this server has shown. A request that has found its
-    /// work done calls this before it says so. Without a leader, it waits for the end of these
-    /// leases.
+    /// Waits until every lease covers the changes that this server has exposed to readers. A
+    /// request that finds its change already made calls this before it reports success. Without a
+    /// leader, waits until these leases expire.
     pub async fn await_settled(&self) {
         let leases = &self.inner.leases;
         let Some(end) = leases
@@ -93,8 +94,8 @@ impl RaftNode {
         let ClusterMember { id, server, .. } = &holder.member;
         let began = self.inner.leases.clock.monotonic();
         let lacks = || ledger.lock().lacks(*id, revision);
-        let tell = async {
-            let _line = holder.line.lock().await;
+        let notify = async {
+            let _send_guard = holder.line.lock().await;
             while lacks() {
                 let floor = ledger.lock().last_change();
                 let mut client = self
@@ -113,17 +114,19 @@ impl RaftNode {
         tokio::select! {
             biased;
             () = self.wait_while(holder.end, lacks) => {}
-            () = tell => {}
+            () = notify => {}
         }
         self.suspend_if_late(&holder.member, began);
     }
 
-    /// Judges a holder for which a change has waited since `began`.
+    /// Records a delay, and possibly suspends the holder, if a change has waited too long for it
+    /// since `began`.
     fn suspend_if_late(&self, holder: &ClusterMember, began: Instant) {
         let leases = &self.inner.leases;
         let now = leases.clock.monotonic();
         let length = leases.length();
-        // A lease should last five round trips, so a distant holder is not a late one.
+        // A lease should last at least five round trips, so a holder that is merely distant stays
+        // below this limit.
         if length.is_zero() || now - began <= length / 4 {
             return;
         }

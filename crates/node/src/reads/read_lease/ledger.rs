@@ -1,8 +1,9 @@
-//! The leases that may lack a change, and the times at which they end. All times are arguments.
+//! Tracks the leases that may be missing a change, and when they expire. Reads no clock: all times
+//! are arguments.
 //!
-//! **Invariant:** a lease that lacks an entry began before this server applied that entry.
-//! Otherwise the barrier of its grant would have seen it. This bounds the leases of earlier leaders
-//! and of earlier settings, which no table has.
+//! **Invariant:** a lease that is missing an entry began before this server applied that entry;
+//! otherwise the read barrier of its grant would have seen the entry. This bounds the expiry of
+//! leases from earlier leaders and earlier settings, which are not recorded here.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -18,13 +19,13 @@ const LENGTH_MAX: Duration = Duration::from_millis(DirectorySetting::ReadLease.m
 pub(super) struct Ledger {
     length: Duration,
     term: u64,
-    /// End of all leases with an earlier length.
+    /// Time by which all leases with an earlier length have expired.
     earlier_lengths_end: Instant,
-    /// End of all leases from earlier terms.
+    /// Time by which all leases from earlier terms have expired.
     earlier_terms_end: Instant,
     /// The last entry that holders must know of.
     last_change: Revision,
-    /// End of all leases that lack `last_change`.
+    /// Time by which all leases without `last_change` have expired.
     last_change_end: Instant,
     /// The last change that all leases are known to have.
     settled: Revision,
@@ -53,9 +54,10 @@ impl Holder {
 /// The leases that an acknowledgement waits for.
 pub(super) struct Pending {
     pub(super) revision: Revision,
-    /// End of the leases whose holders are unknown.
+    /// Time by which the leases of unknown holders have expired.
     pub(super) unknown_end: Instant,
-    /// Later renewals have the revision, so they do not move these ends.
+    /// The holders to wait for. Later renewals include `revision`, so they do not extend these
+    /// expiry times.
     pub(super) holders: Vec<Holder>,
 }
 
@@ -81,8 +83,8 @@ impl Ledger {
         self.last_change
     }
 
-    /// Assumes the worst of entries that were not seen: the last one has shortened the longest
-    /// lease.
+    /// Records a state whose entries were not seen. Assumes the worst case: that the last entry
+    /// reduced the lease length from its maximum.
     pub(super) fn opened(&mut self, now: Instant, revision: Revision, length: Duration) {
         let end = now + LENGTH_MAX + margin(LENGTH_MAX);
         self.length = length;
@@ -115,8 +117,9 @@ impl Ledger {
         }
     }
 
-    /// Gives a lease, behind a read barrier. The leader's own has no `renewal`, because it applies
-    /// what it acknowledges.
+    /// Grants a lease; the caller must have passed a read barrier. `renewal` is `None` for the
+    /// leader's own lease, which is not tracked because the leader applies a change before it
+    /// acknowledges it.
     pub(super) fn grant(
         &mut self,
         now: Instant,
@@ -127,7 +130,7 @@ impl Ledger {
         let end = now + self.length + margin(self.length);
         self.holders.retain(|_, holder| now < holder.end);
         if let Some(Renewal { member, starts, .. }) = renewal {
-            // The answer may be lost, so the floor of a running lease stays.
+            // Keep the floor of an existing lease, because this response may never arrive.
             let holder = self.holders.entry(member.id).or_insert_with(|| Holder {
                 member,
                 end,

@@ -24,7 +24,8 @@ impl Suspensions {
     }
 
     /// Records that a change has waited too long for a holder. Returns the length of the
-    /// suspension, if one begins. The first delay is free, because every crash causes one.
+    /// suspension, if one begins. The first delay causes no suspension, because every crash causes
+    /// one delay.
     pub(super) fn record_delay(
         &mut self,
         server: u64,

@@ -10,7 +10,8 @@ use super::{CURRENT_MAX, Lag};
 /// Longest delay of one bulk write. Writes are slowed rather than stopped, because after a
 /// failover the only other voter may need seconds to catch up.
 const DELAY_MAX: Duration = Duration::from_millis(100);
-/// Ratio of the excess lag to the delay. A few milliseconds let an equally fast follower gain.
+/// Ratio of the excess lag to the delay. A delay of a few milliseconds lets an equally fast
+/// follower catch up.
 const LAG_PER_DELAY: u32 = 16;
 
 /// The followers' latest heartbeat responses.
@@ -63,8 +64,9 @@ impl FollowerLags {
         state.voters.iter().filter_map(recent).collect()
     }
 
-    /// The delay of a bulk write. It follows the best voter, so one slow follower slows nobody.
-    /// Lag from before the election does not count, because the delay would prolong the failover.
+    /// The delay of a bulk write. It depends on the voter with the least lag, so a single slow
+    /// follower delays nothing. Lag from before the election does not count, because the delay
+    /// would prolong the failover.
     pub(crate) fn write_delay(&self) -> Duration {
         let Some(elected) = self.state.lock().elected else {
             return Duration::ZERO;

@@ -50,12 +50,12 @@ impl ThreadWakeQueue {
 /// Creates the wake-up queue of this thread. The returned future wakes the tasks in the queue and
 /// never ends; it must run in the thread's tokio runtime.
 pub(super) fn serve_wake_queue() -> impl Future<Output = ()> + Send {
-    let lane = Arc::new(ThreadWakeQueue::default());
-    WAKE_QUEUE.set(Some(Arc::clone(&lane)));
+    let queue = Arc::new(ThreadWakeQueue::default());
+    WAKE_QUEUE.set(Some(Arc::clone(&queue)));
     let mut taken = Vec::new();
     poll_fn(move |context| {
-        lane.thread.register(context.waker());
-        mem::swap(&mut *lane.woken.lock(), &mut taken);
+        queue.thread.register(context.waker());
+        mem::swap(&mut *queue.woken.lock(), &mut taken);
         // The tasks in the queue belong to this thread, so waking them needs no system call.
         taken.drain(..).for_each(Waker::wake);
         Poll::Pending
@@ -64,7 +64,7 @@ pub(super) fn serve_wake_queue() -> impl Future<Output = ()> + Send {
 
 /// Waker that puts its task in the wake-up queue of the task's thread.
 struct WakeQueueWaker {
-    lane: Arc<ThreadWakeQueue>,
+    queue: Arc<ThreadWakeQueue>,
     task: Waker,
 }
 
@@ -74,14 +74,14 @@ impl Wake for WakeQueueWaker {
     }
 
     fn wake_by_ref(self: &Arc<Self>) {
-        let here = WAKE_QUEUE.with_borrow(|lane| {
-            let lane = lane.as_ref();
-            lane.is_some_and(|lane| Arc::ptr_eq(lane, &self.lane))
+        let is_same_thread = WAKE_QUEUE.with_borrow(|queue| {
+            let queue = queue.as_ref();
+            queue.is_some_and(|queue| Arc::ptr_eq(queue, &self.queue))
         });
-        if here {
+        if is_same_thread {
             self.task.wake_by_ref()
         } else {
-            self.lane.add(self.task.clone())
+            self.queue.add(self.task.clone())
         }
     }
 }
@@ -90,21 +90,21 @@ impl Wake for WakeQueueWaker {
 /// system call for all. If the caller's thread has no wake-up queue, each waiting task is woken
 /// separately.
 pub async fn wake_in_batch<T>(answer: impl Future<Output = T>) -> T {
-    let Some(lane) = ThreadWakeQueue::of_this_thread() else {
+    let Some(queue) = ThreadWakeQueue::of_this_thread() else {
         return answer.await;
     };
     let mut answer = pin!(answer);
     let mut last: Option<Arc<WakeQueueWaker>> = None;
     poll_fn(move |context| {
-        let on_lane = match last.take() {
+        let queue_waker = match last.take() {
             Some(last) if last.task.will_wake(context.waker()) => last,
             Some(_) | None => Arc::new(WakeQueueWaker {
-                lane: Arc::clone(&lane),
+                queue: Arc::clone(&queue),
                 task: context.waker().clone(),
             }),
         };
-        let waker = Waker::from(Arc::clone(&on_lane));
-        last = Some(on_lane);
+        let waker = Waker::from(Arc::clone(&queue_waker));
+        last = Some(queue_waker);
         answer.as_mut().poll(&mut Context::from_waker(&waker))
     })
     .await
@@ -131,13 +131,13 @@ mod tests {
 
     #[test]
     fn a_thread_is_woken_once_for_all_answers_of_another_thread() {
-        let (lane, task) = (
+        let (queue, task) = (
             CountingTestWaker(AtomicUsize::new(0)),
             CountingTestWaker(AtomicUsize::new(0)),
         );
-        let (lane, task) = (Arc::new(lane), Arc::new(task));
+        let (queue, task) = (Arc::new(queue), Arc::new(task));
         let (lane_waker, task_waker) = (
-            Waker::from(Arc::clone(&lane)),
+            Waker::from(Arc::clone(&queue)),
             Waker::from(Arc::clone(&task)),
         );
         let mut serving = pin!(serve_wake_queue());
@@ -160,9 +160,9 @@ mod tests {
         })
         .join()
         .expect("no panic");
-        assert_eq!((woken(&lane), woken(&task)), (1, 0));
+        assert_eq!((woken(&queue), woken(&task)), (1, 0));
         assert!(poll_lane().is_pending());
-        assert_eq!((woken(&lane), woken(&task)), (1, 3));
+        assert_eq!((woken(&queue), woken(&task)), (1, 3));
         for answer in &mut answers {
             assert_eq!(answer.as_mut().poll(&mut context), Poll::Ready(Ok(7)));
         }

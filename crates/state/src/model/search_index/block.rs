@@ -18,8 +18,8 @@ pub(super) const ATTRIBUTES: [AttributeNumber; 7] = [
     DESCRIPTION,
 ];
 
-/// The position and the text of a value that marks the rows of service accounts, which no stored
-/// index lists.
+/// Attribute position and text of a synthetic value that marks service accounts, because no stored
+/// index lists them.
 pub(super) const SERVICE_MARK: (u8, &str) = (ATTRIBUTES.len() as u8, "\0svc");
 
 /// A set of rows in a block, with one bit for each.
@@ -50,8 +50,9 @@ pub(super) struct Row {
     stamp: Stamp,
     pub(super) signature: Signature,
     pub(super) variants: Vec<Variant>,
-    /// The number of values; for each the position of its attribute in [`ATTRIBUTES`], its start
-    /// and its length; and their texts. Empty if they do not fit into that form.
+    /// Layout: the number of values; for each value, the position of its attribute in
+    /// [`ATTRIBUTES`], its start and its length; then the texts. Empty if the values are too many
+    /// or too long for this layout.
     packed: Vec<u8>,
 }
 
@@ -145,7 +146,7 @@ impl Block {
         self.ids.len() * row + self.packed.len()
     }
 
-    /// The rows whose stamp passes a test that only gets easier with later stamps.
+    /// The rows whose stamp passes a monotonic test: if a stamp passes, all later ones must pass.
     pub(super) fn since(&self, passes: impl Fn(&Stamp) -> bool) -> Rows {
         if passes(&self.newest) {
             rows_where(&self.stamps, passes)

@@ -17,7 +17,8 @@ use super::{
 /// Number of blocks that are checked at once.
 pub(super) const SPAN_BLOCKS: usize = 16;
 
-/// Number of a text's bits that are looked up. More would exclude hardly any further rows.
+/// Maximum number of signature bits that are checked for a text. More would exclude hardly any
+/// additional rows.
 const BITS_MAX: usize = 24;
 
 /// Consecutive blocks of the index.
@@ -28,7 +29,7 @@ pub(super) struct Span<'a> {
     pub(super) signatures: &'a Signatures,
 }
 
-/// A set of rows in a span. It may have rows that do not exist, until a condition has checked it.
+/// A set of rows in a span. May include nonexistent rows until a condition has narrowed it.
 type SpanRows = [Rows; SPAN_BLOCKS];
 
 /// A necessary condition for a match.
@@ -50,7 +51,8 @@ enum Condition {
     Ids(Vec<ObjectId>),
 }
 
-/// A text in one of several attributes. The sets have a bit for each position in [`ATTRIBUTES`].
+/// A text to find in any of several attributes. `contained_in`, `prefix_of` and `equal_to` are sets
+/// of attributes, with one bit for each position in [`ATTRIBUTES`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Text {
     needle: Vec<u8>,
@@ -77,7 +79,7 @@ impl Prefilter {
             .map(Self::from_condition))
     }
 
-    /// Passes these sorted ids.
+    /// A prefilter that accepts these sorted ids.
     pub(crate) fn from_ids(ids: Vec<ObjectId>) -> Self {
         Self::from_condition(Condition::Ids(ids))
     }
@@ -102,7 +104,7 @@ impl Prefilter {
         }
     }
 
-    /// The number of ids that it holds.
+    /// The number of ids that this prefilter keeps in memory.
     #[must_use]
     pub fn ids_held(&self) -> usize {
         self.condition.ids_held()
@@ -201,8 +203,8 @@ impl Condition {
         attribute: u8,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
     ) -> Self {
-        // A signature mixes all attributes. The duration of a search and the ends of its pages
-        // would reveal hidden ones.
+        // A signature mixes all attributes. The duration of a search and its page boundaries would
+        // reveal hidden attributes.
         let bits_max = if ATTRIBUTES.into_iter().all(is_visible) {
             BITS_MAX
         } else {
@@ -225,7 +227,7 @@ impl Condition {
     }
 
     fn all(mut conditions: Vec<Self>) -> Option<Self> {
-        // Long texts exclude the most rows. A single byte excludes too few to be worth a look.
+        // Long texts exclude the most rows. A single byte excludes too few to be worth checking.
         let length = |condition: &Self| {
             condition
                 .text()
@@ -245,8 +247,8 @@ impl Condition {
         Some(text)
     }
 
-    /// Adds an alternative. A people picker looks for one text in many attributes, which then takes
-    /// one pass.
+    /// Adds an alternative. A people picker searches many attributes for the same text, so such
+    /// conditions are merged into one pass.
     fn add_to(self, any: &mut Vec<Self>) {
         if let Self::Any(inner) = self {
             return inner
@@ -300,21 +302,21 @@ impl Condition {
                 }
             }
             Self::Any(conditions) => {
-                let mut found = [0; SPAN_BLOCKS];
+                let mut matched = [0; SPAN_BLOCKS];
                 for condition in conditions {
-                    let mut left = array::from_fn(|at| rows[at] & !found[at]);
-                    condition.narrow(span, &mut left, work);
-                    found = array::from_fn(|at| found[at] | left[at]);
+                    let mut remaining = array::from_fn(|at| rows[at] & !matched[at]);
+                    condition.narrow(span, &mut remaining, work);
+                    matched = array::from_fn(|at| matched[at] | remaining[at]);
                 }
-                *rows = found;
+                *rows = matched;
             }
             Self::Text(text) => {
                 span.signatures.narrow(&text.bits, span.first, rows);
                 span.narrow(rows, |block, rows| {
                     *work += rows.count_ones() as usize;
-                    let found = block::positions(rows & block.all_rows())
+                    let matched = block::positions(rows & block.all_rows())
                         .filter(|row| block.any_value(*row, |at, value| text.is_in(at, value)));
-                    found.fold(0, |all, row| all | 1 << row)
+                    matched.fold(0, |all, row| all | 1 << row)
                 });
             }
             Self::ChangedSince(time) => {
@@ -329,10 +331,10 @@ impl Condition {
                     let end = ids.partition_point(|id| *id <= block.last_id());
                     let within;
                     (within, ids) = ids.split_at(end);
-                    let found = within
+                    let matched = within
                         .iter()
                         .filter_map(|id| block.ids().binary_search(id).ok());
-                    found.fold(0, |all, row| all | 1 << row)
+                    matched.fold(0, |all, row| all | 1 << row)
                 });
             }
         }
@@ -353,8 +355,8 @@ impl Span<'_> {
 impl Text {
     fn is_in(&self, attribute: u8, value: &[u8]) -> bool {
         let bit = 1 << attribute;
-        self.equal_to & bit != 0 && value == self.needle
-            || self.prefix_of & bit != 0 && value.starts_with(&self.needle)
-            || self.contained_in & bit != 0 && memmem::find(value, &self.needle).is_some()
+        (self.equal_to & bit != 0 && value == self.needle)
+            || (self.prefix_of & bit != 0 && value.starts_with(&self.needle))
+            || (self.contained_in & bit != 0 && memmem::find(value, &self.needle).is_some())
     }
 }

@@ -1,4 +1,4 @@
-//! A Bloom filter of each row's texts. It excludes most rows without a look at their texts.
+//! A Bloom filter of each row's texts. It excludes most rows without reading their texts.
 //!
 //! The filters are stored by bit, not by row, so a search reads only the few columns that its text
 //! sets.
@@ -42,8 +42,8 @@ impl Default for Signatures {
 impl Signatures {
     pub(super) const BYTES_PER_BLOCK: usize = BITS * size_of::<Rows>();
 
-    /// Removes the rows that lack one of the bits. `rows` are those of consecutive blocks, from
-    /// `first` on.
+    /// Removes the rows that are missing one of the bits. `rows` has one entry for each block,
+    /// starting at block `first`.
     pub(super) fn narrow(&self, bits: &[u8], first: usize, rows: &mut [Rows]) {
         for bit in bits {
             let mut left = 0;
@@ -62,7 +62,7 @@ impl Signatures {
         let before = (1 << row) - 1;
         for (column, is_set) in self.0.iter_mut().zip(signature.0) {
             let rows = column[block];
-            column[block] = rows & before | Rows::from(is_set) << row | (rows & !before) << 1;
+            column[block] = (rows & before) | (Rows::from(is_set) << row) | ((rows & !before) << 1);
         }
     }
 
@@ -70,7 +70,7 @@ impl Signatures {
         let before = (1 << row) - 1;
         for column in &mut self.0 {
             let rows = column[block];
-            column[block] = rows & before | rows >> 1 & !before;
+            column[block] = (rows & before) | ((rows >> 1) & !before);
         }
     }
 
