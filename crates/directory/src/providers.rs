@@ -1,15 +1,15 @@
-//! Other providers, by which users log in and workloads prove their identity.
+//! Upstream identity providers, via which users log in and workloads prove their identity.
 //!
 //! A provider is a service account with a `provider_issuer`. A server verifies its tokens, and
 //! proposes a [`Step`] with the provider's secret as the principal. The rules decide which account
-//! that opens.
+//! the token gives access to.
 //!
 //! **Invariant:** only a [`Link`] leads from a provider to an account. No step compares names or
 //! email addresses.
 //!
 //! **Invariant:** only an admin gives an account that a provider has created a way to log in
-//! without it (`providers/binding.rs`). A name that a stranger chose gets no SSH key before it is
-//! confirmed (`name_confirmation.rs`). docs/decisions/sso.md has the reasons.
+//! without it (`providers/binding.rs`). An account with a self-chosen username gets no SSH key
+//! until the name is confirmed (`name_confirmation.rs`). docs/decisions/sso.md has the reasons.
 
 mod binding;
 mod link;
@@ -54,7 +54,7 @@ pub enum Step {
         /// The secret, encrypted with the cluster secret.
         secret: Vec<u8>,
     },
-    /// A user links the own account, in a fresh session or by a password link.
+    /// A user links their own account, in a fresh session or by a password link.
     Link(Link),
     /// A provider links the account that a SCIM client has created.
     Adopt {
@@ -167,13 +167,13 @@ pub enum Refusal {
         passkey first"
     )]
     LastWayIn,
-    /// The account would get in without the provider that has created it.
+    /// The account could log in without the provider that has created it.
     #[error(
         "this account can log in only via the identity provider that created it, unless an admin allows local logins \
          for that provider"
     )]
     Bound,
-    /// SSH keys would belong to a username that a stranger has chosen.
+    /// SSH keys would belong to a username that the user chose and nobody has confirmed.
     #[error(
         "SSH keys require a confirmed username; ask a user manager to set confirmed_login_name to this name, or \
          remove the keys"

@@ -1,4 +1,4 @@
-//! Deliveries of changes to apps, by SCIM and by webhooks.
+//! Provisioning: sends changes to apps via SCIM and webhooks.
 //!
 //! An app with a `scim_address` or a `webhook_address` has a [`ProvisioningTarget`] for each. There
 //! is no queue: the leader reads the history after the target's cursor. For SCIM, it compares the
@@ -11,10 +11,9 @@
 //! A leader that finds an unknown copy sends the object at once and again after a minute, because
 //! no sender can keep a deposed leader's request from arriving late.
 //!
-//! **Invariant:** a deprovisioning status says that a user is out only if her copy is `checked`
-//! after her departure and after the last restore. [`Deprovisioning`] says what that takes. A
-//! deprovisioning status follows from the copies and her checklist alone, so every server can give
-//! it.
+//! **Invariant:** a user counts as deprovisioned only if their copy was `checked` after their
+//! departure and after the last restore. [`Deprovisioning`] has the conditions. The status follows
+//! from the copies and the user's checklist alone, so every server can compute it.
 
 mod checklist;
 mod consequences;
@@ -46,7 +45,7 @@ pub use options::{Feature, Features, OauthClient, Options, UserName};
 pub(crate) use rules::follow_addresses;
 pub use scim::{Plan, ScimUser, Scope, Step, Wanted};
 
-/// The way in which an app gets changes.
+/// The protocol over which an app gets changes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Protocol {
     /// The present state of the users and groups that may open the app (RFC 7644).
@@ -104,7 +103,7 @@ pub struct TargetId {
     pub protocol: Protocol,
 }
 
-/// The state of the deliveries to one address.
+/// The provisioning state of one SCIM target or webhook endpoint.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProvisioningTarget {
     /// App and protocol.
@@ -112,7 +111,7 @@ pub struct ProvisioningTarget {
     /// Revision that added the target. Its copies are stored under it, so another SCIM address
     /// begins without any.
     pub since: Revision,
-    /// Revision of the last change by an admin. The leader begins its work anew after one.
+    /// Revision of the last change by an admin. The leader restarts its work after one.
     pub version: Revision,
     /// Revision of the last change of any kind.
     pub revision: Revision,
@@ -148,7 +147,7 @@ pub enum Pause {
     Gone,
 }
 
-/// How far the deliveries to a target have come.
+/// The progress of provisioning to a target.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Progress {
     /// Last change that the target has confirmed. For SCIM, objects of earlier changes may still
@@ -156,7 +155,7 @@ pub struct Progress {
     pub cursor: Revision,
     /// All changes that were not sent as webhooks are after this revision.
     pub lost_after: Revision,
-    /// The last of those changes.
+    /// The last change that was not sent as a webhook.
     pub lost_until: Revision,
     /// Whether all objects have to be compared with their copies.
     pub is_comparing: bool,
@@ -172,9 +171,9 @@ pub struct Progress {
     pub error: String,
     /// Time of that error.
     pub error_time: Time,
-    /// Features for which another request has worked instead.
+    /// Features that the target does not support, and whose fallback has worked.
     pub lacks: Features,
-    /// Whether a comparison has ended. The threshold holds no creation before that.
+    /// Whether a comparison has completed. Until then, the threshold does not apply to creations.
     pub is_synchronized: bool,
     /// Number of creations that wait for an admin.
     pub held_creations: u64,
@@ -183,7 +182,8 @@ pub struct Progress {
     /// Revision of the backup from which the cluster was restored. The former cluster may have sent
     /// more afterwards.
     pub restored: Revision,
-    /// Whether the target has ever shown a user by id. Only then does a 404 prove anything.
+    /// Whether the target has ever returned a user by id. Only then does a 404 prove that a user is
+    /// gone.
     pub shows_by_id: bool,
     /// Whether the target has ever shown a user in a list.
     pub shows_in_lists: bool,
@@ -234,7 +234,7 @@ pub struct RemoteCopy {
     pub failures: u32,
     /// The last of these failures.
     pub error: String,
-    /// Revision after which the target has shown that the local user has no active user; 0 if it
+    /// Revision after which the target confirmed that the user has no active account there; 0 if it
     /// has not.
     pub checked: Revision,
     /// The target's id of an active user with the local user's name or address that is not managed
@@ -245,8 +245,8 @@ pub struct RemoteCopy {
     /// A name that was free at the target when a creation with an unknown outcome was sent, or
     /// empty. It identifies the result where `externalId` is not kept.
     pub claim: String,
-    /// A bit for each attribute whose value at the target is not from here: none was sent, or the
-    /// target ignores it.
+    /// A bit for each attribute whose value at the target is not managed by Quorid: none was sent,
+    /// or the target ignores it.
     pub unowned: u32,
     /// The target's ids of all other accounts that were ever found for the user.
     pub others: Vec<String>,
@@ -257,7 +257,7 @@ pub struct RemoteCopy {
 }
 
 impl RemoteCopy {
-    /// The copy of a user of whom the target has got nothing.
+    /// The copy of a user who was never sent to the target.
     pub fn absent() -> Self {
         Self {
             state: CopyState::Inactive,
@@ -265,8 +265,8 @@ impl RemoteCopy {
         }
     }
 
-    /// Whether the copy only records what was read: the target has no user from here, and no
-    /// request is open.
+    /// Whether the copy only records what was read: the user was not provisioned to the target, and
+    /// no request is pending.
     fn is_only_noted(&self) -> bool {
         self.id.is_empty() && self.state == CopyState::Inactive && self.due.is_none()
     }
@@ -292,9 +292,9 @@ impl CopyState {
 /// An admin's change of a target.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Control {
-    /// Stops the deliveries.
+    /// Pauses provisioning.
     Pause,
-    /// Continues them, and tries failed objects again at once.
+    /// Resumes provisioning, and retries failed objects at once.
     Resume,
     /// Reads a SCIM target's lists now, and repairs the differences.
     Compare,
@@ -324,7 +324,7 @@ pub struct Report {
     pub copies: Vec<CopyChange>,
 }
 
-/// Lets the leader ask SCIM targets anew whether a user is out.
+/// Makes the leader check again whether a user is deprovisioned at SCIM targets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Question {
     /// The user, who may be deleted.

@@ -32,15 +32,15 @@ pub(super) fn encode_header(tag: u8, length: u32) -> [u8; HEAD] {
 
 /// Encodes the message with one entry of a search result.
 pub(super) fn entry_message(id: i32, entry: &LdapSearchResultEntry) -> Vec<u8> {
-    let values = |attribute: &LdapPartialAttribute| -> usize {
+    let values_size = |attribute: &LdapPartialAttribute| -> usize {
         attribute.vals.iter().map(|value| size(value.len())).sum()
     };
     let attribute =
-        |attribute: &LdapPartialAttribute| size(attribute.atype.len()) + size(values(attribute));
+        |attribute: &LdapPartialAttribute| size(attribute.atype.len()) + size(values_size(attribute));
     let attributes = entry
         .attributes
         .iter()
-        .map(|one| size(attribute(one)))
+        .map(|partial| size(attribute(partial)))
         .sum();
     let content = size(entry.dn.len()) + size(attributes);
     // The shortest form of an integer keeps one sign bit.
@@ -54,11 +54,11 @@ pub(super) fn entry_message(id: i32, entry: &LdapSearchResultEntry) -> Vec<u8> {
     put(&mut bytes, ENTRY, content, &[]);
     put(&mut bytes, OCTETS, entry.dn.len(), entry.dn.as_bytes());
     put(&mut bytes, SEQUENCE, attributes, &[]);
-    for one in &entry.attributes {
-        put(&mut bytes, SEQUENCE, attribute(one), &[]);
-        put(&mut bytes, OCTETS, one.atype.len(), one.atype.as_bytes());
-        put(&mut bytes, SET, values(one), &[]);
-        for value in &one.vals {
+    for partial in &entry.attributes {
+        put(&mut bytes, SEQUENCE, attribute(partial), &[]);
+        put(&mut bytes, OCTETS, partial.atype.len(), partial.atype.as_bytes());
+        put(&mut bytes, SET, values_size(partial), &[]);
+        for value in &partial.vals {
             put(&mut bytes, OCTETS, value.len(), value);
         }
     }
@@ -78,7 +78,7 @@ fn extra_length_bytes(length: usize) -> usize {
     }
 }
 
-/// Appends a tag, a length, and the beginning of the value.
+/// Appends a tag, a length, and the first bytes of the value.
 fn put(bytes: &mut Vec<u8>, tag: u8, length: usize, content: &[u8]) {
     let digits = length.to_be_bytes();
     let (unused, extra) = digits.split_at(digits.len() - extra_length_bytes(length));

@@ -39,45 +39,44 @@ impl LdapServerSession {
     /// left out.
     pub(super) async fn add(
         &self,
-        asked: LdapAddRequest,
+        request: LdapAddRequest,
         request_controls: LdapRequestControls,
     ) -> Result<(LdapResult, Vec<LdapControl>), Failure> {
         let (tree, service) = (&self.ldap.settings.tree, &self.ldap.frontend.service);
-        let (unit, own, changes) = self.new_entry(asked)?;
-        let asked =
-            LdapEntryDraft::new(&self.reading().await?, tree, unit.kind()).apply_all(&changes)?;
-        let mut new = CreateRequest::new(unit.kind(), asked.edits);
-        for change in &asked.members {
-            // Some programs make an empty group its own member.
+        let (unit, own, changes) = self.new_entry(request)?;
+        let entry_changes = LdapEntryDraft::new(&self.reading().await?, tree, unit.kind()).apply_all(&changes)?;
+        let mut new = CreateRequest::new(unit.kind(), entry_changes.edits);
+        for change in &entry_changes.members {
+            // Some clients make an empty group its own member.
             let members = named_members(tree, change)?.into_iter();
             new.members.extend(members.filter(|member| *member != own));
         }
         // A password in an LDAP add request for a group is ignored, although some schemas allow one
         // (RFC 2307, 2.2).
         if unit != OrgUnit::Groups {
-            match asked.password {
+            match entry_changes.password {
                 Some(PasswordChange::Set(password)) => new.password = Some(password),
                 Some(PasswordChange::SetVerifier(verifier)) => new.verifier = Some(verifier),
                 Some(PasswordChange::Keep | PasswordChange::Remove) | None => {}
             }
         }
-        let group = self.primary_group(asked.primary_group).await?;
+        let group = self.primary_group(entry_changes.primary_group).await?;
         let added = service.objects().create(&self.caller()?, new).await?.value;
         self.join(group, &added.object).await?;
-        let result = success_with_warnings(&asked.left_out);
+        let result = success_with_warnings(&entry_changes.left_out);
         let before = ReadControlState::new_entry(request_controls);
         Ok((result, self.response_controls(before, &added.object).await))
     }
 
     /// Returns the organizational unit, the name and the attributes of the entry in an add request.
-    /// The value that the DN has is the first of its attribute.
+    /// The value in the DN comes first among the values of its attribute.
     fn new_entry(
         &self,
-        asked: LdapAddRequest,
+        request: LdapAddRequest,
     ) -> Result<(OrgUnit, ObjectSelector, Vec<LdapAttributeModification>), LdapError> {
         let tree = &self.ldap.settings.tree;
-        let dn = parse(&asked.dn)?;
-        let (DnTarget::Object(unit, named), [own, ..]) = (tree.entry_kind(&dn), dn.parts()) else {
+        let dn = parse(&request.dn)?;
+        let (DnTarget::Object(unit, selector), [own, ..]) = (tree.entry_kind(&dn), dn.parts()) else {
             return Err(match tree.entry_kind(&dn.parent()) {
                 DnTarget::Nowhere { matched } => LdapError::no_such_object(matched),
                 DnTarget::Root
@@ -88,7 +87,7 @@ impl LdapServerSession {
             });
         };
         let schema = self.ldap.frontend.service.objects().schema();
-        let changes = asked
+        let changes = request
             .attributes
             .into_iter()
             .map(|attribute| added(&schema, attribute));
@@ -100,8 +99,8 @@ impl LdapServerSession {
         let (mut values, others): (Vec<_>, Vec<_>) =
             names.partition(|value| eq_normalized(value, &own.value));
         if values.is_empty() && !others.is_empty() {
-            let why = format!("{} does not match the value in the DN", own.attribute);
-            return Err(LdapError::new(LdapResultCode::NamingViolation, why));
+            let message = format!("{} does not match the value in the DN", own.attribute);
+            return Err(LdapError::new(LdapResultCode::NamingViolation, message));
         }
         values.resize(1, own.value.clone());
         values.extend(others);
@@ -110,7 +109,7 @@ impl LdapServerSession {
             action: LdapModificationKind::Add,
             values,
         });
-        Ok((unit, named, changes))
+        Ok((unit, selector, changes))
     }
 
     /// Finds the group whose number a request gives as the `gidNumber` of an account.
@@ -121,23 +120,23 @@ impl LdapServerSession {
         let Some(number) = number else {
             return Ok(None);
         };
-        let why = format!(
+        let message = format!(
             "no group has the gidNumber {number}; use a group's gidNumber, or the account's uidNumber"
         );
-        let reading = self.reading().await?;
+        let reader = self.reading().await?;
         let filter = vec![
             SearchFilter::Kinds(ObjectKind::GROUPS),
             SearchFilter::equal(POSIX_NUMBER, number),
         ];
-        let mut search = reading.search(SearchFilter::And(filter), None).await?;
-        match reading.next(&mut search, 1).await?.pop() {
+        let mut search = reader.search(SearchFilter::And(filter), None).await?;
+        match reader.next(&mut search, 1).await?.pop() {
             Some(group) => Ok(Some(group)),
-            None => Err(LdapError::new(LdapResultCode::ConstraintViolation, why).into()),
+            None => Err(LdapError::new(LdapResultCode::ConstraintViolation, message).into()),
         }
     }
 
-    /// Makes an account a member of its primary group. This is a second change, because it is one
-    /// of the group.
+    /// Makes an account a member of its primary group. This is a second change, because it modifies
+    /// the group.
     async fn join(
         &self,
         group: Option<DirectoryObject>,
@@ -170,12 +169,12 @@ impl LdapServerSession {
 
     pub(super) async fn modify(
         &mut self,
-        asked: LdapModifyRequest,
+        request: LdapModifyRequest,
         request_controls: LdapRequestControls,
     ) -> Result<(LdapResult, Vec<LdapControl>), Failure> {
-        let (unit, named) = self.object(&asked.dn)?;
+        let (unit, selector) = self.object(&request.dn)?;
         let schema = self.ldap.frontend.service.objects().schema();
-        let changes = asked.changes.into_iter().map(|modify| {
+        let changes = request.changes.into_iter().map(|modify| {
             let action = modify.operation.try_into()?;
             added(&schema, modify.modification)
                 .map(|change| LdapAttributeModification { action, ..change })
@@ -184,10 +183,10 @@ impl LdapServerSession {
         let mut tries = 1;
         loop {
             let before = self
-                .evaluate_controls(unit, &named, &request_controls)
+                .evaluate_controls(unit, &selector, &request_controls)
                 .await?;
             let (mut change, group) = self
-                .plan(unit, &named, &changes, request_controls.is_permissive)
+                .plan(unit, &selector, &changes, request_controls.is_permissive)
                 .await?;
             change.expected_version = before.version.or(change.expected_version);
             let group = self.primary_group(group).await?;
@@ -213,64 +212,64 @@ impl LdapServerSession {
     async fn plan(
         &self,
         unit: OrgUnit,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
         changes: &[LdapAttributeModification],
         is_permissive: bool,
     ) -> Result<(ChangeRequest, Option<AttributeValue>), Failure> {
-        let (reading, tree) = (self.reading().await?, &self.ldap.settings.tree);
-        let object = find_object(&reading, tree, unit, named)?;
-        let mut asked = LdapEntryDraft::for_existing(&reading, tree, &object, is_permissive)
+        let (reader, tree) = (self.reading().await?, &self.ldap.settings.tree);
+        let object = find_object(&reader, tree, unit, selector)?;
+        let mut entry_changes = LdapEntryDraft::for_existing(&reader, tree, &object, is_permissive)
             .apply_all(changes)?;
         let mut members: Option<GroupMemberEdits> = None;
-        if !asked.members.is_empty() {
-            let draft = LdapMembersDraft::new(&reading, object.id, is_permissive);
-            members = Some(draft.apply_all(tree, &asked.members).await?);
+        if !entry_changes.members.is_empty() {
+            let draft = LdapMembersDraft::new(&reader, object.id, is_permissive);
+            members = Some(draft.apply_all(tree, &entry_changes.members).await?);
         }
         // Adding and deleting single members needs no version, so that such requests do not wait
         // for each other.
         let replaces = |change: &LdapAttributeModification| {
             change.action == LdapModificationKind::Replace || change.values.is_empty()
         };
-        let by_version = asked.depends_on_version || asked.members.iter().any(replaces);
-        let group = asked.primary_group.take();
+        let needs_version = entry_changes.depends_on_version || entry_changes.members.iter().any(replaces);
+        let group = entry_changes.primary_group.take();
         let change = ChangeRequest {
-            expected_version: by_version.then_some(object.version),
+            expected_version: needs_version.then_some(object.version),
             members,
-            ..asked.into_request(named.clone())
+            ..entry_changes.into_request(selector.clone())
         };
         Ok((change, group))
     }
 
     pub(super) async fn rename(
         &mut self,
-        asked: LdapModifyDNRequest,
+        request: LdapModifyDNRequest,
         request_controls: LdapRequestControls,
     ) -> Result<Vec<LdapControl>, Failure> {
-        let (unit, named) = self.resolve_dn(&asked.dn).await?;
+        let (unit, selector) = self.resolve_dn(&request.dn).await?;
         let tree = &self.ldap.settings.tree;
-        let above = asked.new_superior.as_deref().map(parse).transpose()?;
-        let stays = above.is_none_or(|above| tree.entry_kind(&above) == DnTarget::Unit(unit));
-        let new = parse(&asked.newrdn)?;
+        let new_parent = request.new_superior.as_deref().map(parse).transpose()?;
+        let keeps_parent = new_parent.is_none_or(|new_parent| tree.entry_kind(&new_parent) == DnTarget::Unit(unit));
+        let new = parse(&request.newrdn)?;
         let schema = self.ldap.frontend.service.objects().schema();
         let row = schema
             .by_ldap_name(unit.named_by())
             .find(|row| row.kinds.contains(&unit.kind()));
         let edit = match (new.parts(), row) {
-            ([part], Some(row)) if stays && part.attribute == unit.named_by() => {
+            ([part], Some(row)) if keeps_parent && part.attribute == unit.named_by() => {
                 let name = row.syntax.parse(&part.value);
                 AttributeEdit::set(
                     row.number,
-                    name.map_err(|why| invalid(&part.attribute, &why))?,
+                    name.map_err(|error| invalid(&part.attribute, &error))?,
                 )
             }
             _ => return Err(tree.misplaced_error().into()),
         };
         let before = self
-            .evaluate_controls(unit, &named, &request_controls)
+            .evaluate_controls(unit, &selector, &request_controls)
             .await?;
         let change = ChangeRequest {
             expected_version: before.version,
-            ..ChangeRequest::new(named, vec![edit])
+            ..ChangeRequest::new(selector, vec![edit])
         };
         let changed = self.change_object(change).await?;
         Ok(self.response_controls(before, &changed.object).await)
@@ -281,12 +280,12 @@ impl LdapServerSession {
         dn: &str,
         request_controls: LdapRequestControls,
     ) -> Result<Vec<LdapControl>, Failure> {
-        let (unit, named) = self.resolve_dn(dn).await?;
+        let (unit, selector) = self.resolve_dn(dn).await?;
         let before = self
-            .evaluate_controls(unit, &named, &request_controls)
+            .evaluate_controls(unit, &selector, &request_controls)
             .await?;
         let removal = DeleteRequest {
-            target: named,
+            target: selector,
             expected_version: before.version,
             current_password: None,
             request: None,
@@ -299,26 +298,26 @@ impl LdapServerSession {
     /// Changes a password by the extended operation Password Modify (RFC 3062).
     pub(super) async fn change_password(
         &mut self,
-        asked: &LdapExtendedRequest,
+        request: &LdapExtendedRequest,
     ) -> Result<LdapResult, Failure> {
         let without_password = || {
-            let why = "this server does not generate passwords: send the new one";
-            LdapError::new(LdapResultCode::UnwillingToPerform, why)
+            let message = "this server does not generate passwords: send the new one";
+            LdapError::new(LdapResultCode::UnwillingToPerform, message)
         };
         // A request without any field may have no value (RFC 3062, 2).
-        asked.value.as_ref().ok_or_else(without_password)?;
-        let Ok(asked) = LdapPasswordModifyRequest::try_from(asked) else {
-            let why = "the password modify request is malformed";
-            return Err(LdapError::new(LdapResultCode::ProtocolError, why).into());
+        request.value.as_ref().ok_or_else(without_password)?;
+        let Ok(request) = LdapPasswordModifyRequest::try_from(request) else {
+            let message = "the password modify request is malformed";
+            return Err(LdapError::new(LdapResultCode::ProtocolError, message).into());
         };
-        let new = asked.new_password.ok_or_else(without_password)?;
-        let named = match asked.user_identity.as_deref() {
+        let new = request.new_password.ok_or_else(without_password)?;
+        let selector = match request.user_identity.as_deref() {
             None | Some("") => match self.own_account() {
                 Some(account) => ObjectSelector::AccountId(account),
                 None => {
-                    let why =
+                    let message =
                         "specify the account whose password to change, or bind as that account";
-                    return Err(LdapError::new(LdapResultCode::UnwillingToPerform, why).into());
+                    return Err(LdapError::new(LdapResultCode::UnwillingToPerform, message).into());
                 }
             },
             Some(identity) => match Username::parse(identity.trim_start_matches("u:")) {
@@ -328,10 +327,10 @@ impl LdapServerSession {
         };
         let change = LdapEntryChanges {
             password: Some(PasswordChange::Set(password(&new)?)),
-            current_password: asked.old_password.as_deref().map(password).transpose()?,
+            current_password: request.old_password.as_deref().map(password).transpose()?,
             ..LdapEntryChanges::default()
         };
-        self.change_object(change.into_request(named)).await?;
+        self.change_object(change.into_request(selector)).await?;
         Ok(success())
     }
 
@@ -363,15 +362,15 @@ impl LdapServerSession {
     /// username of a service, or one below `ou=services` that of a user, because users and services
     /// share one set of usernames.
     async fn resolve_dn(&self, dn: &str) -> Result<(OrgUnit, ObjectSelector), Failure> {
-        let (unit, named) = self.object(dn)?;
+        let (unit, selector) = self.object(dn)?;
         if unit != OrgUnit::Groups {
-            let found = self.reading().await?.find(&named)?;
+            let found = self.reading().await?.find(&selector)?;
             if found.is_some_and(|object| object.kind != unit.kind()) {
-                let above = self.ldap.settings.tree.unit(unit);
-                return Err(LdapError::no_such_object(above).into());
+                let matched_dn = self.ldap.settings.tree.unit(unit);
+                return Err(LdapError::no_such_object(matched_dn).into());
             }
         }
-        Ok((unit, named))
+        Ok((unit, selector))
     }
 }
 

@@ -17,10 +17,10 @@ pub(super) fn for_object(schema: &Schema, object: &DirectoryObject) -> Vec<&'sta
     let has_number = !object.values(POSIX_NUMBER).is_empty();
     let mut keys = schema.by_ldap_name("sshPublicKey");
     let has_keys = keys.any(|row| !object.values(row.number).is_empty());
-    with(object.kind, has_number, has_keys)
+    for_kind(object.kind, has_number, has_keys)
 }
 
-fn with(kind: ObjectKind, has_number: bool, has_keys: bool) -> Vec<&'static str> {
+fn for_kind(kind: ObjectKind, has_number: bool, has_keys: bool) -> Vec<&'static str> {
     let mut classes = match kind {
         ObjectKind::User => vec!["top", "person", "organizationalPerson", "inetOrgPerson"],
         ObjectKind::Service => vec!["top", "account"],
@@ -50,7 +50,7 @@ pub(super) fn asks_for_number(kind: ObjectKind, changes: &[LdapAttributeModifica
     classes.any(|class| eq_normalized(class, posix(kind)[0]))
 }
 
-/// Refuses changes of `objectClass` that the entry would not show. `after` is the object with the
+/// Rejects changes of `objectClass` that the entry would not show. `after` is the object with the
 /// other changes of the request.
 pub(super) fn check_changes(
     schema: &Schema,
@@ -61,10 +61,11 @@ pub(super) fn check_changes(
 ) -> Result<(), LdapError> {
     let has =
         |classes: &[&str], class: &str| classes.iter().any(|other| eq_normalized(other, class));
-    let (had, will_have) = (for_object(schema, before), for_object(schema, after));
-    let possible = with(before.kind, true, true);
+    let classes_before = for_object(schema, before);
+    let classes_after = for_object(schema, after);
+    let possible = for_kind(before.kind, true, true);
     let violation = |why| Err(LdapError::new(LdapResultCode::ObjectClassViolation, why));
-    let mut wanted = had.clone();
+    let mut wanted = classes_before.clone();
     let mut dropped = Vec::new();
     for LdapAttributeModification { action, values, .. } in changes {
         let values: Vec<_> = values.iter().map(String::as_str).collect();
@@ -83,8 +84,8 @@ pub(super) fn check_changes(
                 dropped.extend(values);
             }
             LdapModificationKind::Delete | LdapModificationKind::Replace => {
-                // Programs list only the classes that they know. Only these two say that attributes
-                // are to go.
+                // Clients list only the classes that they know. Only omitting one of these two
+                // means that attributes are to be removed.
                 dropped.extend([posix(before.kind)[0], SSH_KEYS]);
                 wanted = values;
             }
@@ -99,10 +100,10 @@ pub(super) fn check_changes(
             "this entry cannot have the class {class}; allowed classes: {possible}"
         ));
     }
-    let stays = |class: &&&str| has(&will_have, class) && !has(&wanted, class);
+    let is_still_derived = |class: &&&str| has(&classes_after, class) && !has(&wanted, class);
     match dropped
         .iter()
-        .find(stays)
+        .find(is_still_derived)
         .or(wanted.is_empty().then_some(&"top"))
     {
         Some(class) => violation(format!(

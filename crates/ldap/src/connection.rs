@@ -36,10 +36,10 @@ const SHORT_BYTES_MAX: usize = 32 * 1024;
 /// its members fits.
 const LONG_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Maximum time from the first to the last byte of an LDAP message that a client sends.
-const ARRIVES_WITHIN: Duration = Duration::from_secs(60);
+const RECEIVE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum time until an LDAP client accepts sent data. After this time, the server closes the
 /// connection.
-const TAKEN_WITHIN: Duration = Duration::from_secs(60);
+const SEND_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum size in bytes of a connection's buffer that is reused for the next LDAP request.
 const KEPT_BYTES_MAX: usize = 64 * 1024;
 /// OID of the Notice of Disconnection (RFC 4511, 4.4.1).
@@ -63,11 +63,11 @@ const REQUESTS: [(u64, bool); 10] = [
 pub(super) struct LdapMessageStream {
     io: Framed<MaybeTlsStream, LdapRequestDecoder>,
     remote: Remote,
-    all: LargeResponseLimit,
+    memory_limit: LargeResponseLimit,
     /// Memory reservation for the current LDAP request, if the request or its response is long.
-    held: Option<LargeResponsePermits>,
+    reservation: Option<LargeResponsePermits>,
     /// Maximum time to wait for the next request of the LDAP client.
-    patience: Duration,
+    idle_timeout: Duration,
 }
 
 /// LDAP request with its controls.
@@ -79,13 +79,13 @@ pub(super) struct LdapRequest {
 }
 
 impl LdapMessageStream {
-    pub(super) fn new(stream: MaybeTlsStream, remote: Remote, all: LargeResponseLimit) -> Self {
+    pub(super) fn new(stream: MaybeTlsStream, remote: Remote, memory_limit: LargeResponseLimit) -> Self {
         Self {
             io: Framed::new(stream, LdapRequestDecoder::up_to(SHORT_BYTES_MAX)),
             remote,
-            all,
-            held: None,
-            patience: OPENING_TIMEOUT,
+            memory_limit,
+            reservation: None,
+            idle_timeout: OPENING_TIMEOUT,
         }
     }
 
@@ -102,19 +102,19 @@ impl LdapMessageStream {
     /// Returns the next LDAP request of the client. `None` if the client has disconnected or was
     /// idle for too long.
     pub(super) async fn next(&mut self) -> Option<io::Result<LdapRequest>> {
-        self.held = None;
-        give_back(self.io.read_buffer_mut());
-        give_back(self.io.write_buffer_mut());
-        let mut deadline = Instant::now() + self.patience;
+        self.reservation = None;
+        shrink_if_empty(self.io.read_buffer_mut());
+        shrink_if_empty(self.io.write_buffer_mut());
+        let mut deadline = Instant::now() + self.idle_timeout;
         loop {
             match timeout_at(deadline, self.io.next()).await.ok()?? {
-                Ok(LdapDecodeProgress::Begun) => deadline = Instant::now() + ARRIVES_WITHIN,
+                Ok(LdapDecodeProgress::Begun) => deadline = Instant::now() + RECEIVE_TIMEOUT,
                 Ok(LdapDecodeProgress::Long) => {
                     self.reserve_memory().await;
                     self.io.codec_mut().has_room = true;
                 }
                 Ok(LdapDecodeProgress::Whole(request)) => {
-                    self.patience = IDLE;
+                    self.idle_timeout = IDLE;
                     return Some(Ok(*request));
                 }
                 Err(error) => return Some(Err(error)),
@@ -125,8 +125,8 @@ impl LdapMessageStream {
     /// Waits for a memory reservation for a long LDAP request or response, unless the connection
     /// has one. The reservation ends after the client has read the response.
     pub(super) async fn reserve_memory(&mut self) {
-        if self.held.is_none() {
-            self.held = Some(self.remote.room(&self.all).await);
+        if self.reservation.is_none() {
+            self.reservation = Some(self.remote.room(&self.memory_limit).await);
         }
     }
 
@@ -136,7 +136,7 @@ impl LdapMessageStream {
     }
 
     /// Whether the client has closed its sending side of the connection. Such a client counts as
-    /// disconnected, because LDAP programs close both sides at once. While requests are unread, the
+    /// disconnected, because LDAP clients close both sides at once. While requests are unread, the
     /// closed side may go unnoticed.
     pub(super) fn has_hung_up(&self) -> bool {
         match self.io.get_ref() {
@@ -166,13 +166,13 @@ impl LdapMessageStream {
     where
         LdapRequestDecoder: Encoder<M, Error = io::Error>,
     {
-        let fed = timeout(TAKEN_WITHIN, self.io.feed(message)).await;
+        let fed = timeout(SEND_TIMEOUT, self.io.feed(message)).await;
         fed.map_or(Err(Failure::Gone), |fed| fed.map_err(|_| Failure::Gone))
     }
 
     pub(super) async fn flush(&mut self) -> Result<(), Failure> {
         let flush = SinkExt::<LdapMsg>::flush(&mut self.io);
-        let flushed = timeout(TAKEN_WITHIN, flush).await;
+        let flushed = timeout(SEND_TIMEOUT, flush).await;
         flushed.map_or(Err(Failure::Gone), |flushed| {
             flushed.map_err(|_| Failure::Gone)
         })
@@ -194,7 +194,7 @@ impl LdapMessageStream {
 
 /// Replaces a large, empty buffer by a small one, so that an idle connection does not keep the
 /// memory.
-fn give_back(buffer: &mut BytesMut) {
+fn shrink_if_empty(buffer: &mut BytesMut) {
     if buffer.is_empty() && buffer.capacity() > KEPT_BYTES_MAX {
         *buffer = BytesMut::with_capacity(KEPT_BYTES_MAX / 8);
     }
@@ -318,12 +318,12 @@ fn request(message: StructureTag) -> Option<LdapRequest> {
         3 => parts.pop().and_then(UndecodedLdapControl::all)?,
         _ => Vec::new(),
     };
-    let asked = parts.get_mut(1)?;
-    let has_parts = matches!(asked.payload, PL::C(_));
-    if asked.class != TagClass::Application || !REQUESTS.contains(&(asked.id, has_parts)) {
+    let operation = parts.get_mut(1)?;
+    let is_constructed = matches!(operation.payload, PL::C(_));
+    if operation.class != TagClass::Application || !REQUESTS.contains(&(operation.id, is_constructed)) {
         return None;
     }
-    replace_binary_values(asked);
+    replace_binary_values(operation);
     let message = StructureTag {
         class: TagClass::Universal,
         id: Types::Sequence as u64,
@@ -412,9 +412,9 @@ mod tests {
         };
         let unbind = [0x30, 0x05, 0x02, 0x01, 0x03, 0x42, 0x00];
         for (said, expected) in [
-            (&unbind[..3], ARRIVES_WITHIN),
+            (&unbind[..3], RECEIVE_TIMEOUT),
             (&unbind, IDLE),
-            (&[&unbind[..], &unbind[..3]].concat(), ARRIVES_WITHIN),
+            (&[&unbind[..], &unbind[..3]].concat(), RECEIVE_TIMEOUT),
         ] {
             let lived = lifetime(protocol(), said).await;
             assert_eq!(lived.as_secs(), expected.as_secs(), "{said:?}");

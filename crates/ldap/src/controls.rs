@@ -39,8 +39,8 @@ const DEREF: &str = "1.3.6.1.4.1.4203.666.5.16";
 /// OID of the LDAP control ManageDsaIT, which concerns referrals (RFC 3296). This server has no
 /// referrals, so the control has no effect.
 const MANAGE_DSA_IT: &str = "2.16.840.1.113730.3.4.2";
-/// OID of Active Directory's control that allows adding a value that is there, and deleting one
-/// that is not.
+/// OID of Active Directory's control that allows adding an existing value and deleting a missing
+/// one.
 const PERMISSIVE_MODIFY: &str = "1.2.840.113556.1.4.1413";
 
 /// OIDs of all LDAP controls that this server supports.
@@ -152,7 +152,7 @@ impl UndecodedLdapControl {
 
     /// Whether this server supports the LDAP control for the request type of `op`.
     #[allow(clippy::wildcard_enum_match_arm, reason = "answers have no controls")]
-    fn is_for(&self, op: &LdapOp) -> bool {
+    fn is_supported_for(&self, op: &LdapOp) -> bool {
         let known: &[&str] = match op {
             LdapOp::SearchRequest(_) => &[
                 PAGED_RESULTS,
@@ -192,7 +192,7 @@ impl LdapRequestControls {
     ) -> Result<Self, LdapError> {
         let mut request_controls = Self::default();
         for control in controls {
-            if control.is_for(op) {
+            if control.is_supported_for(op) {
                 let understood = request_controls.add(schema, control);
                 understood.ok_or_else(|| {
                     let why = format!("the value of the control {} is malformed", control.oid);
@@ -296,11 +296,11 @@ impl LdapDereferenceSpec {
     }
 }
 
-fn answer(oid: &str, value: Tag) -> LdapControl {
-    of_value(oid, ber::to_bytes(value))
+fn response_control(oid: &str, value: Tag) -> LdapControl {
+    raw_response(oid, ber::to_bytes(value))
 }
 
-fn of_value(oid: &str, value: Vec<u8>) -> LdapControl {
+fn raw_response(oid: &str, value: Vec<u8>) -> LdapControl {
     LdapControl::Unknown {
         oid: oid.to_owned(),
         criticality: false,
@@ -322,13 +322,13 @@ pub(super) fn sort_response(code: LdapResultCode, attribute: Option<&str>) -> Ld
     let attribute = attribute.map(|name| ber::tagged(0, ber::octets(name)));
     let code = ber::enumerated(code as i64);
     let parts = [code].into_iter().chain(attribute).collect();
-    answer(SORTED, ber::sequence(parts))
+    response_control(SORTED, ber::sequence(parts))
 }
 
 /// Creates the LDAP response control with an entry before or after its change (pre-read or
 /// post-read).
 pub(super) fn entry_read(is_after: bool, entry: Tag) -> LdapControl {
-    answer(if is_after { POST_READ } else { PRE_READ }, entry)
+    response_control(if is_after { POST_READ } else { PRE_READ }, entry)
 }
 
 /// Creates the LDAP response control for dereferencing. `values` holds the encoded attributes of
@@ -336,7 +336,7 @@ pub(super) fn entry_read(is_after: bool, entry: Tag) -> LdapControl {
 pub(super) fn deref_response(values: &[Vec<u8>]) -> LdapControl {
     let values = values.concat();
     let length = u32::try_from(values.len()).expect("they are bounded");
-    of_value(
+    raw_response(
         DEREF,
         [&ber::encode_header(ber::SEQUENCE, length)[..], &values].concat(),
     )
@@ -346,5 +346,5 @@ pub(super) fn deref_response(values: &[Vec<u8>]) -> LdapControl {
 /// password.
 pub(super) fn password_policy(error: Option<PolicyError>) -> LdapControl {
     let error = error.map(|error| ber::tagged(1, ber::enumerated(error as i64)));
-    answer(PASSWORD_POLICY, ber::sequence(error.into_iter().collect()))
+    response_control(PASSWORD_POLICY, ber::sequence(error.into_iter().collect()))
 }

@@ -19,12 +19,12 @@ use super::{
 
 /// Maximum number of group members that are loaded together with an LDAP entry. A longer member
 /// list is read while the entry is sent.
-const HELD_MAX: usize = 1_000;
+const LOADED_MEMBERS_MAX: usize = 1_000;
 /// Maximum number of attribute names in an LDAP request.
 const ATTRIBUTES_MAX: usize = 1_000;
 /// Number of members of a large group that the server reads in one step while it sends the group's
 /// LDAP entry.
-const AT_ONCE: usize = 250;
+const MEMBERS_PER_STEP: usize = 250;
 
 /// Selection of the LDAP attributes that a search returns.
 #[derive(Debug, Default, Clone)]
@@ -58,14 +58,14 @@ pub(super) struct MemberList {
 }
 
 impl AttributeSelection {
-    pub(super) fn new(schema: &Schema, asked: &[String], only_types: bool) -> Self {
-        let names: Vec<_> = asked
+    pub(super) fn new(schema: &Schema, requested: &[String], only_types: bool) -> Self {
+        let names: Vec<_> = requested
             .iter()
             .map(|name| resolve(schema, name).to_owned())
             .collect();
         let has = |name: &str| names.iter().any(|other| other == name);
         Self {
-            all: asked.is_empty() || has("*"),
+            all: requested.is_empty() || has("*"),
             operational: has("+"),
             names,
             only_types,
@@ -101,12 +101,12 @@ impl AttributeSelection {
     /// Whether the client selected an attribute, by its name or with all user or all operational
     /// attributes.
     pub(super) fn has(&self, name: &str, operational: bool) -> bool {
-        let in_general = if operational {
+        let by_wildcard = if operational {
             self.operational
         } else {
             self.all
         };
-        in_general
+        by_wildcard
             || self
                 .names
                 .iter()
@@ -176,16 +176,16 @@ impl<'a> LdapEntryBuilder<'a> {
         Ok(())
     }
 
-    /// Adds an attribute with the members of a group to its LDAP entry. `few` has all members, or
-    /// is `None` for a large group, whose members are sent later.
+    /// Adds an attribute with the members of a group to its LDAP entry. `loaded` has all members,
+    /// or is `None` for a large group, whose members are sent later.
     fn list(
         &mut self,
         tree: &LdapTreeLayout,
         name: &'static str,
         members: &GroupMemberCursor,
-        few: Option<&[NamedMember]>,
+        loaded: Option<&[NamedMember]>,
     ) -> Result<(), ServiceError> {
-        let Some(few) = few else {
+        let Some(loaded) = loaded else {
             if self.wanted.only_types {
                 self.entry.attributes.push(LdapPartialAttribute {
                     atype: name.to_owned(),
@@ -200,7 +200,7 @@ impl<'a> LdapEntryBuilder<'a> {
             return Ok(());
         };
         self.user(name, || {
-            Ok(few
+            Ok(loaded
                 .iter()
                 .map(|member| member_value(tree, name, member))
                 .collect())
@@ -236,12 +236,12 @@ impl MemberList {
     /// selected, so the result can be empty although more members follow.
     pub(super) fn next(
         &self,
-        reading: &Reader,
+        reader: &Reader,
         tree: &LdapTreeLayout,
         wanted: &AttributeSelection,
         members: &mut GroupMemberCursor,
     ) -> Result<Vec<String>, ServiceError> {
-        let next = reading.next_members(members, AT_ONCE)?.into_iter();
+        let next = reader.next_members(members, MEMBERS_PER_STEP)?.into_iter();
         let mut next: Vec<_> = next
             .map(|member| member_value(tree, self.name, &member))
             .collect();
@@ -252,28 +252,28 @@ impl MemberList {
 
 /// Converts an account or group to an LDAP entry.
 pub(super) fn entry(
-    reading: &Reader,
+    reader: &Reader,
     tree: &LdapTreeLayout,
     object: &DirectoryObject,
     wanted: &AttributeSelection,
 ) -> Result<ObjectEntry, ServiceError> {
-    build_entry(reading, tree, object, wanted, false)
+    build_entry(reader, tree, object, wanted, false)
 }
 
 /// Like [`entry`], but a group with unsettled members counts as large. Its members are then read in
 /// steps, which matters if many of them were removed.
 pub(super) fn entry_to_stream(
-    reading: &Reader,
+    reader: &Reader,
     tree: &LdapTreeLayout,
     object: &DirectoryObject,
     wanted: &AttributeSelection,
 ) -> Result<ObjectEntry, ServiceError> {
     // A search for attribute names alone must know at once whether the group has members.
-    build_entry(reading, tree, object, wanted, !wanted.only_types)
+    build_entry(reader, tree, object, wanted, !wanted.only_types)
 }
 
 fn build_entry(
-    reading: &Reader,
+    reader: &Reader,
     tree: &LdapTreeLayout,
     object: &DirectoryObject,
     wanted: &AttributeSelection,
@@ -284,112 +284,112 @@ fn build_entry(
         ObjectKind::Group => object.group_name(),
     };
     let dn = || tree.entry(object.kind, name);
-    let mut filling = LdapEntryBuilder::new(dn(), wanted);
-    filling.user("objectClass", || {
-        Ok(classes::for_object(reading.schema(), object))
+    let mut builder = LdapEntryBuilder::new(dn(), wanted);
+    builder.user("objectClass", || {
+        Ok(classes::for_object(reader.schema(), object))
     })?;
-    add_stored_attributes(reading, tree, object, &mut filling)?;
+    add_stored_attributes(reader, tree, object, &mut builder)?;
     match object.kind {
-        ObjectKind::Group => members(reading, tree, object, streams_unsettled, &mut filling)?,
-        ObjectKind::User | ObjectKind::Service => account(reading, object, &mut filling)?,
+        ObjectKind::Group => members(reader, tree, object, streams_unsettled, &mut builder)?,
+        ObjectKind::User | ObjectKind::Service => account(reader, object, &mut builder)?,
     }
-    filling.operational("memberOf", || {
-        let groups = reading.groups_of(&object.id)?.into_iter();
+    builder.operational("memberOf", || {
+        let groups = reader.groups_of(&object.id)?.into_iter();
         Ok(groups
             .map(|name| tree.entry(ObjectKind::Group, &name))
             .collect())
     })?;
-    filling.operational("entryUUID", || Ok(vec![object.id.to_string()]))?;
-    filling.operational("entryDN", || Ok(vec![dn()]))?;
-    filling.operational("entryUSN", || Ok(vec![object.version.to_string()]))?;
-    filling.operational("structuralObjectClass", || {
+    builder.operational("entryUUID", || Ok(vec![object.id.to_string()]))?;
+    builder.operational("entryDN", || Ok(vec![dn()]))?;
+    builder.operational("entryUSN", || Ok(vec![object.version.to_string()]))?;
+    builder.operational("structuralObjectClass", || {
         Ok(vec![structural(object.kind)])
     })?;
-    filling.operational("subschemaSubentry", || Ok(vec![SCHEMA]))?;
-    filling.operational("hasSubordinates", || Ok(vec!["FALSE"]))?;
+    builder.operational("subschemaSubentry", || Ok(vec![SCHEMA]))?;
+    builder.operational("hasSubordinates", || Ok(vec!["FALSE"]))?;
     for (stamp, time, by) in [
         (&object.created, "createTimestamp", "creatorsName"),
         (&object.changed, "modifyTimestamp", "modifiersName"),
     ] {
-        filling.operational(time, || Ok(vec![values::time(stamp.time)]))?;
-        filling.operational(by, || actor(reading, tree, stamp))?;
+        builder.operational(time, || Ok(vec![values::time(stamp.time)]))?;
+        builder.operational(by, || actor(reader, tree, stamp))?;
     }
-    let lists = std::mem::take(&mut filling.lists);
+    let lists = std::mem::take(&mut builder.lists);
     Ok(ObjectEntry {
-        entry: filling.finish(),
+        entry: builder.finish(),
         lists,
     })
 }
 
 /// Adds the stored attributes of an account or group to its LDAP entry.
 fn add_stored_attributes(
-    reading: &Reader,
+    reader: &Reader,
     tree: &LdapTreeLayout,
     object: &DirectoryObject,
-    filling: &mut LdapEntryBuilder<'_>,
+    builder: &mut LdapEntryBuilder<'_>,
 ) -> Result<(), ServiceError> {
     for (number, values) in &object.attributes {
-        let Some(row) = reading.schema().by_number(*number) else {
+        let Some(row) = reader.schema().by_number(*number) else {
             continue;
         };
         for name in row.ldap_names() {
             if *number == POSIX_NUMBER && object.kind == ObjectKind::Group && name == "uidNumber" {
                 continue;
             }
-            let shown = || {
+            let formatted = || {
                 let values = values.iter();
-                let values = values.map(|value| values::format_value(reading, tree, row, value));
+                let values = values.map(|value| values::format_value(reader, tree, row, value));
                 let values = values.collect::<Result<Vec<_>, _>>()?;
                 Ok(values.into_iter().flatten().collect())
             };
             if row.is_read_only() {
-                filling.operational(&name, shown)?
+                builder.operational(&name, formatted)?
             } else {
-                filling.user(&name, shown)?
+                builder.user(&name, formatted)?
             }
         }
     }
     Ok(())
 }
 
-/// Adds the LDAP attributes that an account's object classes require but the account lacks, with
-/// computed values. Also adds the attributes that mark a locked account.
+/// Adds the LDAP attributes that an account's object classes require but the account does not have,
+/// with computed values. Also adds the attributes that mark a locked account.
 fn account(
-    reading: &Reader,
+    reader: &Reader,
     object: &DirectoryObject,
-    filling: &mut LdapEntryBuilder<'_>,
+    builder: &mut LdapEntryBuilder<'_>,
 ) -> Result<(), ServiceError> {
     for name in ["givenName", "sn", "homeDirectory"] {
-        filling.user(name, || {
+        builder.user(name, || {
             Ok(default_value(object, name).into_iter().collect())
         })?;
     }
-    let kept_out = !reading.lets_in(object);
-    filling.operational("nsAccountLock", || {
-        Ok(kept_out.then_some("TRUE").into_iter().collect())
+    let is_locked = !reader.lets_in(object);
+    builder.operational("nsAccountLock", || {
+        Ok(is_locked.then_some("TRUE").into_iter().collect())
     })?;
-    filling.operational("pwdAccountLockedTime", || {
-        Ok(kept_out.then_some(LOCKED_FOR_GOOD).into_iter().collect())
+    builder.operational("pwdAccountLockedTime", || {
+        Ok(is_locked.then_some(LOCKED_FOR_GOOD).into_iter().collect())
     })?;
     // `shadowExpire` is the number of days from 1970 to the day when an account expires. Day 1 is
-    // long over, so POSIX systems refuse the account.
-    filling.user("shadowExpire", || {
+    // long past, so POSIX systems refuse the account.
+    builder.user("shadowExpire", || {
         let posix = !object.values(POSIX_NUMBER).is_empty();
-        Ok((kept_out && posix).then_some("1").into_iter().collect())
+        Ok((is_locked && posix).then_some("1").into_iter().collect())
     })
 }
 
 /// The value that an entry shows for `givenName`, `sn` or `homeDirectory` while none is stored.
 pub(super) fn default_value(object: &DirectoryObject, name: &str) -> Option<String> {
-    let lacks = |attribute| object.values(attribute).is_empty();
+    let is_missing = |attribute| object.values(attribute).is_empty();
     let is = |other: &str| name.eq_ignore_ascii_case(other);
     let is_account = object.kind.is_account();
     let (attribute, rule) = match () {
         // A stored family name may have several words, so the rest of the full name is not the
         // given name then.
-        () if is("givenName") && lacks(GIVEN_NAME) && lacks(FAMILY_NAME) => DEFAULT_GIVEN_NAME,
-        () if is("sn") && lacks(FAMILY_NAME) => DEFAULT_SURNAME,
-        () if is("homeDirectory") && is_account && lacks(HOME) && !lacks(POSIX_NUMBER) => {
+        () if is("givenName") && is_missing(GIVEN_NAME) && is_missing(FAMILY_NAME) => DEFAULT_GIVEN_NAME,
+        () if is("sn") && is_missing(FAMILY_NAME) => DEFAULT_SURNAME,
+        () if is("homeDirectory") && is_account && is_missing(HOME) && !is_missing(POSIX_NUMBER) => {
             DEFAULT_HOME
         }
         () => return None,
@@ -399,48 +399,48 @@ pub(super) fn default_value(object: &DirectoryObject, name: &str) -> Option<Stri
 }
 
 fn members(
-    reading: &Reader,
+    reader: &Reader,
     tree: &LdapTreeLayout,
     group: &DirectoryObject,
     streams_unsettled: bool,
-    filling: &mut LdapEntryBuilder<'_>,
+    builder: &mut LdapEntryBuilder<'_>,
 ) -> Result<(), ServiceError> {
-    let held = |members: &GroupMemberCursor| {
-        if streams_unsettled && reading.has_unsettled_members(members)? {
+    let load_if_small = |members: &GroupMemberCursor| {
+        if streams_unsettled && reader.has_unsettled_members(members)? {
             return Ok(None);
         }
-        all_if_few(reading, members.clone())
+        all_if_few(reader, members.clone())
     };
-    let wants = |name: &&'static str| filling.wanted.has(name, false);
-    let of_own: Vec<_> = ["member", "uniqueMember"]
+    let wants = |name: &&'static str| builder.wanted.has(name, false);
+    let dn_attributes: Vec<_> = ["member", "uniqueMember"]
         .into_iter()
         .filter(wants)
         .collect();
-    let of_accounts = wants(&"memberUid");
-    if !of_own.is_empty() {
-        let own = reading.members(&group.id);
-        let few = held(&own)?;
-        for name in of_own {
-            filling.list(tree, name, &own, few.as_deref())?;
+    let wants_member_uid = wants(&"memberUid");
+    if !dn_attributes.is_empty() {
+        let direct = reader.members(&group.id);
+        let loaded = load_if_small(&direct)?;
+        for name in dn_attributes {
+            builder.list(tree, name, &direct, loaded.as_deref())?;
         }
     }
-    if of_accounts {
-        let accounts = reading.accounts_in(&group.id)?;
-        let few = held(&accounts)?;
-        filling.list(tree, "memberUid", &accounts, few.as_deref())?;
+    if wants_member_uid {
+        let accounts = reader.accounts_in(&group.id)?;
+        let loaded = load_if_small(&accounts)?;
+        builder.list(tree, "memberUid", &accounts, loaded.as_deref())?;
     }
     Ok(())
 }
 
-/// Returns all members of a group. `None` if the group has more than `HELD_MAX` members.
+/// Returns all members of a group. `None` if the group has more than `LOADED_MEMBERS_MAX` members.
 fn all_if_few(
-    reading: &Reader,
+    reader: &Reader,
     mut members: GroupMemberCursor,
 ) -> Result<Option<Vec<NamedMember>>, ServiceError> {
     let mut all = Vec::new();
     while !members.have_ended() {
-        all.append(&mut reading.next_members(&mut members, HELD_MAX + 1)?);
-        if all.len() > HELD_MAX {
+        all.append(&mut reader.next_members(&mut members, LOADED_MEMBERS_MAX + 1)?);
+        if all.len() > LOADED_MEMBERS_MAX {
             return Ok(None);
         }
     }
@@ -448,7 +448,7 @@ fn all_if_few(
 }
 
 fn actor(
-    reading: &Reader,
+    reader: &Reader,
     tree: &LdapTreeLayout,
     stamp: &ChangeMetadata,
 ) -> Result<Vec<String>, ServiceError> {
@@ -458,7 +458,7 @@ fn actor(
     if let ChangeAuthor::Admin(name) = &stamp.actor {
         return Ok(vec![tree.admin(name.as_str())]);
     }
-    let account = reading.actor(&stamp.actor)?;
+    let account = reader.actor(&stamp.actor)?;
     let account = account.map(|(kind, name)| tree.entry(kind, &name));
     Ok(account.into_iter().collect())
 }

@@ -24,8 +24,8 @@ const IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
 
 /// Rules for the LDAP attributes `givenName`, `sn` and `homeDirectory` of accounts that have no
 /// stored value: the server computes the first two from the full name, and the last from the
-/// username. The object classes require `sn` and `homeDirectory`, and programs show `givenName`
-/// with `sn`.
+/// username. The object classes require `sn` and `homeDirectory`, and clients show `givenName` with
+/// `sn`.
 pub(super) const DEFAULT_GIVEN_NAME: (AttributeNumber, DerivedAttributeTextRule) =
     (REAL_NAME, DerivedAttributeTextRule::WithoutLastWord);
 pub(super) const DEFAULT_SURNAME: (AttributeNumber, DerivedAttributeTextRule) =
@@ -109,7 +109,7 @@ impl LdapFilterConverter<'_> {
             LdapFilter::LessOrEqual(name, value) => {
                 self.comparison_filter(name, value, Comparison::AtMost)?
             }
-            LdapFilter::Extensible(asked) => self.by_rule(asked)?,
+            LdapFilter::Extensible(assertion) => self.extensible_filter(assertion)?,
         })
     }
 
@@ -177,13 +177,13 @@ impl LdapFilterConverter<'_> {
                 let stored = self.any(name, |row| SearchFilter::Present {
                     attribute: row.number,
                 });
-                self.or_made(name, stored, || WildcardTextPattern::new("", &[], ""))
+                self.or_computed(name, stored, || WildcardTextPattern::new("", &[], ""))
             }
             "nsaccountlock" | "logindisabled" | "pwdaccountlockedtime" => {
-                self.record_denied_login()
+                self.locked_accounts()
             }
             "shadowexpire" => {
-                SearchFilter::And(vec![self.record_denied_login(), self.present("uidNumber")])
+                SearchFilter::And(vec![self.locked_accounts(), self.present("uidNumber")])
             }
             _ => self.any(name, |row| SearchFilter::Present {
                 attribute: row.number,
@@ -193,22 +193,22 @@ impl LdapFilterConverter<'_> {
 
     fn substring_filter(&self, name: &str, parts: &LdapSubstringFilter) -> SearchFilter {
         let like = pattern(parts);
-        let own = self.any(name, |row| SearchFilter::Like {
+        let stored = self.any(name, |row| SearchFilter::Like {
             attribute: row.number,
             like: like.clone(),
         });
-        self.or_made(name, own, || like)
+        self.or_computed(name, stored, || like)
     }
 
     /// Extends a filter condition to the computed values of the LDAP attributes `givenName`, `sn`
     /// and `homeDirectory`.
-    fn or_made(
+    fn or_computed(
         &self,
         name: &str,
-        own: SearchFilter,
+        stored: SearchFilter,
         like: impl FnOnce() -> WildcardTextPattern,
     ) -> SearchFilter {
-        let (who, (attribute, made)) =
+        let (applies_to, (attribute, rule)) =
             match resolve(self.schema, name).to_ascii_lowercase().as_str() {
                 "givenname" => {
                     let has_family_name = SearchFilter::Present {
@@ -218,36 +218,36 @@ impl LdapFilterConverter<'_> {
                         attribute: REAL_NAME,
                         like: WildcardTextPattern::new("", &[" "], ""),
                     };
-                    let who = vec![SearchFilter::Not(Box::new(has_family_name)), has_two_words];
-                    (SearchFilter::And(who), DEFAULT_GIVEN_NAME)
+                    let applies_to = vec![SearchFilter::Not(Box::new(has_family_name)), has_two_words];
+                    (SearchFilter::And(applies_to), DEFAULT_GIVEN_NAME)
                 }
                 "sn" => (SearchFilter::Kinds(ObjectKind::USERS), DEFAULT_SURNAME),
                 "homedirectory" => (self.present("uidNumber"), DEFAULT_HOME),
-                _ => return own,
+                _ => return stored,
             };
-        let has_own = self.any(name, |row| SearchFilter::Present {
+        let has_stored = self.any(name, |row| SearchFilter::Present {
             attribute: row.number,
         });
-        let like = like().derived_by(made);
-        let shown = SearchFilter::Like { attribute, like };
-        let made = SearchFilter::And(vec![who, SearchFilter::Not(Box::new(has_own)), shown]);
-        SearchFilter::Or(vec![own, made])
+        let like = like().derived_by(rule);
+        let matches_source = SearchFilter::Like { attribute, like };
+        let computed = SearchFilter::And(vec![applies_to, SearchFilter::Not(Box::new(has_stored)), matches_source]);
+        SearchFilter::Or(vec![stored, computed])
     }
 
     fn comparison_filter(
         &self,
         name: &str,
         value: &str,
-        order: Comparison,
+        comparison: Comparison,
     ) -> Result<SearchFilter, ServiceError> {
         let value = value.trim();
         let seconds = || {
             let time = quorid_formats::ldap::parse_time(value)?;
             let within = (time, Time(time.0 + 999));
-            Some(order.range(within, (Time(0), Time(u64::MAX))))
+            Some(comparison.range(within, (Time(0), Time(u64::MAX))))
         };
         let lower = resolve(self.schema, name).to_ascii_lowercase();
-        Ok(match (lower.as_str(), order) {
+        Ok(match (lower.as_str(), comparison) {
             ("createtimestamp", _) => {
                 seconds().map_or(SearchFilter::Undefined, SearchFilter::Created)
             }
@@ -256,11 +256,11 @@ impl LdapFilterConverter<'_> {
             }
             ("entryusn", _) => match value.parse().map(Revision) {
                 Ok(usn) => SearchFilter::Version(
-                    order.range((usn, usn), (Revision(0), Revision(u64::MAX))),
+                    comparison.range((usn, usn), (Revision(0), Revision(u64::MAX))),
                 ),
                 Err(_) => SearchFilter::Undefined,
             },
-            ("objectclass", Comparison::Equal) => self.of_class(value),
+            ("objectclass", Comparison::Equal) => self.class_filter(value),
             ("entryuuid", Comparison::Equal) => match value.parse::<ObjectId>() {
                 Ok(id) => match_id(id),
                 Err(_) => SearchFilter::Undefined,
@@ -270,12 +270,12 @@ impl LdapFilterConverter<'_> {
                 .map_or(match_none(), |object| match_id(object.id)),
             ("memberof", Comparison::Equal) => self.member_of(value)?,
             ("pwdaccountlockedtime", Comparison::Equal) => match value {
-                LOCKED_FOR_GOOD => self.record_denied_login(),
+                LOCKED_FOR_GOOD => self.locked_accounts(),
                 _ => match_none(),
             },
             ("nsaccountlock" | "logindisabled", Comparison::Equal) => {
                 if value.eq_ignore_ascii_case("TRUE") {
-                    self.record_denied_login()
+                    self.locked_accounts()
                 } else {
                     match_none()
                 }
@@ -296,10 +296,10 @@ impl LdapFilterConverter<'_> {
                 _ => match_none(),
             },
             (_, Comparison::Equal) => {
-                let own = self.any(name, |row| self.equality_filter(row, value));
-                self.or_made(name, own, || WildcardTextPattern::ldap_equality(value))
+                let stored = self.any(name, |row| self.equality_filter(row, value));
+                self.or_computed(name, stored, || WildcardTextPattern::ldap_equality(value))
             }
-            _ => self.any(name, |row| self.value_filter(row, value, order)),
+            _ => self.any(name, |row| self.value_filter(row, value, comparison)),
         })
     }
 
@@ -334,26 +334,26 @@ impl LdapFilterConverter<'_> {
     /// Converts the comparison of an attribute with a value to a filter. If no object can have the
     /// value, the filter is still valid, so that its negation matches: `(!(uidNumber=0))` finds all
     /// accounts with a number.
-    fn value_filter(&self, row: &SchemaAttribute, text: &str, order: Comparison) -> SearchFilter {
+    fn value_filter(&self, row: &SchemaAttribute, text: &str, comparison: Comparison) -> SearchFilter {
         if row.syntax == AttributeSyntax::PosixNumber {
             let number = text.trim().parse().map(AttributeValue::Number);
             return number.map_or(SearchFilter::Undefined, |number| {
-                operator_filter(row, number, order)
+                operator_filter(row, number, comparison)
             });
         }
         match values::parse_value(self.tree, row, text).or_else(|error| error.unless_searched(text))
         {
-            Ok(value) => operator_filter(row, value, order),
+            Ok(value) => operator_filter(row, value, comparison),
             Err(_) if [AttributeSyntax::Flag, AttributeSyntax::Time].contains(&row.syntax) => {
                 SearchFilter::Undefined
             }
-            Err(_) if order == Comparison::Equal => match_none(),
-            Err(_) => operator_filter(row, AttributeValue::Text(text.to_owned()), order),
+            Err(_) if comparison == Comparison::Equal => match_none(),
+            Err(_) => operator_filter(row, AttributeValue::Text(text.to_owned()), comparison),
         }
     }
 
     /// Filter that matches accounts that are disabled, expired or not valid yet.
-    fn record_denied_login(&self) -> SearchFilter {
+    fn locked_accounts(&self) -> SearchFilter {
         let now = || values::time_value(self.now);
         let disabled = || AttributeValue::Text("true".to_owned());
         SearchFilter::Or(vec![
@@ -370,7 +370,7 @@ impl LdapFilterConverter<'_> {
     }
 
     /// Filter that matches the accounts or groups with an LDAP object class.
-    fn of_class(&self, class: &str) -> SearchFilter {
+    fn class_filter(&self, class: &str) -> SearchFilter {
         let having = |kinds, names: &[&str]| {
             let has = names.iter().map(|name| self.present(name));
             SearchFilter::And(
@@ -394,9 +394,9 @@ impl LdapFilterConverter<'_> {
         }
     }
 
-    fn by_rule(&self, asked: &LdapMatchingRuleAssertion) -> Result<SearchFilter, ServiceError> {
-        let value = &asked.match_value;
-        let (Some(name), rule) = (&asked.type_, asked.matching_rule.as_deref()) else {
+    fn extensible_filter(&self, assertion: &LdapMatchingRuleAssertion) -> Result<SearchFilter, ServiceError> {
+        let value = &assertion.match_value;
+        let (Some(name), rule) = (&assertion.type_, assertion.matching_rule.as_deref()) else {
             return Ok(SearchFilter::Undefined);
         };
         let rule = rule.unwrap_or_default().to_ascii_lowercase();
@@ -476,10 +476,10 @@ pub(super) fn is_free_text(row: &SchemaAttribute) -> bool {
 fn operator_filter(
     row: &SchemaAttribute,
     value: AttributeValue,
-    order: Comparison,
+    comparison: Comparison,
 ) -> SearchFilter {
     let attribute = row.number;
-    let (from, to) = match order {
+    let (from, to) = match comparison {
         Comparison::Equal => return SearchFilter::equal(attribute, value),
         Comparison::AtLeast => (Some(value), None),
         Comparison::AtMost => (None, Some(value)),
@@ -503,6 +503,6 @@ fn match_id(id: ObjectId) -> SearchFilter {
 /// Converts an LDAP substring filter to a text pattern.
 pub(super) fn pattern(parts: &LdapSubstringFilter) -> WildcardTextPattern {
     let text = |part: &Option<String>| part.clone().unwrap_or_default();
-    let then: Vec<_> = parts.any.iter().map(String::as_str).collect();
-    WildcardTextPattern::ldap_substrings(&text(&parts.initial), &then, &text(&parts.final_))
+    let middle: Vec<_> = parts.any.iter().map(String::as_str).collect();
+    WildcardTextPattern::ldap_substrings(&text(&parts.initial), &middle, &text(&parts.final_))
 }

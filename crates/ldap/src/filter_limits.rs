@@ -51,7 +51,7 @@ fn cost(filter: &LdapFilter) -> usize {
 
 /// Moves the conditions that all alternatives share out of them: `(|(&A B)(&A C))` becomes
 /// `(&(|(&B)(&C))A)`. Nextcloud repeats its whole login filter for each member of a group, and the
-/// rest are then look-ups in an index.
+/// remaining conditions are then index look-ups.
 pub(super) fn factor(filter: &mut LdapFilter) {
     if let LdapFilter::And(filters) = filter {
         return filters.iter_mut().for_each(factor);

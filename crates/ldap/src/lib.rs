@@ -1,4 +1,4 @@
-//! LDAP interface, for programs that authenticate users by LDAP.
+//! LDAP interface, for applications that authenticate users via LDAP.
 //!
 //! Every server answers every request and sends no referrals, because LDAP clients do not know the
 //! leader.

@@ -20,18 +20,18 @@ pub(super) fn shows(schema: &Schema, filters: &[LdapFilter], name: &str, value: 
 }
 
 fn value_matches(schema: &Schema, filter: &LdapFilter, name: &str, value: &str) -> bool {
-    let is = |asked: &str| resolve(schema, asked).eq_ignore_ascii_case(name);
+    let is_same_attribute = |attribute: &str| resolve(schema, attribute).eq_ignore_ascii_case(name);
     match filter {
-        LdapFilter::Present(asked) => is(asked),
-        LdapFilter::Equality(asked, text) | LdapFilter::Approx(asked, text) => {
-            is(asked) && is_equal(schema, name, value, text)
+        LdapFilter::Present(attribute) => is_same_attribute(attribute),
+        LdapFilter::Equality(attribute, text) | LdapFilter::Approx(attribute, text) => {
+            is_same_attribute(attribute) && is_equal(schema, name, value, text)
         }
-        LdapFilter::Substring(asked, parts) => is(asked) && pattern(parts).matches(value),
-        LdapFilter::GreaterOrEqual(asked, text) => is(asked) && !is_before(value, text),
-        LdapFilter::LessOrEqual(asked, text) => is(asked) && !is_before(text, value),
-        LdapFilter::Extensible(asked) => {
-            asked.type_.as_deref().is_none_or(is)
-                && is_equal(schema, name, value, &asked.match_value)
+        LdapFilter::Substring(attribute, parts) => is_same_attribute(attribute) && pattern(parts).matches(value),
+        LdapFilter::GreaterOrEqual(attribute, text) => is_same_attribute(attribute) && !is_before(value, text),
+        LdapFilter::LessOrEqual(attribute, text) => is_same_attribute(attribute) && !is_before(text, value),
+        LdapFilter::Extensible(assertion) => {
+            assertion.type_.as_deref().is_none_or(is_same_attribute)
+                && is_equal(schema, name, value, &assertion.match_value)
         }
         // RFC 3876 allows only conditions without `&`, `|` and `!` in a matched values control.
         LdapFilter::And(_) | LdapFilter::Or(_) | LdapFilter::Not(_) => false,
@@ -40,10 +40,13 @@ fn value_matches(schema: &Schema, filter: &LdapFilter, name: &str, value: &str) 
 
 /// Whether a value of the LDAP attribute `name` equals the text that a client asserts.
 pub(super) fn is_equal(schema: &Schema, name: &str, value: &str, asserted: &str) -> bool {
-    eq_normalized(value, asserted)
-        || !(value.is_ascii() && asserted.is_ascii())
-            && schema.by_ldap_name(name).any(is_free_text)
-            && WildcardTextPattern::ldap_equality(asserted).matches(value)
+    if eq_normalized(value, asserted) {
+        return true;
+    }
+    let is_ascii = value.is_ascii() && asserted.is_ascii();
+    !is_ascii
+        && schema.by_ldap_name(name).any(is_free_text)
+        && WildcardTextPattern::ldap_equality(asserted).matches(value)
 }
 
 fn is_before(value: &str, other: &str) -> bool {

@@ -2,7 +2,7 @@
 //! members.
 //!
 //! `member` and `uniqueMember` have the direct members. `memberUid` also has the accounts of nested
-//! groups, which a change of it leaves where they are.
+//! groups, and a change of `memberUid` never modifies those groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,16 +19,16 @@ use super::{
     tree::{DnTarget, LdapTreeLayout},
 };
 
-const BY_NAME: &str = "memberuid";
+const MEMBER_UID: &str = "memberuid";
 /// Number of members that a request reads or looks up before other tasks can use the thread.
-const AT_ONCE: usize = 100;
+const MEMBERS_PER_YIELD: usize = 100;
 
 /// Whether an attribute, in lower case, lists the members of a group.
 pub(super) fn is_member_attribute(name: &str) -> bool {
-    ["member", "uniquemember", BY_NAME].contains(&name)
+    ["member", "uniquemember", MEMBER_UID].contains(&name)
 }
 
-/// Values of `cn` in the DNs that programs write into a group without members.
+/// Values of `cn` in the DNs that clients write into a group without members.
 const PLACEHOLDERS: [&str; 5] = [
     "dummy",
     "empty",
@@ -38,7 +38,7 @@ const PLACEHOLDERS: [&str; 5] = [
 ];
 
 /// Returns the accounts and groups that a modification names. The class `groupOfNames` requires a
-/// member, so programs write a placeholder into an empty group: an empty DN, or one such as
+/// member, so clients write a placeholder into an empty group: an empty DN, or one such as
 /// `cn=empty-membership-placeholder`. These are left out.
 pub(super) fn named_members(
     tree: &LdapTreeLayout,
@@ -50,7 +50,7 @@ pub(super) fn named_members(
         .iter()
         .filter(|value| !value.trim().is_empty())
     {
-        if change.name == BY_NAME {
+        if change.name == MEMBER_UID {
             let name = Username::parse(value).map_err(|error| invalid("memberUid", &error))?;
             members.push(ObjectSelector::Username(name));
             continue;
@@ -68,22 +68,22 @@ pub(super) fn named_members(
 
 /// Members of an existing group while the modifications of a request are applied.
 pub(super) struct LdapMembersDraft<'a> {
-    reading: &'a Reader,
+    reader: &'a Reader,
     group: ObjectId,
-    /// Whether members may be added that are there, and deleted that are not.
+    /// Whether adding an existing member or deleting a missing one is allowed.
     is_permissive: bool,
     /// Whether each changed member is a direct member afterwards.
     direct: BTreeMap<ObjectSelector, bool>,
-    /// Whether an attribute has a value, if the request has changed that. A program may send one
-    /// change by several attributes, so each is checked on its own.
-    shown: BTreeMap<(&'a str, ObjectSelector), bool>,
+    /// For each attribute value that the request has changed, whether it is now present. A client
+    /// may send the same change in several attributes, so each attribute is checked separately.
+    changed_values: BTreeMap<(&'a str, ObjectSelector), bool>,
     /// Attributes whose stored values the request has replaced.
     replaced: BTreeSet<&'a str>,
-    /// Whether a group is nested in this one, for the groups that were looked at.
+    /// Cache of whether a group is nested in this one.
     nested: BTreeMap<ObjectId, bool>,
 }
 
-/// The ways in which an account or group is a member of a group.
+/// How an account or group is a member of a group.
 #[derive(Default)]
 struct Membership {
     is_direct: bool,
@@ -92,13 +92,13 @@ struct Membership {
 }
 
 impl<'a> LdapMembersDraft<'a> {
-    pub(super) fn new(reading: &'a Reader, group: ObjectId, is_permissive: bool) -> Self {
+    pub(super) fn new(reader: &'a Reader, group: ObjectId, is_permissive: bool) -> Self {
         Self {
-            reading,
+            reader,
             group,
             is_permissive,
             direct: BTreeMap::new(),
-            shown: BTreeMap::new(),
+            changed_values: BTreeMap::new(),
             replaced: BTreeSet::new(),
             nested: BTreeMap::new(),
         }
@@ -110,8 +110,8 @@ impl<'a> LdapMembersDraft<'a> {
         tree: &LdapTreeLayout,
         changes: &'a [LdapAttributeModification],
     ) -> Result<GroupMemberEdits, LdapError> {
-        // A request that also has DNs may remove a nested group by them.
-        let keeps_groups = changes.iter().all(|change| change.name == BY_NAME);
+        // Only a request with `member` or `uniqueMember` can remove a nested group.
+        let keeps_groups = changes.iter().all(|change| change.name == MEMBER_UID);
         for change in changes {
             let members = named_members(tree, change)?
                 .into_iter()
@@ -130,13 +130,13 @@ impl<'a> LdapMembersDraft<'a> {
             };
             for (index, member) in members.into_iter().enumerate() {
                 self.change(name, member, is_added, keeps_groups)?;
-                if index % AT_ONCE == AT_ONCE - 1 {
-                    self.reading.wait_for_turn().await;
+                if index % MEMBERS_PER_YIELD == MEMBERS_PER_YIELD - 1 {
+                    self.reader.wait_for_turn().await;
                 }
             }
         }
         let (add, remove): (Vec<_>, Vec<_>) =
-            self.direct.into_iter().partition(|(_, is_in)| *is_in);
+            self.direct.into_iter().partition(|(_, is_member)| *is_member);
         let [add, remove] =
             [add, remove].map(|all| all.into_iter().map(|(member, _)| member).collect());
         Ok(GroupMemberEdits { add, remove })
@@ -147,7 +147,7 @@ impl<'a> LdapMembersDraft<'a> {
         if member.kind() != ObjectKind::Group {
             return Ok(member);
         }
-        let group = self.reading.find(&member)?;
+        let group = self.reader.find(&member)?;
         let stored =
             group.and_then(|group| selector(group.kind, group.text(GROUP_NAME).to_owned()));
         Ok(stored.unwrap_or(member))
@@ -162,21 +162,21 @@ impl<'a> LdapMembersDraft<'a> {
         keeps_groups: bool,
     ) -> Result<(), LdapError> {
         let stored = self.membership(&member)?;
-        let through = if name == BY_NAME {
+        let through = if name == MEMBER_UID {
             stored.through
         } else {
             None
         };
-        let was_shown = !self.replaced.contains(name) && (stored.is_direct || through.is_some());
-        let is_shown = self
-            .shown
+        let was_present = !self.replaced.contains(name) && (stored.is_direct || through.is_some());
+        let is_present = self
+            .changed_values
             .insert((name, member.clone()), is_added)
-            .unwrap_or(was_shown);
+            .unwrap_or(was_present);
         match (is_added, through) {
-            (true, _) if is_shown && !self.is_permissive => {
+            (true, _) if is_present && !self.is_permissive => {
                 return Err(LdapError::value_exists(name));
             }
-            (false, _) if !is_shown && !self.is_permissive => {
+            (false, _) if !is_present && !self.is_permissive => {
                 return Err(LdapError::no_such_value(name));
             }
             (false, Some(group)) if keeps_groups => {
@@ -198,35 +198,35 @@ impl<'a> LdapMembersDraft<'a> {
     ) -> Result<(), LdapError> {
         let mut missing: BTreeSet<_> = members.into_iter().collect();
         self.replaced.insert(name);
-        self.shown.retain(|(other, _), _| *other != name);
-        self.shown
+        self.changed_values.retain(|(other, _), _| *other != name);
+        self.changed_values
             .extend(missing.iter().map(|member| ((name, member.clone()), true)));
-        let by_name = name == BY_NAME;
+        let is_member_uid = name == MEMBER_UID;
         // A listed account must become a direct member if the request has added it by its DN, or
         // removes a nested group that it may be in.
         let removes_group = self
             .direct
             .iter()
-            .any(|(member, is_in)| member.kind() == ObjectKind::Group && !is_in);
+            .any(|(member, is_member)| member.kind() == ObjectKind::Group && !is_member);
         let is_direct = |member: &&ObjectSelector| {
-            by_name && (removes_group || self.direct.get(member) == Some(&true))
+            is_member_uid && (removes_group || self.direct.get(member) == Some(&true))
         };
         let direct: Vec<_> = missing.iter().filter(is_direct).cloned().collect();
         // Earlier changes of this request are replaced too. `memberUid` says nothing about groups.
         self.direct
-            .retain(|member, _| by_name && member.kind() == ObjectKind::Group);
-        let mut stored = if by_name {
-            self.reading.accounts_in(&self.group)?
+            .retain(|member, _| is_member_uid && member.kind() == ObjectKind::Group);
+        let mut stored = if is_member_uid {
+            self.reader.accounts_in(&self.group)?
         } else {
-            self.reading.members(&self.group)
+            self.reader.members(&self.group)
         };
         while !stored.have_ended() {
-            for (kind, name) in self.reading.next_members(&mut stored, AT_ONCE)? {
+            for (kind, name) in self.reader.next_members(&mut stored, MEMBERS_PER_YIELD)? {
                 let Some(member) = selector(kind, name).filter(|member| !missing.remove(member))
                 else {
                     continue;
                 };
-                if by_name
+                if is_member_uid
                     && keeps_groups
                     && let Some(group) = self.membership(&member)?.through
                 {
@@ -234,7 +234,7 @@ impl<'a> LdapMembersDraft<'a> {
                 }
                 self.direct.insert(member, false);
             }
-            self.reading.wait_for_turn().await;
+            self.reader.wait_for_turn().await;
         }
         self.direct.extend(
             missing
@@ -247,10 +247,10 @@ impl<'a> LdapMembersDraft<'a> {
 
     fn membership(&mut self, member: &ObjectSelector) -> Result<Membership, ServiceError> {
         let mut membership = Membership::default();
-        let Some(member) = self.reading.find(member)? else {
+        let Some(member) = self.reader.find(member)? else {
             return Ok(membership);
         };
-        for parent in self.reading.memberships(&member.id)? {
+        for parent in self.reader.memberships(&member.id)? {
             if parent.id == self.group {
                 membership.is_direct = parent.is_direct;
             } else if parent.is_direct && self.is_nested(parent.id)? {
@@ -264,7 +264,7 @@ impl<'a> LdapMembersDraft<'a> {
         if let Some(is_nested) = self.nested.get(&group) {
             return Ok(*is_nested);
         }
-        let parents = self.reading.memberships(&group)?;
+        let parents = self.reader.memberships(&group)?;
         let is_nested = parents.iter().any(|parent| parent.id == self.group);
         self.nested.insert(group, is_nested);
         Ok(is_nested)

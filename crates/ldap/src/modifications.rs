@@ -38,8 +38,8 @@ pub(super) enum LdapModificationKind {
 impl TryFrom<LdapModifyType> for LdapModificationKind {
     type Error = LdapError;
 
-    fn try_from(asked: LdapModifyType) -> Result<Self, LdapError> {
-        match asked {
+    fn try_from(kind: LdapModifyType) -> Result<Self, LdapError> {
+        match kind {
             LdapModifyType::Add => Ok(Self::Add),
             LdapModifyType::Delete => Ok(Self::Delete),
             LdapModifyType::Replace => Ok(Self::Replace),
@@ -73,21 +73,22 @@ pub(super) struct LdapEntryChanges {
     pub(super) primary_group: Option<AttributeValue>,
     /// Descriptions of the values that a new entry does not get.
     pub(super) left_out: Vec<String>,
-    /// Whether the edits are right only while the object has the version that was read.
+    /// Whether the edits are valid only while the object has the version that was read.
     pub(super) depends_on_version: bool,
 }
 
 /// Entry that an LDAP request adds or modifies.
 pub(super) struct LdapEntryDraft<'a> {
-    reading: &'a Reader,
+    reader: &'a Reader,
     tree: &'a LdapTreeLayout,
     kind: ObjectKind,
     /// Stored object. `None` for a new entry.
     before: Option<&'a DirectoryObject>,
-    /// Whether values may be added that are there, and deleted that are not.
+    /// Whether adding an existing value or deleting a missing one is allowed.
     is_permissive: bool,
-    /// The changed attributes, the last changed one last. Two LDAP names of one stored attribute,
-    /// such as `cn` and `displayName`, are two attributes for a client, and so have an item each.
+    /// The changed attributes, in the order of their last change. Two LDAP names of one stored
+    /// attribute, such as `cn` and `displayName`, are two attributes for a client, and so have an
+    /// item each.
     attributes: Vec<DraftAttribute<'a>>,
     classes: Vec<LdapAttributeModification>,
     changes: LdapEntryChanges,
@@ -104,9 +105,9 @@ struct DraftAttribute<'a> {
 
 impl<'a> LdapEntryDraft<'a> {
     /// Starts the draft of a new entry.
-    pub(super) fn new(reading: &'a Reader, tree: &'a LdapTreeLayout, kind: ObjectKind) -> Self {
+    pub(super) fn new(reader: &'a Reader, tree: &'a LdapTreeLayout, kind: ObjectKind) -> Self {
         Self {
-            reading,
+            reader,
             tree,
             kind,
             before: None,
@@ -119,7 +120,7 @@ impl<'a> LdapEntryDraft<'a> {
 
     /// Starts the draft of an existing entry.
     pub(super) fn for_existing(
-        reading: &'a Reader,
+        reader: &'a Reader,
         tree: &'a LdapTreeLayout,
         before: &'a DirectoryObject,
         is_permissive: bool,
@@ -127,7 +128,7 @@ impl<'a> LdapEntryDraft<'a> {
         Self {
             before: Some(before),
             is_permissive,
-            ..Self::new(reading, tree, before.kind)
+            ..Self::new(reader, tree, before.kind)
         }
     }
 
@@ -182,7 +183,7 @@ impl<'a> LdapEntryDraft<'a> {
             let is_exact = [AttributeSyntax::Path, AttributeSyntax::SshKey].contains(&row.syntax);
             values
                 .iter()
-                .position(|other| other == value || !is_exact && same(other))
+                .position(|other| other == value || (!is_exact && same(other)))
         };
         if given.len() > row.values_max
             && self.before.is_none()
@@ -233,8 +234,8 @@ impl<'a> LdapEntryDraft<'a> {
         Ok(())
     }
 
-    /// Removes an attribute from the draft in order to change it. It has the stored values at
-    /// first.
+    /// Takes an attribute out of the draft in order to change it. On first use, it has the stored
+    /// values.
     fn take(&mut self, name: &str) -> Result<DraftAttribute<'a>, LdapError> {
         if let Some(at) = self
             .attributes
@@ -243,7 +244,7 @@ impl<'a> LdapEntryDraft<'a> {
         {
             return Ok(self.attributes.remove(at));
         }
-        let mut rows = self.reading.schema().by_ldap_name(name);
+        let mut rows = self.reader.schema().by_ldap_name(name);
         let row = rows
             .find(|row| row.kinds.contains(&self.kind))
             .ok_or_else(|| {
@@ -276,7 +277,7 @@ impl<'a> LdapEntryDraft<'a> {
         if row.syntax != AttributeSyntax::Reference {
             return Ok(value);
         }
-        match (self.reading.resolve_reference(&value)?, self.before) {
+        match (self.reader.resolve_reference(&value)?, self.before) {
             (Some(id), _) => Ok(id),
             (None, None) => Err(invalid(
                 &name,
@@ -305,9 +306,9 @@ impl<'a> LdapEntryDraft<'a> {
         // or changes nothing.
         let mut values: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for attribute in &self.attributes {
-            let says_nothing = attribute.values.is_empty()
+            let is_empty_or_unchanged = attribute.values.is_empty()
                 || attribute.values == self.stored_values(attribute.row.number);
-            if !says_nothing || !values.contains_key(&attribute.row.number) {
+            if !is_empty_or_unchanged || !values.contains_key(&attribute.row.number) {
                 values.insert(attribute.row.number, attribute.values.clone());
             }
         }
@@ -316,24 +317,25 @@ impl<'a> LdapEntryDraft<'a> {
             .get(&POSIX_NUMBER)
             .map_or(self.stored_values(POSIX_NUMBER), Vec::as_slice);
         let had_number = !self.stored_values(POSIX_NUMBER).is_empty();
-        let assigns =
+        let assigns_number =
             !had_number && number.is_empty() && classes::asks_for_number(self.kind, &self.classes);
         match group_number {
-            Some(mut other) if other != number => {
-                if had_number || number.is_empty() && !assigns || other.is_empty() {
+            Some(mut gid_number) if gid_number != number => {
+                let gets_number = !had_number && (!number.is_empty() || assigns_number);
+                if !gets_number || gid_number.is_empty() {
                     let why = "an account's gidNumber always equals its uidNumber; add the account \
                         to the group instead";
                     return Err(LdapError::new(LdapResultCode::ConstraintViolation, why));
                 }
-                self.changes.primary_group = other.pop();
+                self.changes.primary_group = gid_number.pop();
             }
             Some(_) | None => {}
         }
-        if let (Some(before), false) = (self.before, self.classes.is_empty()) {
+        if let Some(before) = self.before && !self.classes.is_empty() {
             let mut after = before.clone();
             after.attributes.extend(values.clone());
             classes::check_changes(
-                self.reading.schema(),
+                self.reader.schema(),
                 before,
                 &after,
                 &self.classes,
@@ -351,31 +353,31 @@ impl<'a> LdapEntryDraft<'a> {
         let is_new = self.before.is_none();
         let edits = edits.filter(|edit| !is_new || edit.action != EditAction::Clear);
         self.changes.edits = edits
-            .chain(assigns.then(AttributeEdit::assign_posix_number))
+            .chain(assigns_number.then(AttributeEdit::assign_posix_number))
             .collect();
         Ok(self.changes)
     }
 
-    /// Refuses modifications that remove the value which the entry's DN has (RFC 4511, 4.6).
+    /// Rejects modifications that remove the value in the entry's DN (RFC 4511, 4.6).
     fn check_name(&self) -> Result<(), LdapError> {
-        let by = OrgUnit::for_kind(self.kind).named_by();
+        let naming_attribute = OrgUnit::for_kind(self.kind).named_by();
         let Some(DraftAttribute { row, values, .. }) = self
             .attributes
             .iter()
-            .find(|attribute| attribute.name == by)
+            .find(|attribute| attribute.name == naming_attribute)
         else {
             return Ok(());
         };
-        let stays = |name| {
+        let is_kept = |name| {
             values
                 .iter()
                 .any(|value| row.syntax.key(value) == row.syntax.key(name))
         };
-        if self.stored_values(row.number).iter().all(stays) {
+        if self.stored_values(row.number).iter().all(is_kept) {
             return Ok(());
         }
         let why = format!(
-            "{by} is the entry's naming attribute: rename the entry with a Modify DN operation, such as `ldapmodrdn`"
+            "{naming_attribute} is the entry's naming attribute: rename the entry with a Modify DN operation, such as `ldapmodrdn`"
         );
         Err(LdapError::new(LdapResultCode::NotALlowedOnRDN, why))
     }
@@ -403,7 +405,7 @@ impl<'a> LdapEntryDraft<'a> {
             }
             Some(_) | None => return,
         };
-        let row = self.reading.schema().by_number(attribute);
+        let row = self.reader.schema().by_number(attribute);
         if let Some(value) = row
             .zip(text)
             .and_then(|(row, text)| row.syntax.parse(&text).ok())
@@ -418,7 +420,7 @@ fn too_many(name: &str, row: &SchemaAttribute) -> LdapError {
         1 => format!(
             "{name} is single-valued: replace the value, or delete the old one in the same request"
         ),
-        most => format!("{name} can have at most {most} values"),
+        max => format!("{name} can have at most {max} values"),
     };
     LdapError::new(LdapResultCode::ConstraintViolation, why)
 }

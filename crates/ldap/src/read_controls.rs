@@ -44,32 +44,32 @@ impl LdapServerSession {
     pub(super) async fn evaluate_controls(
         &self,
         unit: OrgUnit,
-        named: &ObjectSelector,
+        selector: &ObjectSelector,
         request_controls: &LdapRequestControls,
     ) -> Result<ReadControlState, Failure> {
         let wanted = [&request_controls.before, &request_controls.after];
         if request_controls.assertion.is_none() && wanted.iter().all(|control| control.is_none()) {
             return Ok(ReadControlState::default());
         }
-        let reading = self.reading().await?;
+        let reader = self.reading().await?;
         let tree = &self.ldap.settings.tree;
-        let object = find_object(&reading, tree, unit, named)?;
+        let object = find_object(&reader, tree, unit, selector)?;
         if let Some(condition) = &request_controls.assertion {
-            let place = DnTarget::Object(unit, named.clone());
-            assert(&reading, tree, &place, condition.clone()).await?;
+            let target = DnTarget::Object(unit, selector.clone());
+            assert(&reader, tree, &target, condition.clone()).await?;
         }
         let mut controls = Vec::new();
         for (is_after, wanted) in [false, true].into_iter().zip(wanted) {
             let Some(wanted) = wanted else { continue };
             // The server also tries the post-read control before the change, because an error after
             // the change could no longer stop the change.
-            let shown = self.entry_control(&reading, &object, wanted, is_after)?;
-            let shown = shown.ok_or_else(|| {
+            let control = self.entry_control(&reader, &object, wanted, is_after)?;
+            let control = control.ok_or_else(|| {
                 let why =
                     "the group has too many members for a pre-read or post-read control: use a search instead";
                 LdapError::new(LdapResultCode::AdminLimitExceeded, why)
             })?;
-            controls.extend((!is_after).then_some(shown));
+            controls.extend((!is_after).then_some(control));
         }
         Ok(ReadControlState {
             version: Some(object.version),
@@ -87,10 +87,10 @@ impl LdapServerSession {
     ) -> Vec<LdapControl> {
         let mut controls = before.controls;
         if let Some(wanted) = before.after
-            && let Ok(reading) = self.reading().await
-            && let Ok(shown) = self.entry_control(&reading, object, &wanted, true)
+            && let Ok(reader) = self.reading().await
+            && let Ok(control) = self.entry_control(&reader, object, &wanted, true)
         {
-            controls.extend(shown);
+            controls.extend(control);
         }
         controls
     }
@@ -99,12 +99,12 @@ impl LdapServerSession {
     /// with too many members.
     fn entry_control(
         &self,
-        reading: &Reader,
+        reader: &Reader,
         object: &DirectoryObject,
         wanted: &AttributeSelection,
         is_after: bool,
     ) -> Result<Option<LdapControl>, Failure> {
-        let found = entry(reading, &self.ldap.settings.tree, object, wanted)?;
+        let found = entry(reader, &self.ldap.settings.tree, object, wanted)?;
         let entry = LdapOp::SearchResultEntry(found.entry).into();
         let is_complete = found.lists.is_empty();
         Ok(is_complete.then(|| entry_read(is_after, entry)))

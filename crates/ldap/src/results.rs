@@ -61,11 +61,11 @@ impl LdapError {
 }
 
 impl From<LdapError> for LdapResult {
-    fn from(refusal: LdapError) -> Self {
+    fn from(error: LdapError) -> Self {
         Self {
-            code: refusal.code,
-            matcheddn: refusal.matched,
-            message: refusal.message,
+            code: error.code,
+            matcheddn: error.matched,
+            message: error.message,
             referral: Vec::new(),
         }
     }
@@ -101,7 +101,7 @@ impl From<ServiceError> for LdapError {
                 | AccessDenied::WrongToken
                 | AccessDenied::CertificateRevoked => LdapResultCode::InvalidCredentials,
             },
-            // Many LDAP programs interpret the result `busy` as a failed server, and would try the
+            // Many LDAP clients interpret the result `busy` as a failed server, and would try the
             // same password at the next server.
             ServiceError::TooManyFailures { .. } => LdapResultCode::InvalidCredentials,
             ServiceError::Password(PasswordHashingError::Weak(_)) => {
@@ -125,7 +125,7 @@ impl From<ServiceError> for LdapError {
             }
         };
         // The error text for a missing login recommends a client certificate, which few LDAP
-        // programs support.
+        // clients support.
         let message = if matches!(error, ServiceError::Denied(AccessDenied::LoginNeeded)) {
             "this directory is closed: bind as an account first".to_owned()
         } else {
@@ -139,8 +139,8 @@ impl From<ServiceError> for LdapError {
 }
 
 /// Chooses the error code of the LDAP password policy control. Disabled, expired and missing
-/// accounts have no code, so that a failed login does not reveal which accounts exist. Nor has a
-/// password that has expired at a source: PAM modules would offer to change it here.
+/// accounts have no code, so that a failed login does not reveal which accounts exist. Neither does
+/// a password that has expired at a source: PAM modules would offer to change it here.
 fn policy(error: &ServiceError) -> Option<PolicyError> {
     Some(match error {
         ServiceError::TooManyFailures { .. } => PolicyError::AccountLocked,

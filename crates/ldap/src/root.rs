@@ -44,8 +44,8 @@ pub(super) fn root(
         ("vendorName", vec!["Quorid"]),
         ("vendorVersion", vec![build::VERSION]),
     ] {
-        // The LDAP standard defines the attributes of the root DSE as operational, but many
-        // programs only request `*`.
+        // The LDAP standard defines the attributes of the root DSE as operational, but many clients
+        // only request `*`.
         entry.add(name, wanted.has(name, true), || Ok(values))?;
     }
     for name in ["lastUSN", "highestCommittedUSN"] {
@@ -59,14 +59,14 @@ pub(super) const UNITS: Range<usize> = 0..1 + OrgUnit::ALL.len();
 
 /// Creates the LDAP entries at some positions of [`UNITS`].
 pub(super) fn units(
-    reading: &Reader,
+    reader: &Reader,
     tree: &LdapTreeLayout,
     positions: Range<usize>,
     wanted: &AttributeSelection,
 ) -> Result<Vec<LdapSearchResultEntry>, ServiceError> {
     let mut entries = Vec::new();
     for position in positions {
-        let (dn, by, name) = match (position.checked_sub(1), tree.base_part()) {
+        let (dn, naming_attribute, name) = match (position.checked_sub(1), tree.base_part()) {
             (Some(unit), _) => (
                 tree.unit(OrgUnit::ALL[unit]),
                 "ou",
@@ -75,7 +75,7 @@ pub(super) fn units(
             (None, Some(part)) => (tree.base().to_owned(), &*part.attribute, &*part.value),
             (None, None) => continue,
         };
-        let class = match by {
+        let class = match naming_attribute {
             "dc" => vec!["top", "domain"],
             "o" => vec!["top", "organization"],
             _ => vec!["top", "organizationalUnit"],
@@ -83,14 +83,14 @@ pub(super) fn units(
         let mut entry = LdapEntryBuilder::new(dn.clone(), wanted);
         let structural = class.last().copied();
         entry.user("objectClass", || Ok(class))?;
-        entry.user(by, || Ok(vec![name]))?;
+        entry.user(naming_attribute, || Ok(vec![name]))?;
         entry.operational("structuralObjectClass", || {
             Ok(structural.into_iter().collect())
         })?;
         entry.operational("entryDN", || Ok(vec![dn]))?;
         entry.operational("subschemaSubentry", || Ok(vec![SCHEMA]))?;
         entry.operational("hasSubordinates", || Ok(vec!["TRUE"]))?;
-        entry.operational("entryUSN", || Ok(vec![reading.revision().to_string()]))?;
+        entry.operational("entryUSN", || Ok(vec![reader.revision().to_string()]))?;
         entries.push(entry.finish());
     }
     Ok(entries)
@@ -100,33 +100,33 @@ pub(super) fn units(
 /// result is undefined, as for an unknown attribute (RFC 4511, 4.5.1.7).
 pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) -> Option<bool> {
     let values = |name: &str| {
-        let (own, name) = (entry.attributes.iter(), usual_attribute_name(name));
-        let mut own = own.filter(|attribute| attribute.atype.eq_ignore_ascii_case(name));
-        own.next()
+        let name = usual_attribute_name(name);
+        let mut attributes = entry.attributes.iter().filter(|attribute| attribute.atype.eq_ignore_ascii_case(name));
+        attributes.next()
             .map_or(&[][..], |attribute| attribute.vals.as_slice())
     };
     let is_known = |name: &str| is_known(name) || !values(name).is_empty();
-    let any = |name: &str, fits: &dyn Fn(&str) -> bool| {
+    let any = |name: &str, is_match: &dyn Fn(&str) -> bool| {
         let mut texts = values(name).iter();
-        is_known(name).then(|| texts.any(|value| std::str::from_utf8(value).is_ok_and(fits)))
+        is_known(name).then(|| texts.any(|value| std::str::from_utf8(value).is_ok_and(is_match)))
     };
-    // One result that equals `decisive` decides. Without it, an undefined one makes the whole
-    // undefined.
+    // Three-valued `and` (`decisive` is false) or `or` (true). Without a decisive result, any
+    // undefined result makes the combination undefined.
     let combine = |filters: &[LdapFilter], decisive: bool| {
-        let mut whole = Some(!decisive);
+        let mut combined = Some(!decisive);
         for filter in filters {
             match entry_matches(entry, filter) {
                 Some(result) if result == decisive => return Some(decisive),
                 Some(_) => {}
-                None => whole = None,
+                None => combined = None,
             }
         }
-        whole
+        combined
     };
     match filter {
         LdapFilter::And(filters) => combine(filters, false),
         LdapFilter::Or(filters) => combine(filters, true),
-        LdapFilter::Not(filter) => entry_matches(entry, filter).map(|fits| !fits),
+        LdapFilter::Not(filter) => entry_matches(entry, filter).map(|is_match| !is_match),
         LdapFilter::Present(name) => is_known(name).then(|| !values(name).is_empty()),
         LdapFilter::Equality(name, value) | LdapFilter::Approx(name, value) => {
             any(name, &|text| eq_normalized(text, value))

@@ -50,25 +50,25 @@ impl LdapServerSession {
         &self,
         wire: &mut LdapMessageStream,
         id: i32,
-        asked: &LdapSearchRequest,
+        request: &LdapSearchRequest,
         request_controls: LdapRequestControls,
     ) -> Result<Vec<LdapControl>, Failure> {
         let wanted = AttributeSelection::new(
             &self.ldap.frontend.service.objects().schema(),
-            &asked.attrs,
-            asked.typesonly,
+            &request.attrs,
+            request.typesonly,
         )
         .with_values(request_controls.values);
         let tree = &self.ldap.settings.tree;
-        let place = tree.entry_kind(&parse(&asked.base)?);
-        if !is_bounded(&asked.filter) || !wanted.is_bounded() {
+        let target = tree.entry_kind(&parse(&request.base)?);
+        if !is_bounded(&request.filter) || !wanted.is_bounded() {
             let why = "the search has too many conditions, or asks for too many attributes";
             return Err(LdapError::new(LdapResultCode::AdminLimitExceeded, why).into());
         }
         // Unauthenticated clients may read the root DSE and the LDAP schema, so the server answers
         // these searches before it checks the login.
         let service = &self.ldap.frontend.service;
-        let about = |wanted: &AttributeSelection| match (&place, &asked.scope) {
+        let metadata_entry = |wanted: &AttributeSelection| match (&target, &request.scope) {
             (DnTarget::Root, LdapSearchScope::Base) => {
                 root::root(tree, wanted, service.revision().0).map(Some)
             }
@@ -77,24 +77,24 @@ impl LdapServerSession {
             }
             _ => Ok(None),
         };
-        if let Some(shown) = about(&wanted)?
-            && let Some(whole) = about(&AttributeSelection::everything())?
+        if let Some(selected) = metadata_entry(&wanted)?
+            && let Some(full_entry) = metadata_entry(&AttributeSelection::everything())?
         {
-            let fits = |filter| root::entry_matches(&whole, filter) == Some(true);
-            if !request_controls.assertion.as_ref().is_none_or(fits) {
+            let is_match = |filter| root::entry_matches(&full_entry, filter) == Some(true);
+            if !request_controls.assertion.as_ref().is_none_or(is_match) {
                 return Err(assertion_failed().into());
             }
-            if fits(&asked.filter) {
-                wire.queue(id, LdapOp::SearchResultEntry(shown)).await?;
+            if is_match(&request.filter) {
+                wire.queue(id, LdapOp::SearchResultEntry(selected)).await?;
             }
             return Ok(Vec::new());
         }
 
-        let reading = self.reading().await?;
+        let reader = self.reading().await?;
         if let Some(assertion) = request_controls.assertion {
-            assert(&reading, tree, &place, assertion).await?;
+            assert(&reader, tree, &target, assertion).await?;
         }
-        let scope = scope(&reading, tree, &place, asked, &wanted)?;
+        let scope = scope(&reader, tree, &target, request, &wanted)?;
         if request_controls
             .page
             .as_ref()
@@ -103,28 +103,28 @@ impl LdapServerSession {
             // A page size of 0 ends a paged LDAP search (RFC 2696).
             return Ok(vec![next_page(Vec::new())]);
         }
-        let most = match usize::try_from(asked.sizelimit) {
-            Ok(most @ 1..) => most.min(ENTRIES_MAX),
+        let size_limit = match usize::try_from(request.sizelimit) {
+            Ok(size_limit @ 1..) => size_limit.min(ENTRIES_MAX),
             Ok(0) | Err(_) => ENTRIES_MAX,
         };
         if !request_controls.derefs.is_empty() {
             wire.reserve_memory().await;
         }
-        let answering = LdapSearchResponder {
+        let responder = LdapSearchResponder {
             wire,
             id,
-            reading,
+            reader,
             tree,
             wanted,
             derefs: request_controls.derefs,
             needs_derefs: request_controls.needs_derefs,
-            deadline: LdapSearchResponder::search_deadline(asked.timelimit, TIME_MAX),
+            deadline: LdapSearchResponder::search_deadline(request.timelimit, TIME_MAX),
         };
         match request_controls.order {
-            None => answering.by_ids(scope, request_controls.page, most).await,
+            None => responder.send_in_id_order(scope, request_controls.page, size_limit).await,
             Some(order) => {
-                answering
-                    .in_order(scope, &order, request_controls.page, most)
+                responder
+                    .send_sorted(scope, &order, request_controls.page, size_limit)
                     .await
             }
         }
@@ -132,59 +132,59 @@ impl LdapServerSession {
 
     pub(super) async fn compare(
         &self,
-        asked: LdapCompareRequest,
+        request: LdapCompareRequest,
         request_controls: LdapRequestControls,
     ) -> Result<LdapResult, Failure> {
         let tree = &self.ldap.settings.tree;
-        let place = tree.entry_kind(&parse(&asked.dn)?);
-        let reading = self.reading().await?;
+        let target = tree.entry_kind(&parse(&request.dn)?);
+        let reader = self.reading().await?;
         if let Some(assertion) = request_controls.assertion {
-            assert(&reading, tree, &place, assertion).await?;
+            assert(&reader, tree, &target, assertion).await?;
         }
         let wanted =
-            AttributeSelection::new(reading.schema(), std::slice::from_ref(&asked.atype), false);
-        let (found, is_large) = match &place {
-            DnTarget::Object(unit, named) => {
-                let object = find_object(&reading, tree, *unit, named)?;
-                let found = entry(&reading, tree, &object, &wanted)?;
+            AttributeSelection::new(reader.schema(), std::slice::from_ref(&request.atype), false);
+        let (found, is_large) = match &target {
+            DnTarget::Object(unit, selector) => {
+                let object = find_object(&reader, tree, *unit, selector)?;
+                let found = entry(&reader, tree, &object, &wanted)?;
                 (Some(found.entry), !found.lists.is_empty())
             }
             DnTarget::Base | DnTarget::Unit(_) => {
-                let mut units = root::units(&reading, tree, root::UNITS, &wanted)?.into_iter();
-                (units.find(|unit| same_dn(&unit.dn, &asked.dn)), false)
+                let mut units = root::units(&reader, tree, root::UNITS, &wanted)?.into_iter();
+                (units.find(|unit| same_dn(&unit.dn, &request.dn)), false)
             }
             DnTarget::Root => (
-                Some(root::root(tree, &wanted, reading.revision().0)?),
+                Some(root::root(tree, &wanted, reader.revision().0)?),
                 false,
             ),
             DnTarget::Schema => (
-                Some(subschema::schema(reading.schema(), &wanted, reading.now())?),
+                Some(subschema::schema(reader.schema(), &wanted, reader.now())?),
                 false,
             ),
             DnTarget::Nowhere { matched } => {
                 return Err(LdapError::no_such_object(matched.clone()).into());
             }
         };
-        let text = String::from_utf8_lossy(&asked.val).into_owned();
-        let has_it = if is_large {
+        let text = String::from_utf8_lossy(&request.val).into_owned();
+        let is_match = if is_large {
             // The server searches a large group for the compared member instead of loading all
             // members.
-            let condition = LdapFilter::Equality(asked.atype, text);
-            target_matches(&reading, tree, &place, condition).await?
+            let condition = LdapFilter::Equality(request.atype, text);
+            target_matches(&reader, tree, &target, condition).await?
         } else if let Some(attribute) = found.as_ref().and_then(|entry| entry.attributes.first()) {
             let mut values = attribute
                 .vals
                 .iter()
                 .map(|value| String::from_utf8_lossy(value));
             values.any(|value| {
-                is_equal(reading.schema(), &attribute.atype, &value, &text)
-                    || value.ends_with(tree.base()) && same_dn(&value, &text)
+                is_equal(reader.schema(), &attribute.atype, &value, &text)
+                    || (value.ends_with(tree.base()) && same_dn(&value, &text))
             })
         } else {
             let why = "the entry does not have this attribute";
             return Err(LdapError::new(LdapResultCode::NoSuchAttribute, why).into());
         };
-        let code = if has_it {
+        let code = if is_match {
             LdapResultCode::CompareTrue
         } else {
             LdapResultCode::CompareFalse
@@ -196,13 +196,13 @@ impl LdapServerSession {
 impl LdapSearchResponder<'_> {
     /// Sends the matching entries of an LDAP search in the order of their ids, which needs less
     /// memory than sorting.
-    async fn by_ids(
+    async fn send_in_id_order(
         mut self,
         scope: LdapEntriesInSearchScope,
         page: Option<LdapPagedResultsControl>,
-        most: usize,
+        size_limit: usize,
     ) -> Result<Vec<LdapControl>, Failure> {
-        let limit = page.as_ref().map_or(most, |page| page.size.min(most));
+        let limit = page.as_ref().map_or(size_limit, |page| page.size.min(size_limit));
         // The base and the organizational units come first. A cookie of one byte counts those that
         // were sent, and a longer one is the id of the last object. At id zero the search is before
         // the first object, so a page can return a cookie even if it has no objects.
@@ -210,7 +210,7 @@ impl LdapSearchResponder<'_> {
             None => (0, None),
             Some([]) => (0, Some([0; 16])),
             Some([count]) => (*count, Some([0; 16])),
-            Some(id) => (u8::MAX, Some(id.try_into().map_err(|_| no_cookie())?)),
+            Some(id) => (u8::MAX, Some(id.try_into().map_err(|_| invalid_cookie_error())?)),
         };
         let paged = |cookie: Vec<u8>| match page {
             Some(_) => vec![next_page(cookie)],
@@ -218,7 +218,7 @@ impl LdapSearchResponder<'_> {
         };
         let mut sent = scope.others.len().saturating_sub(others_sent.into());
         match self.send_others(scope.others, others_sent, limit).await? {
-            Some(_) if page.is_none() => return Err(more_than(limit).into()),
+            Some(_) if page.is_none() => return Err(size_limit_error(limit).into()),
             Some(cookie) => return Ok(paged(cookie)),
             None => {}
         }
@@ -231,14 +231,14 @@ impl LdapSearchResponder<'_> {
             let room = limit.saturating_sub(sent);
             // Even if the size limit is reached, the server reads one more object, to find out
             // whether the LDAP search has more results.
-            let found = self.reading.next(&mut search, room.max(1)).await?;
-            let mut since = Instant::now();
+            let found = self.reader.next(&mut search, room.max(1)).await?;
+            let mut last_yield = Instant::now();
             for object in found {
                 if sent >= limit {
-                    return Err(more_than(limit).into());
+                    return Err(size_limit_error(limit).into());
                 }
                 // Long searches pause regularly, so that short requests do not wait for them.
-                if sent > 0 && self.reading.yield_after_long_work(&mut since).await {
+                if sent > 0 && self.reader.yield_after_long_work(&mut last_yield).await {
                     self.check_deadline()?;
                 }
                 self.send_object(&object).await?;
@@ -274,28 +274,28 @@ impl LdapSearchResponder<'_> {
         filter: SearchFilter,
         after: Option<ObjectId>,
     ) -> Result<RunningDirectorySearch, Failure> {
-        let search = self.reading.search(filter, after).await?;
+        let search = self.reader.search(filter, after).await?;
         if !search.is_long() {
             return Ok(search);
         }
         // While the search waits for memory, it does not hold the ids of the group's members.
         let filter = search.into_filter();
         self.wire.reserve_memory().await;
-        Ok(self.reading.search(filter, after).await?)
+        Ok(self.reader.search(filter, after).await?)
     }
 
     /// Sends the entries of an LDAP search in the order that the client requested. If the server
     /// cannot sort them, the request fails if the sort control is critical; otherwise the entries
     /// are sent in the order of their ids.
-    async fn in_order(
+    async fn send_sorted(
         mut self,
         mut scope: LdapEntriesInSearchScope,
         order: &LdapSortControl,
         page: Option<LdapPagedResultsControl>,
-        most: usize,
+        size_limit: usize,
     ) -> Result<Vec<LdapControl>, Failure> {
-        let sortable = match order.check(self.reading.schema()) {
-            Ok(()) => self.try_in_order(&mut scope, order, &page, most).await?,
+        let sortable = match order.check(self.reader.schema()) {
+            Ok(()) => self.try_send_sorted(&mut scope, order, &page, size_limit).await?,
             Err(unsortable) => Err(unsortable),
         };
         let LdapSortError(code, attribute) = match sortable {
@@ -313,19 +313,19 @@ impl LdapSearchResponder<'_> {
                 ..refusal
             }));
         }
-        let mut controls = self.by_ids(scope, page, most).await?;
+        let mut controls = self.send_in_id_order(scope, page, size_limit).await?;
         controls.push(sort_response(code, attribute.as_deref()));
         Ok(controls)
     }
 
-    async fn try_in_order(
+    async fn try_send_sorted(
         &mut self,
         scope: &mut LdapEntriesInSearchScope,
         order: &LdapSortControl,
         page: &Option<LdapPagedResultsControl>,
-        most: usize,
+        size_limit: usize,
     ) -> Result<Result<Vec<LdapControl>, LdapSortError>, Failure> {
-        let limit = page.as_ref().map_or(most, |page| page.size.min(most));
+        let limit = page.as_ref().map_or(size_limit, |page| page.size.min(size_limit));
         let (others_sent, after) = match page.as_ref().map(|page| page.cookie.as_slice()) {
             None | Some([]) => (0, None),
             Some([count]) => {
@@ -334,30 +334,30 @@ impl LdapSearchResponder<'_> {
             }
             Some(cookie) => (
                 0,
-                Some(LdapSortCursor::of_cookie(cookie).ok_or_else(no_cookie)?),
+                Some(LdapSortCursor::of_cookie(cookie).ok_or_else(invalid_cookie_error)?),
             ),
         };
         self.wire.reserve_memory().await;
         let count = limit.min(SORTED_MAX);
-        let (spots, more) = match scope.objects.clone() {
+        let (cursors, more) = match scope.objects.clone() {
             Some(filter) => self.first(filter, order, after.as_ref(), count).await?,
             None => (Vec::new(), false),
         };
-        if more && page.is_none() && count < most {
+        if more && page.is_none() && count < size_limit {
             return Ok(Err(LdapSortError(LdapResultCode::AdminLimitExceeded, None)));
         }
         let mut cookie = if more {
-            spots.last().map(LdapSortCursor::cookie)
+            cursors.last().map(LdapSortCursor::cookie)
         } else {
             None
         };
-        let ids: Vec<_> = spots.into_iter().map(|spot| spot.id).collect();
-        let mut since = Instant::now();
+        let ids: Vec<_> = cursors.into_iter().map(|cursor| cursor.id).collect();
+        let mut last_yield = Instant::now();
         for id in &ids {
-            if self.reading.yield_after_long_work(&mut since).await {
+            if self.reader.yield_after_long_work(&mut last_yield).await {
                 self.check_deadline()?;
             }
-            if let Some(object) = self.reading.object(id)? {
+            if let Some(object) = self.reader.object(id)? {
                 self.send_object(&object).await?;
             }
         }
@@ -370,7 +370,7 @@ impl LdapSearchResponder<'_> {
                 .await?;
         }
         if cookie.is_some() && page.is_none() {
-            return Err(more_than(limit).into());
+            return Err(size_limit_error(limit).into());
         }
         let page = page
             .iter()
@@ -380,24 +380,24 @@ impl LdapSearchResponder<'_> {
     }
 }
 
-fn more_than(limit: usize) -> LdapError {
+fn size_limit_error(limit: usize) -> LdapError {
     let why = format!("there are more than {limit} entries: use paged results");
     LdapError::new(LdapResultCode::SizeLimitExceeded, why)
 }
 
-fn no_cookie() -> LdapError {
+fn invalid_cookie_error() -> LdapError {
     let why = "the paged results cookie is invalid: start again from the first page";
     LdapError::new(LdapResultCode::UnwillingToPerform, why)
 }
 
 /// Whether the LDAP entry that a DN refers to matches a filter.
 async fn target_matches(
-    reading: &Reader,
+    reader: &Reader,
     tree: &LdapTreeLayout,
-    place: &DnTarget,
+    target: &DnTarget,
     filter: LdapFilter,
 ) -> Result<bool, LdapError> {
-    let asked = LdapSearchRequest {
+    let request = LdapSearchRequest {
         base: String::new(),
         scope: LdapSearchScope::Base,
         aliases: LdapDerefAliases::Never,
@@ -407,13 +407,13 @@ async fn target_matches(
         filter,
         attrs: Vec::new(),
     };
-    let scope = scope(reading, tree, place, &asked, &AttributeSelection::default())?;
+    let scope = scope(reader, tree, target, &request, &AttributeSelection::default())?;
     let Some(condition) = scope.objects else {
         return Ok(!scope.others.is_empty());
     };
-    let mut search = reading.search(condition, None).await?;
+    let mut search = reader.search(condition, None).await?;
     while !search.has_ended() {
-        if !reading.next(&mut search, 1).await?.is_empty() {
+        if !reader.next(&mut search, 1).await?.is_empty() {
             return Ok(true);
         }
     }
@@ -423,12 +423,12 @@ async fn target_matches(
 /// Checks the assertion control of an LDAP request (RFC 4528). Fails with `assertionFailed` if the
 /// entry does not match the control's filter.
 pub(super) async fn assert(
-    reading: &Reader,
+    reader: &Reader,
     tree: &LdapTreeLayout,
-    place: &DnTarget,
+    target: &DnTarget,
     condition: LdapFilter,
 ) -> Result<(), LdapError> {
-    if target_matches(reading, tree, place, condition).await? {
+    if target_matches(reader, tree, target, condition).await? {
         Ok(())
     } else {
         Err(assertion_failed())
@@ -451,57 +451,57 @@ pub(super) fn parse(dn: &str) -> Result<Dn, LdapError> {
 /// Looks up an account or group in an organizational unit. Fails with the LDAP result
 /// `noSuchObject` if the object does not exist.
 pub(super) fn find_object(
-    reading: &Reader,
+    reader: &Reader,
     tree: &LdapTreeLayout,
     unit: OrgUnit,
-    named: &ObjectSelector,
+    selector: &ObjectSelector,
 ) -> Result<DirectoryObject, LdapError> {
-    let found = reading
-        .find(named)?
+    let found = reader
+        .find(selector)?
         .filter(|object| object.kind == unit.kind());
     found.ok_or_else(|| LdapError::no_such_object(tree.unit(unit)))
 }
 
 fn scope(
-    reading: &Reader,
+    reader: &Reader,
     tree: &LdapTreeLayout,
-    place: &DnTarget,
-    asked: &LdapSearchRequest,
+    target: &DnTarget,
+    request: &LdapSearchRequest,
     wanted: &AttributeSelection,
 ) -> Result<LdapEntriesInSearchScope, LdapError> {
     use LdapSearchScope::{Base, Children, OneLevel, Subtree};
     let others = |range: std::ops::Range<usize>| -> Result<Vec<_>, LdapError> {
-        let whole = root::units(
-            reading,
+        let full_entry = root::units(
+            reader,
             tree,
             range.clone(),
             &AttributeSelection::everything(),
         )?;
-        let mut shown = Vec::new();
-        for (position, whole) in range.zip(whole) {
-            if root::entry_matches(&whole, &asked.filter) == Some(true) {
-                shown.extend(root::units(reading, tree, position..position + 1, wanted)?);
+        let mut selected = Vec::new();
+        for (position, full_entry) in range.zip(full_entry) {
+            if root::entry_matches(&full_entry, &request.filter) == Some(true) {
+                selected.extend(root::units(reader, tree, position..position + 1, wanted)?);
             }
         }
-        Ok(shown)
+        Ok(selected)
     };
     let all = root::UNITS;
-    let find = |named: &ObjectSelector| reading.find(named);
+    let find = |selector: &ObjectSelector| reader.find(selector);
     let filters = LdapFilterConverter {
-        schema: reading.schema(),
+        schema: reader.schema(),
         tree,
         find: &find,
-        now: reading.now(),
+        now: reader.now(),
         kinds: ObjectKind::ALL,
     };
     let objects = |kinds: &'static [ObjectKind]| -> Result<_, LdapError> {
-        let condition = filters.for_kinds(kinds).condition(&asked.filter)?;
+        let condition = filters.for_kinds(kinds).condition(&request.filter)?;
         Ok(Some(SearchFilter::And(vec![
             SearchFilter::Kinds(kinds),
             condition,
         ])))
     };
-    Ok(match (place, &asked.scope) {
+    Ok(match (target, &request.scope) {
         (DnTarget::Base, Base) => LdapEntriesInSearchScope {
             others: others(0..1)?,
             objects: None,
@@ -535,9 +535,9 @@ fn scope(
                 },
             }
         }
-        (DnTarget::Object(unit, named), scope) => {
-            let object = find_object(reading, tree, *unit, named)?;
-            let condition = || filters.condition(&asked.filter);
+        (DnTarget::Object(unit, selector), scope) => {
+            let object = find_object(reader, tree, *unit, selector)?;
+            let condition = || filters.condition(&request.filter);
             let only = SearchFilter::Ids([object.id].into());
             LdapEntriesInSearchScope {
                 others: Vec::new(),

@@ -31,7 +31,7 @@ const DEREF_BYTES_MAX: usize = 1024 * 1024;
 pub(super) struct LdapSearchResponder<'a> {
     pub(super) wire: &'a mut LdapMessageStream,
     pub(super) id: i32,
-    pub(super) reading: Reader,
+    pub(super) reader: Reader,
     pub(super) tree: &'a LdapTreeLayout,
     pub(super) wanted: AttributeSelection,
     pub(super) derefs: Vec<LdapDereferenceSpec>,
@@ -41,13 +41,13 @@ pub(super) struct LdapSearchResponder<'a> {
 
 impl LdapSearchResponder<'_> {
     /// Computes the deadline of an LDAP search from the client's time limit in seconds, but at most
-    /// `most` from now. A client that sends 0 sets no limit of its own.
-    pub(super) fn search_deadline(seconds: i32, most: Duration) -> Instant {
-        let asked = match u64::try_from(seconds) {
-            Ok(seconds @ 1..) => Duration::from_secs(seconds).min(most),
-            Ok(0) | Err(_) => most,
+    /// `max` from now. A client that sends 0 sets no limit of its own.
+    pub(super) fn search_deadline(seconds: i32, max: Duration) -> Instant {
+        let time_limit = match u64::try_from(seconds) {
+            Ok(seconds @ 1..) => Duration::from_secs(seconds).min(max),
+            Ok(0) | Err(_) => max,
         };
-        Instant::now() + asked
+        Instant::now() + time_limit
     }
 
     /// Fails if the client has disconnected or the LDAP search has exceeded its time limit.
@@ -72,7 +72,7 @@ impl LdapSearchResponder<'_> {
         let controls: Vec<_> = match self.deref_control(object)? {
             Some(control) => control.into_iter().collect(),
             None if self.needs_derefs => {
-                // After the error `unavailableCriticalExtension`, LDAP programs request the group's
+                // After the error `unavailableCriticalExtension`, LDAP clients request the group's
                 // members and look them up one by one.
                 let why = "the entry has too many references for the dereference control";
                 let code = LdapResultCode::UnavailableCriticalExtension;
@@ -82,9 +82,9 @@ impl LdapSearchResponder<'_> {
         };
         // An entry that is sent in pieces has no controls.
         let found = if controls.is_empty() {
-            entry_to_stream(&self.reading, self.tree, object, &self.wanted)?
+            entry_to_stream(&self.reader, self.tree, object, &self.wanted)?
         } else {
-            entry(&self.reading, self.tree, object, &self.wanted)?
+            entry(&self.reader, self.tree, object, &self.wanted)?
         };
         if !found.lists.is_empty() {
             return self.send_in_pieces(found).await;
@@ -101,55 +101,56 @@ impl LdapSearchResponder<'_> {
     /// server reads the lists twice instead of holding them in memory.
     async fn send_in_pieces(&mut self, found: ObjectEntry) -> Result<(), Failure> {
         let ObjectEntry { entry, lists } = found;
-        let short = entry
+        let short_attributes = entry
             .attributes
             .into_iter()
             .map(Tag::from)
             .map(ber::to_bytes);
-        let short: Vec<_> = short.flatten().collect();
-        let (mut sent_lists, mut attributes) = (Vec::new(), short.len());
+        let short_attributes: Vec<_> = short_attributes.flatten().collect();
+        let mut sent_lists = Vec::new();
+        let mut attributes_bytes = short_attributes.len();
         for list in &lists {
             let (mut members, mut length) = (list.members.clone(), 0);
             while !members.have_ended() {
-                let next = list.next(&self.reading, self.tree, &self.wanted, &mut members)?;
+                let next = list.next(&self.reader, self.tree, &self.wanted, &mut members)?;
                 length += next.iter().map(|value| HEAD + value.len()).sum::<usize>();
                 self.check_deadline()?;
-                self.reading.wait_for_turn().await;
+                self.reader.wait_for_turn().await;
             }
             // An attribute without values is left out, as in an entry that is sent whole.
             if length > 0 {
-                attributes += HEAD + (HEAD + list.name.len()) + (HEAD + length);
+                attributes_bytes += HEAD + (HEAD + list.name.len()) + (HEAD + length);
                 sent_lists.push((list, length));
             }
         }
-        let name = HEAD + entry.dn.len();
+        let dn_bytes = HEAD + entry.dn.len();
         let id = ber::to_bytes(Tag::Integer(Integer {
             inner: self.id.into(),
             ..Integer::default()
         }));
-        let whole = name + HEAD + attributes;
-        let begun = [
-            &head(SEQUENCE, id.len() + HEAD + whole)?[..],
+        let entry_bytes = dn_bytes + HEAD + attributes_bytes;
+        let prefix = [
+            &head(SEQUENCE, id.len() + HEAD + entry_bytes)?[..],
             &id,
-            &head(ENTRY, whole)?,
+            &head(ENTRY, entry_bytes)?,
             &head(OCTETS, entry.dn.len())?,
             entry.dn.as_bytes(),
-            &head(SEQUENCE, attributes)?,
-            &short,
+            &head(SEQUENCE, attributes_bytes)?,
+            &short_attributes,
         ];
-        self.wire.feed(begun.concat()).await?;
+        self.wire.feed(prefix.concat()).await?;
         for (list, length) in sent_lists {
             let attribute = (HEAD + list.name.len()) + (HEAD + length);
-            let begun = [
+            let prefix = [
                 &head(SEQUENCE, attribute)?[..],
                 &head(OCTETS, list.name.len())?,
                 list.name.as_bytes(),
                 &head(SET, length)?,
             ];
-            self.wire.feed(begun.concat()).await?;
+            self.wire.feed(prefix.concat()).await?;
             let mut members = list.members.clone();
             while !members.have_ended() {
-                let next = list.next(&self.reading, self.tree, &self.wanted, &mut members);
+                let next = list.next(&self.reader, self.tree, &self.wanted, &mut members);
                 // The first part of the LDAP entry has already been sent, so an error can only
                 // close the connection.
                 let next = next.map_err(|_| Failure::Gone)?;
@@ -159,7 +160,7 @@ impl LdapSearchResponder<'_> {
                     piece.extend(value.into_bytes());
                 }
                 self.wire.feed(piece).await?;
-                self.reading.wait_for_turn().await;
+                self.reader.wait_for_turn().await;
             }
         }
         Ok(())
@@ -175,11 +176,11 @@ impl LdapSearchResponder<'_> {
         let (mut values, mut bytes) = (Vec::new(), 0);
         for LdapDereferenceSpec { attribute, wanted } in &self.derefs {
             let only = AttributeSelection::new(
-                self.reading.schema(),
+                self.reader.schema(),
                 std::slice::from_ref(attribute),
                 false,
             );
-            let own = entry(&self.reading, self.tree, object, &only)?;
+            let own = entry(&self.reader, self.tree, object, &only)?;
             let names = own
                 .entry
                 .attributes
@@ -218,13 +219,13 @@ impl LdapSearchResponder<'_> {
         let dn = std::str::from_utf8(dn)
             .ok()
             .and_then(|dn| Dn::parse(dn).ok());
-        let Some(DnTarget::Object(_, named)) = dn.map(|dn| self.tree.entry_kind(&dn)) else {
+        let Some(DnTarget::Object(_, selector)) = dn.map(|dn| self.tree.entry_kind(&dn)) else {
             return Ok(None);
         };
-        let Some(object) = self.reading.find(&named)? else {
+        let Some(object) = self.reader.find(&selector)? else {
             return Ok(None);
         };
-        let found = entry(&self.reading, self.tree, &object, wanted)?;
+        let found = entry(&self.reader, self.tree, &object, wanted)?;
         let attributes = found.entry.attributes.into_iter().map(Tag::from);
         Ok(Some(attributes.collect()))
     }

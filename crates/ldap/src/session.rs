@@ -45,7 +45,7 @@ use super::{
 const ABANDONED_MAX: usize = 100;
 /// Maximum time for the response to an LDAP request. After this time, the server closes the
 /// connection, because a slow response keeps old data of the directory in memory.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(120);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Reason why an LDAP request has no result.
 #[derive(Debug)]
@@ -82,8 +82,8 @@ pub(super) struct LdapServerSession {
     remote: Remote,
     is_encrypted: bool,
     identity: LdapBindIdentity,
-    /// Client of the current LDAP request, if that has passed a read barrier. Its later reads need
-    /// no other one.
+    /// The caller of the current LDAP request, if the request has passed a read barrier. Its later
+    /// reads then need no other barrier.
     current_caller: Option<Caller>,
 }
 
@@ -109,9 +109,9 @@ pub(super) async fn serve(
         identity: LdapBindIdentity::Anonymous,
         current_caller: None,
     };
-    let all = session.ldap.frontend.long_answers.clone();
-    let mut wire = LdapMessageStream::new(stream, session.remote.clone(), all);
-    let mut may_abandon = ABANDONED_MAX;
+    let memory_limit = session.ldap.frontend.long_answers.clone();
+    let mut wire = LdapMessageStream::new(stream, session.remote.clone(), memory_limit);
+    let mut abandon_budget = ABANDONED_MAX;
     loop {
         let next = tokio::select! {
             next = wire.next() => next?,
@@ -134,18 +134,18 @@ pub(super) async fn serve(
         };
         // The server finishes each LDAP request before it reads the next one, so an `Abandon`
         // request has no effect.
-        let left = if matches!(request.op, LdapOp::AbandonRequest(_)) {
-            may_abandon.checked_sub(1)
+        let remaining = if matches!(request.op, LdapOp::AbandonRequest(_)) {
+            abandon_budget.checked_sub(1)
         } else {
-            Some(may_abandon + 1)
+            Some(abandon_budget + 1)
         };
-        let Some(left) = left else {
+        let Some(remaining) = remaining else {
             session.remote.has_flooded();
             let why = "the connection has sent too many Abandon requests";
             wire.notice(LdapResultCode::Busy, why).await;
             return None;
         };
-        may_abandon = left;
+        abandon_budget = remaining;
         match session.answer(&mut wire, request).await {
             Ok(LdapConnectionNextStep::Next) => {}
             Ok(LdapConnectionNextStep::StartTls) => {
@@ -225,8 +225,8 @@ impl LdapServerSession {
             });
         };
         if matches!(request.op, LdapOp::BindRequest(_)) {
-            // A failed bind leaves the connection unauthenticated (RFC 4511, 4.2.1), also one that
-            // is refused unread.
+            // A failed bind leaves the connection unauthenticated (RFC 4511, 4.2.1), even if it is
+            // rejected before it is processed.
             self.identity = LdapBindIdentity::Anonymous;
             wire.allow_long_messages(false);
         }
@@ -242,10 +242,10 @@ impl LdapServerSession {
             method: MethodLabel::named(name),
             parent: None,
             remote: Some(&remote),
-            deadline: ANSWERED_WITHIN,
+            deadline: RESPONSE_TIMEOUT,
         };
         let work = async { self.execute(wire, id, request.op, request_controls?).await };
-        let unanswered = |why| match why {
+        let on_envelope_error = |why| match why {
             EnvelopeError::Refused => {
                 let why = "too many requests from your address are still being processed";
                 Err(LdapError::new(LdapResultCode::Busy, why).into())
@@ -256,16 +256,16 @@ impl LdapServerSession {
             EnvelopeError::TimedOut => Err(Failure::Gone),
         };
         let code = |answered: &Result<(LdapOp, _, _), Failure>| match answered {
-            Ok((last, _, _)) => counted_as(&result(last)),
+            Ok((response, _, _)) => counted_as(&result(response)),
             Err(Failure::Refused(refusal)) => counted_as(&refusal.code),
             Err(Failure::Gone) => Code::Cancelled,
         };
         // `_permit` counts the LDAP request towards the client's concurrency limit until the
         // response has been sent.
-        let (answered, _permit) = envelope.run(work, unanswered, code).await;
+        let (answered, _permit) = envelope.run(work, on_envelope_error, code).await;
         let mut policy = None;
-        let (last, mut controls, then) = match answered {
-            Ok((last, controls, then)) => (last, controls, then),
+        let (response, mut controls, next_step) = match answered {
+            Ok((response, controls, next_step)) => (response, controls, next_step),
             Err(Failure::Refused(mut refusal)) => {
                 policy = refusal.policy;
                 let controls = refusal.unsorted.take().into_iter().collect();
@@ -278,10 +278,10 @@ impl LdapServerSession {
             Err(Failure::Gone) => return Err(Failure::Gone),
         };
         controls.extend(wants_policy.then(|| password_policy(policy)));
-        wire.feed(LdapMsg::new_with_ctrls(id, last, controls))
+        wire.feed(LdapMsg::new_with_ctrls(id, response, controls))
             .await?;
         wire.flush().await?;
-        Ok(then)
+        Ok(next_step)
     }
 
     #[allow(
@@ -292,42 +292,42 @@ impl LdapServerSession {
         &mut self,
         wire: &mut LdapMessageStream,
         id: i32,
-        asked: LdapOp,
+        request: LdapOp,
         request_controls: LdapRequestControls,
     ) -> Result<(LdapOp, Vec<LdapControl>, LdapConnectionNextStep), Failure> {
         let needs_tls = !self.is_encrypted && !self.ldap.settings.without_tls;
-        let is_harmless = match &asked {
-            LdapOp::ExtendedRequest(asked) => asked.name == START_TLS,
+        let is_allowed_without_tls = match &request {
+            LdapOp::ExtendedRequest(request) => request.name == START_TLS,
             // LDAP clients read the root DSE before StartTLS to find out whether the server
             // supports StartTLS.
-            LdapOp::SearchRequest(asked) => {
-                asked.base.is_empty() && asked.scope == LdapSearchScope::Base
+            LdapOp::SearchRequest(request) => {
+                request.base.is_empty() && request.scope == LdapSearchScope::Base
             }
-            LdapOp::BindRequest(asked) => asked.dn.is_empty(),
+            LdapOp::BindRequest(request) => request.dn.is_empty(),
             _ => false,
         };
-        if needs_tls && !is_harmless {
+        if needs_tls && !is_allowed_without_tls {
             let why = "this server requires TLS: use StartTLS or ldaps";
             return Err(LdapError::new(LdapResultCode::ConfidentialityRequired, why).into());
         }
-        let changes = matches!(
-            asked,
+        let is_write = matches!(
+            request,
             LdapOp::AddRequest(_)
                 | LdapOp::ModifyRequest(_)
                 | LdapOp::ModifyDNRequest(_)
                 | LdapOp::DelRequest(_)
         );
         self.current_caller = None;
-        if changes {
+        if is_write {
             let service = &self.ldap.frontend.service;
             // `begin_change` would also authenticate, and so report a changed password before an
             // invalid request.
             self.current_caller = Some(service.after_read_barrier(&self.caller()?).await?);
         }
         let done = |last, controls| Ok((last, controls, LdapConnectionNextStep::Next));
-        match asked {
-            LdapOp::BindRequest(asked) => {
-                self.bind(asked).await?;
+        match request {
+            LdapOp::BindRequest(request) => {
+                self.bind(request).await?;
                 wire.allow_long_messages(!matches!(self.identity, LdapBindIdentity::Anonymous));
                 let response = LdapBindResponse {
                     res: success(),
@@ -335,39 +335,39 @@ impl LdapServerSession {
                 };
                 done(LdapOp::BindResponse(response), Vec::new())
             }
-            LdapOp::SearchRequest(mut asked) => {
-                factor(&mut asked.filter);
-                let controls = self.search(wire, id, &asked, request_controls).await?;
+            LdapOp::SearchRequest(mut request) => {
+                factor(&mut request.filter);
+                let controls = self.search(wire, id, &request, request_controls).await?;
                 done(LdapOp::SearchResultDone(success()), controls)
             }
-            LdapOp::CompareRequest(asked) => {
-                let result = self.compare(asked, request_controls).await?;
+            LdapOp::CompareRequest(request) => {
+                let result = self.compare(request, request_controls).await?;
                 done(LdapOp::CompareResult(result), Vec::new())
             }
-            LdapOp::AddRequest(asked) => {
-                let (result, controls) = self.add(asked, request_controls).await?;
+            LdapOp::AddRequest(request) => {
+                let (result, controls) = self.add(request, request_controls).await?;
                 done(LdapOp::AddResponse(result), controls)
             }
-            LdapOp::ModifyRequest(asked) => {
-                let (result, controls) = self.modify(asked, request_controls).await?;
+            LdapOp::ModifyRequest(request) => {
+                let (result, controls) = self.modify(request, request_controls).await?;
                 done(LdapOp::ModifyResponse(result), controls)
             }
-            LdapOp::ModifyDNRequest(asked) => {
-                let controls = self.rename(asked, request_controls).await?;
+            LdapOp::ModifyDNRequest(request) => {
+                let controls = self.rename(request, request_controls).await?;
                 done(LdapOp::ModifyDNResponse(success()), controls)
             }
             LdapOp::DelRequest(dn) => {
                 let controls = self.delete(&dn, request_controls).await?;
                 done(LdapOp::DelResponse(success()), controls)
             }
-            LdapOp::ExtendedRequest(asked) => self.extended(asked).await,
+            LdapOp::ExtendedRequest(request) => self.extended(request).await,
             _ => Err(Failure::Gone),
         }
     }
 
     async fn extended(
         &mut self,
-        asked: LdapExtendedRequest,
+        request: LdapExtendedRequest,
     ) -> Result<(LdapOp, Vec<LdapControl>, LdapConnectionNextStep), Failure> {
         let response = |res, name: Option<&str>, value| {
             LdapOp::ExtendedResponse(LdapExtendedResponse {
@@ -376,7 +376,7 @@ impl LdapServerSession {
                 value,
             })
         };
-        match asked.name.as_str() {
+        match request.name.as_str() {
             START_TLS if self.is_encrypted => {
                 let why = "this connection already uses TLS";
                 Err(LdapError::new(LdapResultCode::OperationsError, why).into())
@@ -395,7 +395,7 @@ impl LdapServerSession {
                 ))
             }
             OID_PASSWORD_MODIFY => {
-                let result = self.change_password(&asked).await?;
+                let result = self.change_password(&request).await?;
                 Ok((
                     response(result, None, None),
                     Vec::new(),
@@ -409,33 +409,33 @@ impl LdapServerSession {
         }
     }
 
-    async fn bind(&mut self, asked: LdapBindRequest) -> Result<(), Failure> {
-        if asked.version != 3 {
+    async fn bind(&mut self, request: LdapBindRequest) -> Result<(), Failure> {
+        if request.version != 3 {
             let why = "this server only supports LDAP version 3";
             return Err(LdapError::new(LdapResultCode::ProtocolError, why).into());
         }
-        let wrong = || {
+        let invalid_credentials = || {
             let why =
                 "the password is wrong, or the account does not exist or cannot log in right now";
             LdapError::new(LdapResultCode::InvalidCredentials, why)
         };
-        match asked.cred {
-            LdapBindCred::Simple(password) if asked.dn.is_empty() && password.is_empty() => {}
+        match request.cred {
+            LdapBindCred::Simple(password) if request.dn.is_empty() && password.is_empty() => {}
             LdapBindCred::Simple(password) if password.is_empty() => {
-                // Some programs send a bind with an empty password that a user entered, and would
+                // Some clients send a bind with an empty password that a user entered, and would
                 // interpret success as a login (RFC 4513, 5.1.2).
                 let why = "a bind with a name requires a password";
                 return Err(LdapError::new(LdapResultCode::UnwillingToPerform, why).into());
             }
             LdapBindCred::Simple(password) => {
-                let password = ClearTextPassword::presented(&password).map_err(|_| wrong())?;
+                let password = ClearTextPassword::presented(&password).map_err(|_| invalid_credentials())?;
                 // Active Directory accepts `user@domain` and `DOMAIN\user` in place of a DN.
-                let username = if asked.dn.contains(['@', '\\']) && !asked.dn.contains('=') {
-                    LoginCredentials::parse_name(&asked.dn)
+                let username = if request.dn.contains(['@', '\\']) && !request.dn.contains('=') {
+                    LoginCredentials::parse_name(&request.dn)
                 } else {
-                    self.ldap.settings.tree.username(&parse(&asked.dn)?)
+                    self.ldap.settings.tree.username(&parse(&request.dn)?)
                 };
-                let login = LoginCredentials::new(username.ok_or_else(wrong)?, password);
+                let login = LoginCredentials::new(username.ok_or_else(invalid_credentials)?, password);
                 let caller = caller(&self.remote, Interface::Ldap)?.with_login(Some(login));
                 let service = &self.ldap.frontend.service;
                 let verified = self.with_current_state(|consistency| {
@@ -444,13 +444,13 @@ impl LdapServerSession {
                 let (account, login) = verified.await?;
                 self.identity = LdapBindIdentity::Account(account, login);
             }
-            LdapBindCred::SASL(asked) if asked.mechanism.eq_ignore_ascii_case("EXTERNAL") => {
+            LdapBindCred::SASL(sasl) if sasl.mechanism.eq_ignore_ascii_case("EXTERNAL") => {
                 // TLS resumes a session without checking for a revocation, but `caller` checks.
                 let Some(name) = caller(&self.remote, Interface::Ldap)?.admin else {
                     let why = "EXTERNAL requires an admin certificate on the connection";
                     return Err(LdapError::new(LdapResultCode::InvalidCredentials, why).into());
                 };
-                if !self.names_admin(&asked.credentials, &name) {
+                if !self.names_admin(&sasl.credentials, &name) {
                     let why = "EXTERNAL can only authenticate you as the admin named in the \
                         certificate: do not send a different authorization identity";
                     return Err(LdapError::new(LdapResultCode::InvalidCredentials, why).into());
@@ -549,17 +549,17 @@ impl LdapServerSession {
     /// may be old.
     async fn with_current_state<T, F: Future<Output = Result<T, ServiceError>>>(
         &self,
-        ask: impl Fn(ReadConsistency) -> F,
+        read: impl Fn(ReadConsistency) -> F,
     ) -> Result<T, Failure> {
-        // A change succeeds if it finds nothing to do, so it needs more than a lease.
+        // A write can succeed because it finds nothing to do, so its reads need more than a lease.
         let consistency = if self.current_caller.is_some() {
             ReadConsistency::Linearizable
         } else {
             ReadConsistency::Leased
         };
-        let asked = ask(consistency).await;
+        let result = read(consistency).await;
         let no_leader = matches!(
-            asked,
+            result,
             Err(ServiceError::Unavailable(
                 ServerUnavailable::NoQuorum
                     | ServerUnavailable::NotLeader { .. }
@@ -567,9 +567,9 @@ impl LdapServerSession {
             ))
         );
         if no_leader && self.ldap.settings.stale_reads {
-            Ok(ask(ReadConsistency::Stale).await?)
+            Ok(read(ReadConsistency::Stale).await?)
         } else {
-            Ok(asked?)
+            Ok(result?)
         }
     }
 }

@@ -105,12 +105,12 @@ impl LdapSortControl {
             let has_rule = rule
                 .as_ref()
                 .is_none_or(|rule| RULES.iter().any(|known| known.eq_ignore_ascii_case(rule)));
-            let why = match (is_known, has_rule) {
+            let code = match (is_known, has_rule) {
                 (true, true) => continue,
                 (false, _) => LdapResultCode::NoSuchAttribute,
                 (true, false) => LdapResultCode::InappropriateMatching,
             };
-            return Err(LdapSortError(why, Some(attribute.clone())));
+            return Err(LdapSortError(code, Some(attribute.clone())));
         }
         Ok(())
     }
@@ -185,23 +185,23 @@ impl LdapSearchResponder<'_> {
         count: usize,
     ) -> Result<(Vec<LdapSortCursor>, bool), Failure> {
         let wanted: Vec<_> = order.keys.iter().map(|key| key.attribute.clone()).collect();
-        let wanted = AttributeSelection::new(self.reading.schema(), &wanted, false);
-        let (mut spots, mut more) = (Vec::new(), false);
-        let mut search = self.reading.search(filter, None).await?;
+        let wanted = AttributeSelection::new(self.reader.schema(), &wanted, false);
+        let (mut cursors, mut more) = (Vec::new(), false);
+        let mut search = self.reader.search(filter, None).await?;
         loop {
             let has_ended = search.has_ended();
-            if has_ended || spots.len() >= 2 * count + SPARE {
-                spots.sort_unstable_by(|one, other| order.compare(one, other));
-                more |= spots.len() > count;
-                spots.truncate(count);
+            if has_ended || cursors.len() >= 2 * count + SPARE {
+                cursors.sort_unstable_by(|one, other| order.compare(one, other));
+                more |= cursors.len() > count;
+                cursors.truncate(count);
             }
             if has_ended {
-                return Ok((spots, more));
+                return Ok((cursors, more));
             }
-            for object in self.reading.next(&mut search, usize::MAX).await? {
-                let spot = self.cursor_of(order, &wanted, &object)?;
-                if after.is_none_or(|after| order.compare(&spot, after).is_gt()) {
-                    spots.push(spot);
+            for object in self.reader.next(&mut search, usize::MAX).await? {
+                let cursor = self.cursor_of(order, &wanted, &object)?;
+                if after.is_none_or(|after| order.compare(&cursor, after).is_gt()) {
+                    cursors.push(cursor);
                 }
             }
             self.check_deadline()?;
@@ -214,9 +214,9 @@ impl LdapSearchResponder<'_> {
         wanted: &AttributeSelection,
         object: &DirectoryObject,
     ) -> Result<LdapSortCursor, ServiceError> {
-        let shown = entry(&self.reading, self.tree, object, wanted)?.entry;
+        let shown = entry(&self.reader, self.tree, object, wanted)?.entry;
         let text = |key: &LdapSortKey| {
-            let name = resolve(self.reading.schema(), &key.attribute);
+            let name = resolve(self.reader.schema(), &key.attribute);
             let mut own = shown.attributes.iter();
             let own = own.find(|attribute| attribute.atype.eq_ignore_ascii_case(name))?;
             let texts = own.vals.iter().map(|value| sortable(name, value));
@@ -250,7 +250,7 @@ fn sortable(name: &str, value: &[u8]) -> String {
 mod tests {
     use super::*;
 
-    fn spot(texts: &[Option<&str>], id: u8) -> LdapSortCursor {
+    fn cursor(texts: &[Option<&str>], id: u8) -> LdapSortCursor {
         LdapSortCursor {
             texts: texts.iter().map(|text| text.map(str::to_owned)).collect(),
             id: ObjectId::from_bytes([id; 16]),
@@ -265,7 +265,7 @@ mod tests {
             is_reverse,
         };
         let [none, lima, silva] =
-            [None, Some("lima"), Some("silva")].map(|value| spot(&[value], 1));
+            [None, Some("lima"), Some("silva")].map(|value| cursor(&[value], 1));
         for (is_reverse, expected) in [
             (false, [&lima, &silva, &none]),
             (true, [&none, &silva, &lima]),
@@ -290,8 +290,8 @@ mod tests {
             &[None],
             &[Some("lima"), None, Some(""), Some(&long)],
         ] {
-            let spot = spot(texts, 7);
-            assert_eq!(LdapSortCursor::of_cookie(&spot.cookie()), Some(spot));
+            let cursor = cursor(texts, 7);
+            assert_eq!(LdapSortCursor::of_cookie(&cursor.cookie()), Some(cursor));
         }
         assert_eq!(LdapSortCursor::of_cookie(&[7; 15]), None);
         assert_eq!(LdapSortCursor::of_cookie(&[7; 18]), None);

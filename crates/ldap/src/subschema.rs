@@ -14,8 +14,8 @@ use super::{
     values,
 };
 
-/// Like [`usual_attribute_name`] for accounts and groups: a custom attribute such as `surname`
-/// comes before a second name.
+/// Like [`usual_attribute_name`], for accounts and groups. A custom attribute such as `surname`
+/// takes precedence over an alias of the same name.
 pub(super) fn resolve<'n>(schema: &Schema, name: &'n str) -> &'n str {
     let name = name.split(';').next().unwrap_or_default();
     let usual = usual_attribute_name(name);
@@ -49,8 +49,8 @@ pub(super) fn schema(
     let mut entry = LdapEntryBuilder::new(SCHEMA.to_owned(), wanted);
     entry.user("objectClass", || Ok(vec!["top", "subentry", "subschema"]))?;
     entry.user("cn", || Ok(vec!["Subschema"]))?;
-    // The directory does not keep the time of its last new attribute. With the present time,
-    // programs that cache the schema read it again.
+    // The directory does not store when an attribute was last added. Reporting the current time
+    // makes clients that cache the schema read it again.
     entry.operational("modifyTimestamp", || Ok(vec![values::time(now)]))?;
     entry.operational("ldapSyntaxes", || {
         let described = SYNTAXES.map(|(oid, name)| format!("( {oid} DESC '{name}' )"));
@@ -64,19 +64,19 @@ pub(super) fn schema(
     entry.operational("objectClasses", || {
         Ok(CLASSES
             .iter()
-            .map(|class| with_own_attributes(class, schema))
+            .map(|class| with_custom_attributes(class, schema))
             .collect())
     })?;
     entry.operational("attributeTypes", || {
         let known = ATTRIBUTES.iter().map(|attribute| (*attribute).to_owned());
-        Ok(known.chain(own_attributes(schema)).collect())
+        Ok(known.chain(custom_attributes(schema)).collect())
     })?;
     Ok(entry.finish())
 }
 
 /// Adds the attributes that no LDAP standard defines to the description of a structural class, so
 /// that editors offer them.
-fn with_own_attributes(class: &str, schema: &Schema) -> String {
+fn with_custom_attributes(class: &str, schema: &Schema) -> String {
     let name = oid_and_name(class).map(|(_, name)| name);
     let kind = ObjectKind::ALL
         .iter()
@@ -92,7 +92,7 @@ fn with_own_attributes(class: &str, schema: &Schema) -> String {
 }
 
 /// LDAP schema descriptions of the attributes that no LDAP standard defines.
-fn own_attributes(schema: &Schema) -> impl Iterator<Item = String> {
+fn custom_attributes(schema: &Schema) -> impl Iterator<Item = String> {
     let rows = schema.rows().iter().filter(|row| row.ldap.is_empty());
     rows.map(|row| {
         let name = row.name.replace('_', "-");
@@ -205,7 +205,7 @@ mod tests {
                 assert_eq!(is_single, row.values_max == 1, "{name}");
             }
         }
-        let own: Vec<_> = own_attributes(Schema::builtin()).collect();
+        let own: Vec<_> = custom_attributes(Schema::builtin()).collect();
         assert!(
             own.iter()
                 .any(|definition| definition.contains("NAME 'valid-from'"))
@@ -215,7 +215,7 @@ mod tests {
     #[test]
     fn every_syntax_and_matching_rule_of_an_attribute_is_described() {
         let standard = ATTRIBUTES.iter().map(|attribute| (*attribute).to_owned());
-        for attribute in standard.chain(own_attributes(Schema::builtin())) {
+        for attribute in standard.chain(custom_attributes(Schema::builtin())) {
             let words: Vec<_> = attribute.split(' ').collect();
             for pair in words.windows(2) {
                 let is_described = match pair[0] {

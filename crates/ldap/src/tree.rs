@@ -191,7 +191,7 @@ impl LdapTreeLayout {
     }
 
     /// Returns the username in the DN of an LDAP bind request. `uid=NAME` is accepted anywhere
-    /// below the base DN, because some programs build the DN for a different tree.
+    /// below the base DN, because some clients build the DN for a different tree.
     pub(super) fn username(&self, dn: &Dn) -> Option<Username> {
         let own = dn.below(&self.base)?.first()?;
         let name = Username::parse(&own.value).ok()?;

@@ -12,7 +12,7 @@ use super::tree::{DnTarget, LdapTreeLayout};
 /// Converts a stored attribute value to LDAP format. `None` if the value refers to an account that
 /// no longer exists.
 pub(super) fn format_value(
-    reading: &Reader,
+    reader: &Reader,
     tree: &LdapTreeLayout,
     attribute: &SchemaAttribute,
     value: &AttributeValue,
@@ -25,7 +25,7 @@ pub(super) fn format_value(
         LdapValueFormat::Time => text.parse().ok().map(time_of),
         LdapValueFormat::Account => match text.parse::<ObjectId>() {
             Ok(id) => {
-                let account = reading.find(&ObjectSelector::AccountId(id))?;
+                let account = reader.find(&ObjectSelector::AccountId(id))?;
                 account.map(|account| tree.entry(account.kind, account.username()))
             }
             Err(_) => None,

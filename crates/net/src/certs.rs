@@ -47,8 +47,8 @@ pub const LEAF_DAYS: u32 = 825;
 /// Maximum validity of a certificate: a hundred years, in days.
 pub const DAYS_MAX: u32 = 36_525;
 
-/// Time before its creation from which a certificate is valid, so that machines whose clock is
-/// behind accept it.
+/// Time before its creation from which a certificate is valid, so that hosts whose clock is behind
+/// accept it.
 pub(crate) const CLOCK_SKEW: Duration = Duration::from_secs(3_600);
 const CA_NAME: &str = "ca";
 
@@ -132,7 +132,7 @@ pub fn make_server(
     let replaced = if options.force && hosts.is_empty() {
         let dirs = [options.out_dir.clone(), options.ca_dir.join(ISSUED)];
         dirs.iter()
-            .map(|dir| hosts_before(name, dir))
+            .map(|dir| existing_hosts(name, dir))
             .find(|hosts| !hosts.is_empty())
             .unwrap_or_default()
     } else {
@@ -173,7 +173,7 @@ fn server(name: &str, hosts: &[String]) -> Result<CertificateParams, CertError> 
 
 /// Returns the host names for clients in the existing certificate of server `name` in `dir`; empty
 /// if there is none.
-fn hosts_before(name: &str, dir: &Path) -> Vec<String> {
+fn existing_hosts(name: &str, dir: &Path) -> Vec<String> {
     let before = inspect(&CertPaths::named(dir, name).certificate);
     let before = before.map_or_else(|_| Vec::new(), |mut all| all.swap_remove(0).hosts);
     let for_clients = |host: &String| *host != peer_server_name(name);
@@ -187,9 +187,9 @@ pub fn make_admin(name: &str, options: &CertOptions) -> Result<CertPaths, CertEr
 
 /// Creates the unsigned content of an admin's certificate.
 fn admin(name: &str) -> Result<CertificateParams, CertError> {
-    let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '@' | '-');
-    let begins_well = name.starts_with(|c: char| c.is_ascii_alphanumeric());
-    if name.len() > 63 || !begins_well || !name.chars().all(fits) || name == CA_NAME {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_' | '@' | '-');
+    let has_valid_start = name.starts_with(|c: char| c.is_ascii_alphanumeric());
+    if name.len() > 63 || !has_valid_start || !name.chars().all(is_allowed) || name == CA_NAME {
         return Err(CertError::CommonName(name.to_owned()));
     }
     let mut params = params(name, ADMIN_UNIT, 0);
@@ -305,7 +305,7 @@ fn write_pair(
 /// Writes a file atomically with the permissions `mode`. Replaces an existing file only with
 /// `force`, and keeps its owner and permissions then.
 pub fn write_file(path: &Path, content: &str, mode: u32, force: bool) -> Result<(), CertError> {
-    put_in_place(path, content, mode, force).map_err(|error| CertError::Write {
+    write_atomically(path, content, mode, force).map_err(|error| CertError::Write {
         path: path.to_owned(),
         error,
     })
@@ -313,7 +313,7 @@ pub fn write_file(path: &Path, content: &str, mode: u32, force: bool) -> Result<
 
 /// Writes to a temporary file, syncs the file and renames it, so that no reader sees an incomplete
 /// file.
-fn put_in_place(path: &Path, content: &str, mode: u32, force: bool) -> io::Result<()> {
+fn write_atomically(path: &Path, content: &str, mode: u32, force: bool) -> io::Result<()> {
     use std::os::unix::fs::PermissionsExt as _;
 
     let dir = path

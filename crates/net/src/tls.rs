@@ -252,9 +252,9 @@ pub struct PeerTlsClientConfig {
 }
 
 impl PeerTlsClientConfig {
-    /// Records it if an authenticated peer has closed a connection because this server's
-    /// certificate is revoked. The log cannot tell it so, because no server replicates to it any
-    /// more.
+    /// Records that an authenticated peer has closed a connection because this server's certificate
+    /// is revoked. The server cannot learn that from the Raft log, because no server replicates to
+    /// it any more.
     pub fn note_failure(&self, config: &Arc<ClientConfig>, error: &std::io::Error) {
         let revoked = rustls::Error::AlertReceived(rustls::AlertDescription::CertificateRevoked);
         if error.get_ref().and_then(|cause| cause.downcast_ref()) == Some(&revoked) {
@@ -304,7 +304,7 @@ impl ServerTls {
     /// Returns true if new certificates are in use.
     ///
     /// Returns an error and keeps the old certificates if the new ones are not suitable for this
-    /// server, or if they lack the host of its client address and the old ones had it.
+    /// server, or if they are missing the host of its client address and the old ones had it.
     pub fn renew(&self, own: &NamedServer) -> Result<bool, TlsSetupError> {
         let old = self.loaded();
         let new = LoadedCertificates::read(&self.files, self.replicated(), &self.revoked)?;

@@ -12,9 +12,9 @@ use crate::{
 /// [`header_type`](Self::header_type).
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OauthAccessTokenClaims {
-    /// Client id of the app, machine or API that got the token.
+    /// Client id of the app, M2M app or API that got the token.
     pub client_id: String,
-    /// The claim `sub`, as the token's receiver has chosen it.
+    /// The claim `sub`, as configured for the app or API that receives the token.
     pub subject: String,
     /// Id of the account for which the access token was issued.
     pub account_id: String,
@@ -22,13 +22,13 @@ pub struct OauthAccessTokenClaims {
     pub scopes: OauthScopeSet,
     /// Id of the login session in which the access token was issued.
     pub session_id: Option<String>,
-    /// The grant or credential with which the token ends.
+    /// The grant or credential whose revocation invalidates the token.
     pub origin: TokenOrigin,
-    /// The further claims of a token for an API.
+    /// The additional claims of a token for an API.
     pub api: Option<ApiClaims>,
-    /// The further claims of a token in Keycloak's format. One for an API has none.
+    /// The additional claims of a token in Keycloak's format. A token for an API has none.
     pub keycloak: Option<KeycloakClaims>,
-    /// The login of the user; `None` for a machine.
+    /// The login of the user; `None` for an M2M app.
     pub authentication: Option<Authentication>,
     /// The key to which the token is bound.
     pub key: Option<ProofKey>,
@@ -54,7 +54,7 @@ pub struct Authentication {
 pub enum TokenOrigin {
     /// Id of the grant that a user's login has created.
     Grant(String),
-    /// Id of the client secret or the key with which a machine has authenticated.
+    /// Id of the client secret or the key with which an M2M app has authenticated.
     Credential(String),
 }
 
@@ -102,10 +102,10 @@ impl Actor {
 impl OauthAccessTokenClaims {
     /// All scopes of the token, separated by spaces.
     pub fn scope(&self) -> String {
-        let of_api = self.api.iter().flat_map(|api| &api.scopes);
-        let of_client = self.keycloak.iter().flat_map(|claims| &claims.scopes);
+        let api_scopes = self.api.iter().flat_map(|api| &api.scopes);
+        let client_scopes = self.keycloak.iter().flat_map(|claims| &claims.scopes);
         let mut scopes: Vec<_> = self.scopes.iter().map(OauthScope::as_str).collect();
-        scopes.extend(of_api.chain(of_client).map(String::as_str));
+        scopes.extend(api_scopes.chain(client_scopes).map(String::as_str));
         scopes.join(" ")
     }
 
@@ -114,9 +114,9 @@ impl OauthAccessTokenClaims {
         if self.key.is_some() { "DPoP" } else { "Bearer" }
     }
 
-    /// The type in the header. Programs that were set up for Keycloak refuse that of RFC 9068, so
-    /// its format has the type of ID tokens. The claim `typ`, which no ID token has, tells them
-    /// apart.
+    /// The `typ` header. Apps that were set up for Keycloak reject the type of RFC 9068, so tokens
+    /// in Keycloak's format use the type of ID tokens. They are told apart by the `typ` claim,
+    /// which ID tokens do not have.
     pub fn header_type(&self) -> &'static str {
         if self.keycloak.is_some() {
             ID_TOKEN_TYPE
@@ -194,11 +194,11 @@ impl OauthAccessTokenClaims {
         let text = |name| claims.get(name).and_then(Value::as_str).map(str::to_owned);
         let time_ms = |name| claims.get(name).and_then(Value::as_u64)?.checked_mul(1_000);
         let scope = text("scope")?;
-        let is_further = |name: &&str| !name.is_empty() && OauthScopeSet::parse(name).is_empty();
-        let further_scopes = || {
+        let is_custom_scope = |name: &&str| !name.is_empty() && OauthScopeSet::parse(name).is_empty();
+        let custom_scopes = || {
             scope
                 .split(' ')
-                .filter(is_further)
+                .filter(is_custom_scope)
                 .map(str::to_owned)
                 .collect()
         };
@@ -208,14 +208,14 @@ impl OauthAccessTokenClaims {
                 .filter_map(Value::as_str)
                 .map(str::to_owned)
                 .collect(),
-            scopes: further_scopes(),
+            scopes: custom_scopes(),
         });
         let api = match claims.get("rev") {
             _ if keycloak.is_some() => None,
             None if text("aud")? == issuer.url(USERINFO_PATH) => None,
             revision => Some(ApiClaims {
                 audience: text("aud")?,
-                scopes: further_scopes(),
+                scopes: custom_scopes(),
                 revision: revision?.as_u64()?,
                 actor: claims.get("act").map(Actor::deserialize).transpose().ok()?,
             }),
@@ -243,19 +243,19 @@ impl OauthAccessTokenClaims {
         })
     }
 
-    /// Answer of the introspection endpoint for a valid access token, with the data of its account.
-    /// For any other token, the answer is `{"active": false}`.
+    /// Response of the introspection endpoint for a valid access token, with the data of its
+    /// account. For any other token, the response is `{"active": false}`.
     pub fn introspection(
         &self,
         issuer: &OidcIssuerUrl,
         username: &str,
-        mut answer: Map<String, Value>,
+        mut response: Map<String, Value>,
     ) -> Value {
-        answer.extend(self.claims(issuer));
-        answer.insert("active".to_owned(), json!(true));
-        answer.insert("token_type".to_owned(), json!(self.token_type()));
-        answer.insert("username".to_owned(), json!(username));
-        Value::Object(answer)
+        response.extend(self.claims(issuer));
+        response.insert("active".to_owned(), json!(true));
+        response.insert("token_type".to_owned(), json!(self.token_type()));
+        response.insert("username".to_owned(), json!(username));
+        Value::Object(response)
     }
 }
 

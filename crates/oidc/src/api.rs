@@ -38,7 +38,7 @@ impl ApiRequest {
         }
     }
 
-    /// Reads the parameters. The caller refuses an invalid `scope` where it matters.
+    /// Reads the parameters. The caller rejects an invalid `scope` where it matters.
     pub(crate) fn read(parameters: &OauthRequestParameters) -> Self {
         let targets = parameters.all(RESOURCE).chain(parameters.all("audience"));
         let targets: Result<_, _> = targets.map(|target| target.map(str::to_owned)).collect();
@@ -64,7 +64,7 @@ impl ApiRequest {
 pub struct ChosenApi {
     /// Id of the API's service account.
     pub id: String,
-    /// Scopes of the API. In a request, none stands for all that the user has.
+    /// Scopes of the API. In a request, an empty list means all scopes that the user has.
     pub scopes: Vec<String>,
     /// Whether the request named neither the API nor one of its scopes, so that the login also
     /// works without it.

@@ -1,7 +1,7 @@
 use crate::{OauthScope, OauthScopeSet, redirect_uri::is_below};
 
-/// Registration of an app (an OAuth client): a web site or program to which users log in with
-/// single sign-on.
+/// Registration of an app (an OAuth client): an application to which users log in with single
+/// sign-on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OidcAppRegistration {
     /// Client id of the app, which is the username of its service account, or an alias.

@@ -46,7 +46,7 @@ pub struct VerifiedAssertion {
     pub expires_at_ms: u64,
 }
 
-fn refused(description: &str) -> OauthError {
+fn invalid_client(description: &str) -> OauthError {
     OauthError::new(OauthErrorCode::InvalidClient, description)
 }
 
@@ -58,12 +58,12 @@ impl ClientAssertion {
             .as_ref()
             .and_then(|claims| claims.get("sub")?.as_str());
         let client_id = client_id.filter(|id| !id.is_empty()).ok_or_else(|| {
-            refused("The client_assertion must be a JWT with the client id as its sub.")
+            invalid_client("The client_assertion must be a JWT with the client id as its sub.")
         })?;
         Ok((Self(text), client_id.to_owned()))
     }
 
-    /// The assertion as the token of a workload, if somebody else than its subject has issued it.
+    /// The assertion as the token of a workload, if its issuer differs from its subject.
     pub fn workload(&self) -> Option<WorkloadToken<'_>> {
         WorkloadToken::parse(self.0.expose())
     }
@@ -78,7 +78,7 @@ impl ClientAssertion {
             Some((SignedAssertion::new(&jwt, jwt.claims()?), key))
         });
         signed.ok_or_else(|| {
-            refused(
+            invalid_client(
                 "The client_assertion is not signed with RS256 or ES256 by any key of this client.",
             )
         })
@@ -111,17 +111,18 @@ impl SignedAssertion {
                 .any(|known| known.eq_ignore_ascii_case(typ))
         };
         if !self.typ.as_deref().is_none_or(is_type) {
-            return Err(refused(
+            return Err(invalid_client(
                 "The typ of the client_assertion indicates a different kind of token.",
             ));
         }
         if claims.get("iss") != claims.get("sub") {
-            return Err(refused(
+            return Err(invalid_client(
                 "Both iss and sub of the client_assertion must be the client id.",
             ));
         }
-        // Another server can name this one's token endpoint as its own, and replay here what a
-        // client sends to it. The issuer cannot be faked in this way (CVE-2025-27370).
+        // Another server could advertise this server's token endpoint as its own, and replay here
+        // the assertions that clients send to it. The issuer cannot be faked in this way
+        // (CVE-2025-27370).
         let is_own = |audience: &Value| {
             let path = audience
                 .as_str()
@@ -129,14 +130,16 @@ impl SignedAssertion {
             path.is_some_and(|path| path.is_empty() || ENDPOINTS.contains(&path))
         };
         let audiences = audiences(claims);
-        let is_addressed = !audiences.is_empty() && audiences.iter().all(is_own);
-        if audiences != [issuer.as_str()] && !(allows_endpoint && is_addressed) {
-            let advice = if is_addressed {
+        let names_own_endpoints = !audiences.is_empty() && audiences.iter().all(is_own);
+        let is_valid_audience =
+            audiences == [issuer.as_str()] || (allows_endpoint && names_own_endpoints);
+        if !is_valid_audience {
+            let advice = if names_own_endpoints {
                 ". An admin can allow an endpoint URL with --endpoint-audience."
             } else {
                 ""
             };
-            return Err(refused(&format!(
+            return Err(invalid_client(&format!(
                 "The only aud of the client_assertion must be the issuer, {issuer}{advice}"
             )));
         }
@@ -149,7 +152,7 @@ impl SignedAssertion {
             .iter()
             .any(|name| claims.get(*name).is_some_and(is_future))
         {
-            return Err(refused(
+            return Err(invalid_client(
                 "The client_assertion is not valid yet. Check the client's clock.",
             ));
         }
@@ -158,7 +161,7 @@ impl SignedAssertion {
             .and_then(Value::as_f64)
             .unwrap_or_default();
         if expiry_s <= now_s || expiry_s > now_s + LIFETIME_MAX_S + CLOCK_AHEAD_MAX_S {
-            return Err(refused(
+            return Err(invalid_client(
                 "The exp of the client_assertion must be within the next hour.",
             ));
         }
@@ -166,7 +169,7 @@ impl SignedAssertion {
             .get("jti")
             .and_then(Value::as_str)
             .filter(|jti| !jti.is_empty());
-        let id = id.ok_or_else(|| refused("The client_assertion needs a jti."))?;
+        let id = id.ok_or_else(|| invalid_client("The client_assertion needs a jti."))?;
         Ok(VerifiedAssertion {
             id: id.to_owned(),
             expires_at_ms: (expiry_s * 1_000.0).ceil() as u64,

@@ -122,7 +122,7 @@ pub struct AuthorizationRequest {
     pub levels: Vec<String>,
     /// PKCE challenge, which a public app always has.
     pub code_challenge: Option<PkceCodeChallenge>,
-    /// The key that must prove the redemption of the code (RFC 9449, section 10).
+    /// The key whose DPoP proof is required to redeem the code (RFC 9449, section 10).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proof_key: Option<ProofKey>,
     /// Additional fields of a SAML request. Its login takes the same steps, but ends in an
@@ -138,7 +138,7 @@ pub struct SamlLogin {
     pub request_id: Option<String>,
     /// Authentication contexts that the app accepts.
     pub contexts: Vec<String>,
-    /// Whether the app gets a random name.
+    /// Whether the app gets a transient `NameID`.
     #[serde(default)]
     pub is_transient: bool,
     /// Name of the user whom the app expects.
@@ -182,9 +182,10 @@ impl AuthorizationRequest {
     pub fn is_allowed_by(&self, app: &OidcAppRegistration) -> bool {
         let sent = &self.target.redirect_uri;
         let mut registered = app.redirect_uris.iter();
-        (registered.any(|uri| redirect_uri_matches(uri, sent))
-            || self.code_challenge.is_some() && app.has_page(sent))
-            && (!app.needs_pkce || self.code_challenge.is_some() || self.saml.is_some())
+        let has_pkce = self.code_challenge.is_some();
+        let is_uri_allowed = registered.any(|uri| redirect_uri_matches(uri, sent))
+            || (has_pkce && app.has_page(sent));
+        is_uri_allowed && (!app.needs_pkce || has_pkce || self.saml.is_some())
     }
 
     /// Makes the login need a second factor.
@@ -456,8 +457,8 @@ impl OauthAuthorizationRequest {
             is_acr_essential,
             levels: Vec::new(),
             code_challenge,
-            // A thumbprint of another kind cannot be of a key that proves anything here, and was
-            // always ignored.
+            // Ignore an invalid thumbprint, as earlier versions did: it cannot belong to any key
+            // that DPoP accepts here.
             proof_key: parameters
                 .get("dpop_jkt")
                 .ok()
@@ -561,7 +562,8 @@ impl PendingAuthorization {
     }
 
     /// Decrypts a request of any age, because a login page may stay open for days. A stale request
-    /// counts as an hour old, so that no older login passes as one that was made for it.
+    /// counts as an hour old, so that an older login is not mistaken for one that was made for this
+    /// request.
     pub fn open(
         secret: &ClusterSecret,
         text: &str,
@@ -592,8 +594,8 @@ impl PendingAuthorization {
                 OidcPromptParameter::Login | OidcPromptParameter::SelectAccount
             )
         };
+        let needs_new_login = self.request.prompt.iter().any(asks_again);
         authenticated_at_ms >= self.received_at_ms
-            || !self.request.prompt.iter().any(asks_again)
-                && self.request.max_age_s.is_none_or(is_recent)
+            || (!needs_new_login && self.request.max_age_s.is_none_or(is_recent))
     }
 }

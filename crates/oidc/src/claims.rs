@@ -71,10 +71,10 @@ pub struct OidcUserClaims {
     pub updated_at: Option<u64>,
     /// Claims that an admin has chosen for the app, such as its roles. They need no scope.
     pub chosen: Map<String, Value>,
-    /// Claims that an admin has made of the others. They need no scope, and replace those with
-    /// their names; `null` removes one.
+    /// Claims that an admin has mapped from other claims. They need no scope, and replace claims of
+    /// the same name; `null` removes a claim.
     pub mapped: Map<String, Value>,
-    /// Further data that the templates of the service name. They are no claims.
+    /// Additional data that the service's templates refer to. These are not claims.
     pub sources: Map<String, Value>,
     /// Whether one of the `mapped` claims has the names of groups.
     pub maps_groups: bool,

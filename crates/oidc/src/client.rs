@@ -137,7 +137,7 @@ impl OauthClientCredentials {
         let (client_id, verbatim) = text.split_once(':').ok_or_else(invalid)?;
         // RFC 6749 requires client id and secret to be form-encoded, but many clients send them as
         // they are. No id or secret has a space, so `+` stands for itself. A secret that an admin
-        // has chosen may contain `%`, so it is kept in both readings.
+        // has chosen may contain `%`, so both the decoded and the verbatim form are kept.
         let client_id = percent_decode_str(client_id).decode_utf8();
         let client_id = client_id.map_err(|_| invalid())?.into_owned();
         if client_id.is_empty() {

@@ -85,7 +85,7 @@ pub struct AuthorizationCode {
     pub nonce: Option<String>,
     /// PKCE challenge.
     pub code_challenge: Option<PkceCodeChallenge>,
-    /// The key that must prove the redemption.
+    /// The key whose DPoP proof is required to redeem the code.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proof_key: Option<ProofKey>,
     /// Time of the login, in ms since 1970.
@@ -179,18 +179,18 @@ impl AuthorizationCode {
         redirect_uri: Option<&str>,
         verifier: Option<&SecretFromOauthClient>,
     ) -> Result<(), OauthError> {
-        let refuse = |text| Err(OauthError::new(OauthErrorCode::InvalidGrant, text));
+        let invalid_grant = |text| Err(OauthError::new(OauthErrorCode::InvalidGrant, text));
         if self.client_id != client_id {
-            return refuse("The code was issued to another app.");
+            return invalid_grant("The code was issued to another app.");
         }
         match redirect_uri {
             None if self.has_redirect_uri => {
-                return refuse(
+                return invalid_grant(
                     "The redirect_uri is missing. It must match the one in the authorization request.",
                 );
             }
             Some(sent) if sent != self.redirect_uri => {
-                return refuse(
+                return invalid_grant(
                     "The redirect_uri does not match the one in the authorization request.",
                 );
             }
@@ -206,11 +206,11 @@ impl AuthorizationCode {
             {
                 Ok(())
             }
-            (Some(_), Some(_)) => refuse("The code_verifier is wrong."),
-            (Some(_), None) => refuse("The code_verifier is missing."),
+            (Some(_), Some(_)) => invalid_grant("The code_verifier is wrong."),
+            (Some(_), None) => invalid_grant("The code_verifier is missing."),
             // A PKCE verifier without a challenge is refused, because an attacker may have removed
             // the challenge from the authorization request (RFC 9700, section 4.8.2).
-            (None, Some(_)) => refuse(
+            (None, Some(_)) => invalid_grant(
                 "A code_verifier was sent, but the authorization request had no code_challenge.",
             ),
         }

@@ -1,8 +1,8 @@
 //! Proofs of possession (DPoP, RFC 9449): a client signs each request with the key to which its
 //! tokens are bound.
 //!
-//! No server remembers a proof. So whoever has a whole request can repeat it for a minute, but make
-//! no other.
+//! Proofs are not stored. So whoever captures a whole request can replay it for a minute, but
+//! cannot make any other request.
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use serde::{Deserialize, Serialize};
@@ -54,11 +54,11 @@ impl ProofKey {
         let text = match headers {
             [] => return Ok(None),
             [only] if only.len() <= BYTES_MAX => String::from_utf8_lossy(only),
-            [_] => return Err(refused(&format!("is longer than {BYTES_MAX} bytes"))),
-            _ => return Err(refused("is sent more than once")),
+            [_] => return Err(invalid_proof(&format!("is longer than {BYTES_MAX} bytes"))),
+            _ => return Err(invalid_proof("is sent more than once")),
         };
         let jwt = Jwt::split(&text).filter(|jwt| jwt.typ() == Some("dpop+jwt"));
-        let jwt = jwt.ok_or_else(|| refused("must be a JWT of type dpop+jwt"))?;
+        let jwt = jwt.ok_or_else(|| invalid_proof("must be a JWT of type dpop+jwt"))?;
         let claims = Value::from(jwt.claims().unwrap_or_default());
         require(
             claims["jti"].as_str().is_some_and(|id| !id.is_empty()),
@@ -72,7 +72,7 @@ impl ProofKey {
             .as_str()
             .is_some_and(|url| is_endpoint(url, issuer, target.path))
         {
-            return Err(refused(&format!(
+            return Err(invalid_proof(&format!(
                 "is for a URL (htu) other than {}",
                 issuer.url(target.path)
             )));
@@ -81,7 +81,7 @@ impl ProofKey {
             .as_f64()
             .map(|time_s| now_ms as f64 / 1_000.0 - time_s);
         if !age_s.is_some_and(|age_s| age_s.abs() <= AGE_MAX_S) {
-            return Err(refused(&format!(
+            return Err(invalid_proof(&format!(
                 "must be issued (iat) within {AGE_MAX_S} seconds of now; check the client's clock"
             )));
         }
@@ -94,7 +94,7 @@ impl ProofKey {
             .filter(|key| !key.contains_key("d"))
             .and_then(Key::parse);
         let key = key.ok_or_else(|| {
-            refused("needs an RSA, P-256, P-384 or Ed25519 public key as its jwk")
+            invalid_proof("needs an RSA, P-256, P-384 or Ed25519 public key as its jwk")
         })?;
         let is_signed =
             jwt.passes(|message, signature| key.verifies(jwt.algorithm(), message, signature));
@@ -118,11 +118,11 @@ fn require(condition: bool, otherwise: &str) -> Result<(), OauthError> {
     if condition {
         Ok(())
     } else {
-        Err(refused(otherwise))
+        Err(invalid_proof(otherwise))
     }
 }
 
-fn refused(why: &str) -> OauthError {
+fn invalid_proof(why: &str) -> OauthError {
     OauthError::new(
         OauthErrorCode::InvalidDpopProof,
         &format!("The DPoP proof {why}."),

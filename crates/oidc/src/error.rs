@@ -30,7 +30,7 @@ pub enum OauthErrorCode {
     InvalidRedirectUri,
     /// A request for registration cannot be read (RFC 7591).
     InvalidClientMetadata,
-    /// The user refused consent, or is not allowed to use the app.
+    /// The user denied consent, or is not allowed to use the app.
     AccessDenied,
     /// The server cannot answer now, for example because the cluster has no leader.
     TemporarilyUnavailable,
@@ -56,7 +56,7 @@ pub enum OauthErrorCode {
     UnsupportedTokenType,
     /// The access token is invalid, expired or revoked (RFC 6750).
     InvalidToken,
-    /// The access token lacks a scope (RFC 6750).
+    /// The access token is missing a scope (RFC 6750).
     InsufficientScope,
     /// The proof of possession is invalid or missing (RFC 9449).
     InvalidDpopProof,
@@ -71,7 +71,7 @@ impl OauthErrorCode {
     }
 }
 
-/// Error that an app receives: a code for the program, and a description for its developer.
+/// Error that an app receives: a machine-readable code, and a description for its developer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{}: {description}", code.as_str())]
 pub struct OauthError {
@@ -79,7 +79,7 @@ pub struct OauthError {
     description: String,
     /// Whether the request had no access token. If so, `WWW-Authenticate` must have no error code
     /// (RFC 6750, section 3.1).
-    lacks_token: bool,
+    is_token_missing: bool,
     /// Whether the request has presented a token that is bound to a key, or has claimed to (RFC
     /// 9449, section 7.1).
     is_about_dpop: bool,
@@ -98,7 +98,7 @@ impl OauthError {
         Self {
             code,
             description: description.map(allowed).collect(),
-            lacks_token: false,
+            is_token_missing: false,
             is_about_dpop: false,
         }
     }
@@ -108,7 +108,7 @@ impl OauthError {
         let description =
             "The request has no access token. Send it in the Authorization: Bearer header.";
         Self {
-            lacks_token: true,
+            is_token_missing: true,
             ..Self::new(OauthErrorCode::InvalidToken, description)
         }
     }
@@ -172,7 +172,7 @@ impl OauthError {
             401 if self.code == OauthErrorCode::InvalidClient => {
                 Some("Basic realm=\"Quorid\"".to_owned())
             }
-            401 if self.lacks_token => Some("Bearer realm=\"Quorid\"".to_owned()),
+            401 if self.is_token_missing => Some("Bearer realm=\"Quorid\"".to_owned()),
             401 | 403 => {
                 let (code, description) = (self.code.as_str(), &self.description);
                 let error = format!("error=\"{code}\", error_description=\"{description}\"");

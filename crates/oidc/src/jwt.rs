@@ -30,7 +30,7 @@ struct IncomingJwtHeader {
     typ: Option<String>,
     /// Critical JWT header extensions, which a receiver must understand. This crate supports none.
     crit: Option<Value>,
-    /// The public key, which only a proof of DPoP may bring along.
+    /// The public key, which only a DPoP proof may include.
     jwk: Option<Value>,
 }
 

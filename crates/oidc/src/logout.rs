@@ -80,7 +80,7 @@ impl OidcLogoutRequest {
     }
 }
 
-/// Claims of a back-channel logout for one app (back-channel logout). They are signed with the type
+/// Claims of a back-channel logout token for one app. They are signed with the type
 /// [`crate::LOGOUT_TOKEN_TYPE`]. The id must be unique. Without a subject, the session alone names
 /// the login.
 pub fn logout_token_claims(

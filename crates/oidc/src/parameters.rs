@@ -9,7 +9,7 @@ use crate::{OauthError, OauthErrorCode, SecretFromOauthClient};
 /// Longest token, code or `id_token_hint` in bytes. An ID token contains the names of all groups of
 /// a user.
 pub(crate) const TOKEN_BYTES_MAX: usize = 32 * 1024;
-/// Longest address in bytes.
+/// Longest URL in bytes.
 pub(crate) const URI_BYTES_MAX: usize = 2048;
 /// Longest client id, client secret or other short value in bytes.
 pub(crate) const WORD_BYTES_MAX: usize = 512;
@@ -39,7 +39,7 @@ impl OauthRequestParameters {
         pairs: impl Iterator<Item = (Cow<'a, str>, Cow<'a, str>)>,
         known: &[ParameterSpec],
     ) -> Self {
-        let mut read = Self(Vec::new());
+        let mut parameters = Self(Vec::new());
         for (name, value) in pairs {
             // A parameter without a value counts as omitted (RFC 6749, section 3.1).
             if value.is_empty() {
@@ -49,7 +49,7 @@ impl OauthRequestParameters {
                 continue;
             };
             let allowed = if name == RESOURCE { RESOURCES_MAX } else { 1 };
-            if let Some((_, first)) = read
+            if let Some((_, first)) = parameters
                 .0
                 .iter_mut()
                 .filter(|(first, _)| *first == name)
@@ -57,14 +57,14 @@ impl OauthRequestParameters {
             {
                 *first = ParsedOauthParameterValue::Repeated;
             } else if value.len() > bytes_max {
-                read.0
+                parameters.0
                     .push((name, ParsedOauthParameterValue::TooLong { bytes_max }));
             } else {
                 let value = Zeroizing::new(value.into_owned());
-                read.0.push((name, ParsedOauthParameterValue::Valid(value)));
+                parameters.0.push((name, ParsedOauthParameterValue::Valid(value)));
             }
         }
-        read
+        parameters
     }
 
     /// Value of a parameter, `None` if the request does not have it, or the error
@@ -78,17 +78,17 @@ impl OauthRequestParameters {
         &'a self,
         name: &str,
     ) -> impl Iterator<Item = Result<&'a str, OauthError>> {
-        let fault = |text: String| Err(OauthError::new(OauthErrorCode::InvalidRequest, &text));
+        let invalid = |text: String| Err(OauthError::new(OauthErrorCode::InvalidRequest, &text));
         let values = self.0.iter().filter(move |(known, _)| *known == name);
         values.map(move |(name, value)| match value {
             ParsedOauthParameterValue::Valid(value) => Ok(value.as_str()),
-            ParsedOauthParameterValue::Repeated if *name == RESOURCE => fault(format!(
+            ParsedOauthParameterValue::Repeated if *name == RESOURCE => invalid(format!(
                 "The request has the parameter {name} more than {RESOURCES_MAX} times."
             )),
-            ParsedOauthParameterValue::Repeated => fault(format!(
+            ParsedOauthParameterValue::Repeated => invalid(format!(
                 "The request has the parameter {name} more than once."
             )),
-            ParsedOauthParameterValue::TooLong { bytes_max } => fault(format!(
+            ParsedOauthParameterValue::TooLong { bytes_max } => invalid(format!(
                 "The parameter {name} is longer than {bytes_max} bytes."
             )),
         })

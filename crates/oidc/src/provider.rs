@@ -43,15 +43,15 @@ pub type Claims = Map<String, Value>;
 const QUOTED_CHARS_MAX: usize = 200;
 
 /// Characters that are encoded in Basic credentials (RFC 6749, section 2.3.1). Some providers do
-/// not decode them, so as few as possible.
+/// not decode them, so as few as possible are encoded.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'.')
     .remove(b'_')
     .remove(b'~');
 
-/// Reason why a provider's answer is refused. The messages tell an admin what to change, and have
-/// no secret.
+/// Reason why a provider's response is rejected. The messages tell an admin what to change, and
+/// contain no secrets.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
     /// No known key verifies the token. The provider may have a new one.
@@ -67,7 +67,7 @@ pub enum Error {
     /// The user has declined the login, or the provider does not let them use this site.
     #[error("the identity provider returned access_denied{0}")]
     Denied(String),
-    /// The user lacks a claim of `provider_admits`.
+    /// The user is missing a claim of `provider_admits`.
     #[error("{0}")]
     NotAdmitted(String),
     /// A document, a token or a setting is wrong.

@@ -17,7 +17,7 @@ use crate::{
     parameters::OauthRequestParameters,
 };
 
-/// Beginning of each `request_uri`.
+/// Prefix of every `request_uri`.
 pub(crate) const URN: &str = "urn:ietf:params:oauth:request_uri:";
 const PURPOSE: &str = "pushed request";
 

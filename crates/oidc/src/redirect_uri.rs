@@ -32,7 +32,7 @@ pub(crate) fn is_below(base: &str, url: &str) -> bool {
     let (path, parameters) = rest.split_at(rest.find(['?', '#']).unwrap_or(rest.len()));
     let path = path.to_ascii_lowercase();
     // Encoded dots, separators, percent signs and control characters.
-    let tricks = [
+    let forbidden_sequences = [
         "\\",
         ";",
         "//",
@@ -61,7 +61,7 @@ pub(crate) fn is_below(base: &str, url: &str) -> bool {
     });
     rest.bytes().all(|byte| byte.is_ascii_graphic())
         && !path.starts_with('/')
-        && !tricks.iter().any(|trick| path.contains(trick))
+        && !forbidden_sequences.iter().any(|sequence| path.contains(sequence))
         && !path.split('/').any(is_dots)
         && !has_response
 }
@@ -96,14 +96,14 @@ fn loopback_without_port(uri: &str) -> Option<(&str, &str, &str)> {
 pub fn closest_redirect_uri<'a>(registered: &'a [String], sent: &str) -> Option<&'a str> {
     let common = |uri: &str| {
         let same = |(one, other): &(u8, u8)| one.eq_ignore_ascii_case(other);
-        let start = uri.bytes().zip(sent.bytes()).take_while(same).count();
-        let end = uri
+        let prefix_len = uri.bytes().zip(sent.bytes()).take_while(same).count();
+        let suffix_len = uri
             .bytes()
             .rev()
             .zip(sent.bytes().rev())
             .take_while(same)
             .count();
-        start + end
+        prefix_len + suffix_len
     };
     registered
         .iter()

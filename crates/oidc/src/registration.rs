@@ -12,7 +12,7 @@ use crate::{
 /// Maximum number of redirect URIs in a request: as many as an app can have.
 const REDIRECT_URIS_MAX: usize = 32;
 
-/// The metadata of a client that wants a client id. All but its redirect URIs is ignored.
+/// The metadata of a client that wants a client id. Everything except its redirect URIs is ignored.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub struct RegistrationRequest {
     #[serde(default)]
@@ -43,15 +43,15 @@ impl RegistrationRequest {
         &self,
         mut apps: impl Iterator<Item = &'a OidcAppRegistration>,
     ) -> Result<&'a OidcAppRegistration, OauthError> {
-        let has = |app: &OidcAppRegistration, sent| {
+        let is_registered = |app: &OidcAppRegistration, sent| {
             app.redirect_uris
                 .iter()
                 .any(|registered| redirect_uri_matches(registered, sent))
         };
-        let fits = |app: &&OidcAppRegistration| {
-            app.is_public && self.redirect_uris.iter().all(|sent| has(app, sent))
+        let is_match = |app: &&OidcAppRegistration| {
+            app.is_public && self.redirect_uris.iter().all(|sent| is_registered(app, sent))
         };
-        apps.find(fits).ok_or_else(|| {
+        apps.find(is_match).ok_or_else(|| {
             let text = format!(
                 "An admin must allow registration with these redirect URIs first (quorid app create --registration): {}",
                 self.redirect_uris.join(" ")

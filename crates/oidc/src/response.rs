@@ -1,4 +1,4 @@
-//! The answer to an authorization request, which the browser carries to the app.
+//! The response to an authorization request, which the browser carries to the app.
 
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
@@ -17,8 +17,8 @@ const UNSAFE_IN_HEADER: &AsciiSet = &CONTROLS.add(b' ');
 pub enum OauthResponseMode {
     /// The authorization response is in the query string of a redirect.
     Query,
-    /// The answer is the fragment of the redirect, which the browser does not send to the server of
-    /// the app.
+    /// The authorization response is in the fragment of the redirect, which the browser does not
+    /// send to the server of the app.
     Fragment,
     /// The authorization response is in an HTML form that the browser posts to the app.
     FormPost,
@@ -54,7 +54,7 @@ pub struct OauthRedirectTarget {
     pub(crate) is_page: bool,
 }
 
-/// Answer to an authorization request, for the browser.
+/// Response to an authorization request, for the browser.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AuthorizationResponse {
     /// The authorization response is a redirect to the app, with HTTP status 303.

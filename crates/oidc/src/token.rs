@@ -63,7 +63,7 @@ pub enum OauthGrantToRedeem {
         /// The device code, which the device received together with the user code.
         code: SecretFromOauthClient,
     },
-    /// Nothing but the credentials of a machine, which wants a token for itself.
+    /// Nothing but the credentials of an M2M app, which wants a token for itself.
     ClientCredentials,
     /// An access token that an API has received, and trades for one to another API (RFC 8693).
     TokenExchange {
@@ -261,7 +261,7 @@ pub fn dpop_token(authorization_header: Option<&str>) -> Option<SecretFromOauthC
         .then(|| SecretFromOauthClient::new(token.trim().to_owned()))
 }
 
-/// Answer to a token request.
+/// Response to a token request.
 #[derive(Debug, Clone)]
 pub struct OauthTokenResponse {
     /// Access token in signed form.

@@ -57,19 +57,19 @@ pub(super) fn config(base: &str) -> Json {
 
 /// Descriptions of all SCIM resource types.
 pub(super) fn types(base: &str) -> Vec<Json> {
-    let described = ScimResourceType::ALL.map(|of| {
-        let extensions = of.extensions().iter();
+    let described = ScimResourceType::ALL.map(|resource_type| {
+        let extensions = resource_type.extensions().iter();
         let extensions = extensions.map(|schema| json!({"schema": schema, "required": false}));
         json!({
             "schemas": ["urn:ietf:params:scim:schemas:core:2.0:ResourceType"],
-            "id": of.name(),
-            "name": of.name(),
-            "endpoint": format!("/{}", of.endpoint()),
-            "schema": of.core(),
+            "id": resource_type.name(),
+            "name": resource_type.name(),
+            "endpoint": format!("/{}", resource_type.endpoint()),
+            "schema": resource_type.core(),
             "schemaExtensions": extensions.collect::<Json>(),
             "meta": {
                 "resourceType": "ResourceType",
-                "location": format!("{base}/ResourceTypes/{}", of.name()),
+                "location": format!("{base}/ResourceTypes/{}", resource_type.name()),
             },
         })
     });
@@ -78,10 +78,10 @@ pub(super) fn types(base: &str) -> Vec<Json> {
 
 /// Descriptions of all SCIM schemas, including attributes that an administrator added.
 pub(super) fn schemas(schema: &Schema, base: &str) -> Vec<Json> {
-    let all = ScimResourceType::ALL.into_iter().flat_map(|of| {
-        of.schemas().map(move |id| {
+    let all = ScimResourceType::ALL.into_iter().flat_map(|resource_type| {
+        resource_type.schemas().map(move |id| {
             let name = id.rsplit(':').next().unwrap_or_default();
-            let name = if id == of.core() {
+            let name = if id == resource_type.core() {
                 name.to_owned()
             } else {
                 format!(
@@ -93,8 +93,8 @@ pub(super) fn schemas(schema: &Schema, base: &str) -> Vec<Json> {
                 "schemas": ["urn:ietf:params:scim:schemas:core:2.0:Schema"],
                 "id": id,
                 "name": name,
-                "description": format!("Attributes of a {}", of.name().to_lowercase()),
-                "attributes": attributes(schema, of, id),
+                "description": format!("Attributes of a {}", resource_type.name().to_lowercase()),
+                "attributes": attributes(schema, resource_type, id),
                 "meta": {
                     "resourceType": "Schema",
                     "location": format!("{base}/Schemas/{id}"),
@@ -122,25 +122,25 @@ fn capitalised(word: &str) -> String {
     first.chain(chars).collect()
 }
 
-fn attributes(schema: &Schema, of: ScimResourceType, id: &str) -> Vec<Json> {
+fn attributes(schema: &Schema, resource_type: ScimResourceType, id: &str) -> Vec<Json> {
     let mut attributes: Vec<Json> = Vec::new();
-    for row in of.rows(schema) {
-        let place = ScimAttributePath::for_attribute(row, of);
+    for row in resource_type.rows(schema) {
+        let path = ScimAttributePath::for_attribute(row, resource_type);
         // `externalId` is a common attribute of all SCIM resources and belongs to no schema.
-        if place.schema != id || row.scim == "externalId" {
+        if path.schema != id || row.scim == "externalId" {
             continue;
         }
-        let Some(sub) = place.sub else {
-            attributes.push(describe_attribute(row, &place, place.attribute));
+        let Some(sub) = path.sub else {
+            attributes.push(describe_attribute(row, &path, path.attribute));
             continue;
         };
-        let part = describe_attribute(row, &place, sub);
-        let whole = attributes
+        let part = describe_attribute(row, &path, sub);
+        let parent = attributes
             .iter_mut()
-            .find(|attribute| attribute["name"] == place.attribute);
-        match whole.and_then(|whole| whole["subAttributes"].as_array_mut()) {
+            .find(|attribute| attribute["name"] == path.attribute);
+        match parent.and_then(|parent| parent["subAttributes"].as_array_mut()) {
             Some(parts) => parts.push(part),
-            None => attributes.push(complex(place.attribute, false, "readWrite", &[part])),
+            None => attributes.push(complex(path.attribute, false, "readWrite", &[part])),
         }
     }
     if id == ScimResourceType::User.core() {
@@ -160,9 +160,9 @@ fn attributes(schema: &Schema, of: ScimResourceType, id: &str) -> Vec<Json> {
     attributes
 }
 
-fn describe_attribute(row: &SchemaAttribute, place: &ScimAttributePath<'_>, name: &str) -> Json {
-    let several = row.values_max > 1;
-    if place.is_typed(row) {
+fn describe_attribute(row: &SchemaAttribute, path: &ScimAttributePath<'_>, name: &str) -> Json {
+    let is_multi_valued = row.values_max > 1;
+    if path.is_typed(row) {
         let value = simple(VALUE, "string", "readWrite");
         let kind = one_of("type", "readWrite", &["work", "other"]);
         let primary = simple("primary", "boolean", "readWrite");
@@ -171,7 +171,7 @@ fn describe_attribute(row: &SchemaAttribute, place: &ScimAttributePath<'_>, name
     if row.syntax == AttributeSyntax::Reference {
         return complex(
             name,
-            several,
+            is_multi_valued,
             "readWrite",
             &reference("readWrite", &["User"]),
         );
@@ -207,12 +207,12 @@ fn describe_attribute(row: &SchemaAttribute, place: &ScimAttributePath<'_>, name
         "readWrite"
     };
     let mut attribute = simple(name, kind, mutability);
-    attribute["multiValued"] = several.into();
+    attribute["multiValued"] = is_multi_valued.into();
     attribute["description"] = format!("{} in the directory", row.name).into();
     // `displayName` is not required in a SCIM request, because the server computes a missing one
     // from other names.
-    let is_needed = row.required && row.number != quorid_directory::REAL_NAME;
-    attribute["required"] = is_needed.into();
+    let is_required = row.required && row.number != quorid_directory::REAL_NAME;
+    attribute["required"] = is_required.into();
     if row.syntax == AttributeSyntax::Role {
         attribute["canonicalValues"] = Role::ALL.iter().map(|role| role.as_str()).collect();
     }
@@ -242,9 +242,9 @@ fn one_of(name: &str, mutability: &str, words: &[&str]) -> Json {
     attribute
 }
 
-fn complex(name: &str, several: bool, mutability: &str, parts: &[Json]) -> Json {
+fn complex(name: &str, is_multi_valued: bool, mutability: &str, parts: &[Json]) -> Json {
     let mut attribute = simple(name, "complex", mutability);
-    attribute["multiValued"] = several.into();
+    attribute["multiValued"] = is_multi_valued.into();
     attribute["subAttributes"] = parts.into();
     attribute
 }

@@ -5,13 +5,14 @@ use quorid_directory::{AttributeEdit, DISABLED, DirectoryObject, HOLDS, Hold, Sc
 use super::draft::ScimDraftChanges;
 
 /// Whether SCIM requests cannot write an attribute. A client that returned a stale copy of `holds`
-/// would lift those of others.
+/// would lift the holds of other clients.
 pub(super) fn is_read_only(row: &SchemaAttribute) -> bool {
     row.is_read_only() || row.number == HOLDS
 }
 
 impl ScimDraftChanges {
-    /// Replaces the edit of `disabled` by one of the client's hold. `user` is `None` if it is new.
+    /// Replaces the edit of `disabled` with an edit of the client's hold. `user` is `None` if it is
+    /// new.
     pub(super) fn with_hold(mut self, client: &str, user: Option<&DirectoryObject>) -> Self {
         if let Some(is_active) = self.is_active {
             let own = Hold::Scim(client.to_owned());
@@ -25,7 +26,8 @@ impl ScimDraftChanges {
 
 fn hold_edit(own: &Hold, holds: &[Hold], is_active: bool) -> Option<AttributeEdit> {
     if is_active {
-        // The client may have set the flag below the feature level of holds. The rules know.
+        // Below the feature level of holds, the client's deactivation may have been stored as a
+        // manual hold. The rules decide whether the client may lift it.
         (holds.contains(own) || holds == [Hold::Manual]).then(|| own.lift())
     } else {
         (!holds.contains(own)).then(|| own.add())

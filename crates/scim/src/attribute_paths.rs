@@ -15,7 +15,7 @@ pub(super) const VALUE: &str = "value";
 
 /// Standard SCIM attributes that the directory does not store. The server ignores them in requests,
 /// because identity providers send them without being configured to.
-const NOT_KEPT: [&str; 13] = [
+const NOT_STORED: [&str; 13] = [
     "name",
     "nickName",
     "profileUrl",
@@ -33,7 +33,7 @@ const NOT_KEPT: [&str; 13] = [
 
 /// Fallback SCIM paths, each paired with a main path. A value at the fallback path is used only if
 /// the main attribute has none.
-const INSTEAD_OF: [(&str, &str); 2] = [
+const FALLBACK_PATHS: [(&str, &str); 2] = [
     ("name.formatted", "displayName"),
     ("locale", "preferredLanguage"),
 ];
@@ -41,7 +41,7 @@ const INSTEAD_OF: [(&str, &str); 2] = [
 /// Type of SCIM resource.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ScimResourceType {
-    /// SCIM user, which is a person. Service accounts are not SCIM resources.
+    /// SCIM user. Service accounts are not SCIM resources.
     User,
     Group,
 }
@@ -77,8 +77,8 @@ impl ScimResourceType {
         }
     }
 
-    /// URN of Quorid's SCIM schema extension, for attributes that the standard lacks. Entra ID
-    /// accepts only extension names of this form.
+    /// URN of Quorid's SCIM schema extension, for attributes that the standard does not have. Entra
+    /// ID accepts only extension names of this form.
     pub(super) fn own(self) -> &'static str {
         match self {
             Self::User => "urn:ietf:params:scim:schemas:extension:quorid:2.0:User",
@@ -135,11 +135,11 @@ pub(super) struct ScimAttributePath<'r> {
 }
 
 impl<'r> ScimAttributePath<'r> {
-    pub(super) fn for_attribute(row: &'r SchemaAttribute, of: ScimResourceType) -> Self {
+    pub(super) fn for_attribute(row: &'r SchemaAttribute, resource_type: ScimResourceType) -> Self {
         let (schema, path) = match row.scim.strip_prefix(ENTERPRISE) {
             Some(path) => (ENTERPRISE, path.trim_start_matches(':')),
-            None if row.scim.is_empty() => (of.own(), &*row.name),
-            None => (of.core(), row.scim),
+            None if row.scim.is_empty() => (resource_type.own(), &*row.name),
+            None => (resource_type.core(), row.scim),
         };
         let (attribute, sub) = match path.split_once('.') {
             Some((attribute, sub)) => (attribute, Some(sub)),
@@ -193,7 +193,7 @@ pub(super) struct AttributePath {
 impl AttributePath {
     /// Parses a SCIM attribute path without a condition, such as `name.givenName`.
     pub(super) fn plain(text: &str) -> Self {
-        let is_start = |schema: &&str| {
+        let is_prefix = |schema: &&str| {
             let start = text.get(..schema.len());
             let rest = text.get(schema.len()..).unwrap_or_default();
             start.is_some_and(|start| start.eq_ignore_ascii_case(schema))
@@ -202,7 +202,7 @@ impl AttributePath {
         let known = ScimResourceType::ALL
             .into_iter()
             .flat_map(ScimResourceType::schemas)
-            .find(is_start);
+            .find(is_prefix);
         let (schema, path) = match known {
             Some(schema) => (Some(schema), text[schema.len()..].trim_start_matches(':')),
             None => match text.rsplit_once(':') {
@@ -266,13 +266,13 @@ impl<'s> SelectedScimAttribute<'s> {
     /// Resolves a SCIM attribute path. `None` if the attribute is unknown.
     pub(super) fn resolve(
         schema: &'s Schema,
-        of: ScimResourceType,
+        resource_type: ScimResourceType,
         path: &AttributePath,
     ) -> Option<Self> {
-        let core = path.is_of(of.core(), of.core());
+        let core = path.is_of(resource_type.core(), resource_type.core());
         let name = path.attribute.to_ascii_lowercase();
         if core {
-            match (name.as_str(), of) {
+            match (name.as_str(), resource_type) {
                 ("id", _) => return Some(Self::Id),
                 ("schemas", _) => return Some(Self::Schemas),
                 ("meta", _) => return Some(Self::Meta),
@@ -283,23 +283,23 @@ impl<'s> SelectedScimAttribute<'s> {
             }
         }
         let same = |a: &str, b: &str| a.eq_ignore_ascii_case(b);
-        let is_in = |row: &&SchemaAttribute| {
-            let place = ScimAttributePath::for_attribute(row, of);
-            let is_part = match (place.sub, &path.sub) {
-                (Some(own), Some(asked)) => same(own, asked),
+        let matches_path = |row: &&SchemaAttribute| {
+            let place = ScimAttributePath::for_attribute(row, resource_type);
+            let matches_sub = match (place.sub, &path.sub) {
+                (Some(own), Some(requested)) => same(own, requested),
                 (Some(_) | None, _) => true,
             };
-            path.is_of(place.schema, of.core())
+            path.is_of(place.schema, resource_type.core())
                 && (name.is_empty() || same(place.attribute, &name))
-                && is_part
+                && matches_sub
         };
-        let mut rows: Vec<_> = of.rows(schema).filter(is_in).collect();
-        let in_parts = |row: &SchemaAttribute| {
-            ScimAttributePath::for_attribute(row, of).sub.is_some() && path.sub.is_none()
+        let mut rows: Vec<_> = resource_type.rows(schema).filter(matches_path).collect();
+        let selects_parent = |row: &SchemaAttribute| {
+            ScimAttributePath::for_attribute(row, resource_type).sub.is_some() && path.sub.is_none()
         };
         match rows.as_slice() {
             [] => {}
-            [row] if !name.is_empty() && !in_parts(row) => {
+            [row] if !name.is_empty() && !selects_parent(row) => {
                 let row = rows.remove(0);
                 return Some(match row.scim {
                     "active" => Self::Active(row),
@@ -309,22 +309,22 @@ impl<'s> SelectedScimAttribute<'s> {
             }
             _ => return Some(Self::Several(rows)),
         }
-        if core && of == ScimResourceType::User {
-            let asked = match &path.sub {
+        if core && resource_type == ScimResourceType::User {
+            let requested = match &path.sub {
                 Some(sub) => format!("{name}.{sub}"),
                 None => name.clone(),
             };
-            let other = INSTEAD_OF.iter().find(|(from, _)| same(from, &asked));
-            let row = other.and_then(|(_, to)| of.rows(schema).find(|row| row.scim == *to));
+            let other = FALLBACK_PATHS.iter().find(|(from, _)| same(from, &requested));
+            let row = other.and_then(|(_, to)| resource_type.rows(schema).find(|row| row.scim == *to));
             if let Some(row) = row {
                 return Some(Self::AlternativeOf(row));
             }
         }
-        let standard = core || path.is_of(ENTERPRISE, of.core());
-        let not_kept = standard
-            && of == ScimResourceType::User
-            && NOT_KEPT.iter().any(|unsupported| same(unsupported, &name));
-        not_kept.then_some(Self::NotStored)
+        let standard = core || path.is_of(ENTERPRISE, resource_type.core());
+        let is_not_stored = standard
+            && resource_type == ScimResourceType::User
+            && NOT_STORED.iter().any(|unsupported| same(unsupported, &name));
+        is_not_stored.then_some(Self::NotStored)
     }
 }
 
@@ -338,14 +338,14 @@ mod tests {
     fn every_attribute_is_found_by_its_path_in_any_case() {
         let schema = Schema::builtin();
         let mut places = BTreeSet::new();
-        for of in ScimResourceType::ALL {
-            for row in of.rows(schema) {
-                let path = ScimAttributePath::for_attribute(row, of).to_string();
-                assert!(places.insert((of.name(), path.clone())), "{path} twice");
+        for resource_type in ScimResourceType::ALL {
+            for row in resource_type.rows(schema) {
+                let path = ScimAttributePath::for_attribute(row, resource_type).to_string();
+                assert!(places.insert((resource_type.name(), path.clone())), "{path} twice");
                 for text in [path.clone(), path.to_uppercase()] {
                     let found = match SelectedScimAttribute::resolve(
                         schema,
-                        of,
+                        resource_type,
                         &AttributePath::plain(&text),
                     ) {
                         Some(
@@ -364,8 +364,8 @@ mod tests {
     #[test]
     fn reference_page_lists_every_attribute_with_its_path() {
         let page = include_str!("../../../docs/reference/scim.md");
-        for of in ScimResourceType::ALL {
-            let table = page.split(&format!("\n### {}s\n", of.name())).nth(1);
+        for resource_type in ScimResourceType::ALL {
+            let table = page.split(&format!("\n### {}s\n", resource_type.name())).nth(1);
             let table = table.expect("a part for each type").split("\n#").next();
             let listed = table.into_iter().flat_map(str::lines).filter_map(|line| {
                 let cells: Vec<_> = line.split('|').map(str::trim).collect();
@@ -373,14 +373,14 @@ mod tests {
                 Some((cells[1].trim_matches('`').to_owned(), own.to_owned()))
             });
             let listed: BTreeSet<_> = listed.collect();
-            let rows = of.rows(Schema::builtin()).map(|row| {
-                let place = ScimAttributePath::for_attribute(row, of).to_string();
+            let rows = resource_type.rows(Schema::builtin()).map(|row| {
+                let place = ScimAttributePath::for_attribute(row, resource_type).to_string();
                 let short = place
-                    .replace(of.own(), "quorid")
+                    .replace(resource_type.own(), "quorid")
                     .replace(ENTERPRISE, "enterprise");
                 (short, row.name.to_string())
             });
-            assert_eq!(listed, rows.collect(), "{}", of.name());
+            assert_eq!(listed, rows.collect(), "{}", resource_type.name());
         }
     }
 }

@@ -1,5 +1,5 @@
 //! Bodies of SCIM responses with resources. The members of groups are read in steps while the body
-//! is sent, so neither the memory nor the wait of other clients grows with a group.
+//! is sent, so a large group neither uses more memory nor delays other clients.
 
 use std::collections::VecDeque;
 
@@ -18,7 +18,7 @@ const WHOLE_BYTES_MAX: usize = 256 << 10;
 
 /// The JSON of a response, with gaps for lists of members.
 pub(super) struct ScimBodyWriter {
-    reading: Reader,
+    reader: Reader,
     /// URL of the SCIM service.
     base: String,
     parts: VecDeque<ScimBodyPart>,
@@ -44,9 +44,9 @@ struct ScimGroupMember {
 }
 
 impl ScimBodyWriter {
-    pub(super) fn new(reading: &Reader, base: &str) -> Self {
+    pub(super) fn new(reader: &Reader, base: &str) -> Self {
         Self {
-            reading: reading.clone(),
+            reader: reader.clone(),
             base: base.to_owned(),
             parts: VecDeque::new(),
         }
@@ -75,8 +75,7 @@ impl ScimBodyWriter {
         });
     }
 
-    /// Adds an object that is not empty, with a further field that is a list. `push_items` adds the
-    /// list's items.
+    /// Adds a non-empty object with an additional list field. `push_items` adds the list's items.
     fn push_with_list(
         &mut self,
         object: &impl Serialize,
@@ -133,12 +132,12 @@ impl ScimBodyWriter {
             }
             None => return Ok(()),
         };
-        self.reading.wait_for_turn().await;
+        self.reader.wait_for_turn().await;
         let step = self
-            .reading
+            .reader
             .members_step(&group, after.as_ref(), STEP_MEMBERS)?;
         for GroupMembership { kind, member, .. } in &step.members {
-            let Some(of) = type_of(*kind) else {
+            let Some(resource_type) = type_of(*kind) else {
                 continue;
             };
             if !std::mem::take(&mut is_first) {
@@ -146,8 +145,8 @@ impl ScimBodyWriter {
             }
             to.extend(to_json(&ScimGroupMember {
                 value: member.to_string(),
-                location: of.location(&self.base, member),
-                kind: of.name(),
+                location: resource_type.location(&self.base, member),
+                kind: resource_type.name(),
             }));
         }
         if step.next.is_some() {

@@ -32,7 +32,7 @@ use super::{
 const TRIES: usize = 64;
 /// Largest number of members in the response to a SCIM PATCH of a group. For a larger group, the
 /// response has no body, unless the request has the parameter `attributes`.
-const SHOWN_MEMBERS_MAX: usize = 1_000;
+const RESPONSE_MEMBERS_MAX: usize = 1_000;
 /// Number of group members that a SCIM request reads or looks up before it yields to other tasks.
 const MEMBERS_PER_YIELD: usize = 250;
 /// Maximum number of left-out values that a response names.
@@ -118,20 +118,20 @@ impl ScimRequest {
     /// Creates a SCIM user or group.
     pub(super) async fn create(
         &self,
-        of: ScimResourceType,
+        resource_type: ScimResourceType,
         resource: Map<String, Json>,
     ) -> Result<Response, ScimError> {
-        let reading = self.reading(ReadConsistency::Linearizable).await?;
-        let client = self.client(&reading)?;
-        let mut draft = ScimResourceDraft::new(reading.schema(), of, &client, None);
+        let reader = self.reading(ReadConsistency::Linearizable).await?;
+        let client = self.client(&reader)?;
+        let mut draft = ScimResourceDraft::new(reader.schema(), resource_type, &client, None);
         draft.apply_resource(PatchKind::Replace, &resource)?;
-        let changes = draft.changes()?.without_unknown_references(&reading, of)?;
+        let changes = draft.changes()?.without_unknown_references(&reader, resource_type)?;
         let changes = changes.with_hold(&client, None);
         let new = CreateRequest {
             members: selectors(
-                &reading,
+                &reader,
                 &changes.members.add,
-                UnknownScimMemberPolicy::Refused,
+                UnknownScimMemberPolicy::Rejected,
             )
             .await?,
             password: match changes.password {
@@ -140,12 +140,12 @@ impl ScimRequest {
                     None
                 }
             },
-            ..CreateRequest::new(of.kinds()[0], changes.edits)
+            ..CreateRequest::new(resource_type.kinds()[0], changes.edits)
         };
         let mut left_out = changes.left_out;
         let is_open = self.frontend.shared.access.anonymous_can_write();
         let objects = self.frontend.service.objects();
-        let made = match objects.create(&self.caller, new.clone()).await {
+        let created = match objects.create(&self.caller, new.clone()).await {
             // Okta sends a short placeholder for each new user. In an open directory, anybody
             // could take over the account without a password.
             Err(ServiceError::Password(PasswordHashingError::Weak(why))) if !is_open => {
@@ -156,90 +156,89 @@ impl ScimRequest {
                 };
                 objects.create(&self.caller, new).await?
             }
-            made => made?,
+            created => created?,
         };
-        let reading = match of {
-            ScimResourceType::User => reading,
+        let reader = match resource_type {
+            ScimResourceType::User => reader,
             // The response to the creation of a group lists its members, so they are read after the
             // creation.
             ScimResourceType::Group => {
-                let newest = ReadConsistency::AtLeast(made.revision);
+                let newest = ReadConsistency::AtLeast(created.revision);
                 self.reading(newest).await?
             }
         };
-        let made = &made.value.object;
-        let response = self.shown(StatusCode::CREATED, of, &reading, made).await?;
-        Ok(with_warnings(response, made, &left_out))
+        let created = &created.value.object;
+        let response = self.shown(StatusCode::CREATED, resource_type, &reader, created).await?;
+        Ok(with_warnings(response, created, &left_out))
     }
 
     /// Changes a SCIM user or group for a PUT or PATCH request.
     pub(super) async fn change(
         &self,
-        of: ScimResourceType,
+        resource_type: ScimResourceType,
         id: ObjectId,
         change: &UpdateBody,
     ) -> Result<Response, ScimError> {
         let mut tries = 1;
         loop {
-            let reading = self.reading(ReadConsistency::Linearizable).await?;
-            let object = find_resource(&reading, of, id)?;
-            check(&self.headers, &object)?;
-            let client = self.client(&reading)?;
-            let mut draft = ScimResourceDraft::new(reading.schema(), of, &client, Some(&object));
+            let reader = self.reading(ReadConsistency::Linearizable).await?;
+            let object = find_resource(&reader, resource_type, id)?;
+            check_if_match(&self.headers, &object)?;
+            let client = self.client(&reader)?;
+            let mut draft = ScimResourceDraft::new(reader.schema(), resource_type, &client, Some(&object));
             change.apply(&mut draft)?;
-            let changes = draft.changes()?.without_unknown_references(&reading, of)?;
+            let changes = draft.changes()?.without_unknown_references(&reader, resource_type)?;
             let mut changes = changes.with_hold(&client, Some(&object));
             let mut left_out = std::mem::take(&mut changes.left_out);
             let is_active = changes.is_active;
-            // A PATCH is atomic, except that no invalid value may keep a user in who has left, or
-            // out who is back.
-            let is_state = |edit: &AttributeEdit| [DISABLED, HOLDS].contains(&edit.attribute);
+            // A PATCH is atomic, with one exception: an invalid value must not prevent a user's
+            // deactivation or reactivation.
+            let changes_active = |edit: &AttributeEdit| [DISABLED, HOLDS].contains(&edit.attribute);
             if let (UpdateBody::Operations(_), Some(why)) = (change, left_out.first())
-                && !changes.edits.iter().any(is_state)
+                && !changes.edits.iter().any(changes_active)
             {
                 return Err(ScimError::invalid_value(why.clone()));
             }
             let has_password = matches!(changes.password, PasswordChange::Set(_));
-            let mut changed = self.apply_changes(&reading, of, &object, changes).await;
-            // Nor may a weak password, or an attribute that the client cannot change, keep a leaver
-            // in.
-            if let (Err(refusal), Some(false)) = (&changed, is_active)
-                && (refusal.status == StatusCode::FORBIDDEN
-                    || has_password && refusal.status == StatusCode::BAD_REQUEST)
+            let mut changed = self.apply_changes(&reader, resource_type, &object, changes).await;
+            // A weak password or a forbidden attribute must not prevent a deactivation either.
+            if let (Err(error), Some(false)) = (&changed, is_active)
+                && (error.status == StatusCode::FORBIDDEN
+                    || (has_password && error.status == StatusCode::BAD_REQUEST))
             {
-                left_out.push(format!("all attributes except active: {}", refusal.detail));
+                left_out.push(format!("all attributes except active: {}", error.detail));
                 changed = self.deactivate(id, &client).await.map(Some);
             }
-            let (object, reading) = match changed {
-                Ok(None) => (object, reading),
-                Ok(Some((changed, revision))) if of == ScimResourceType::Group => {
+            let (object, reader) = match changed {
+                Ok(None) => (object, reader),
+                Ok(Some((changed, revision))) if resource_type == ScimResourceType::Group => {
                     let newest = ReadConsistency::AtLeast(revision);
                     (changed.object, self.reading(newest).await?)
                 }
                 // The changed user is not read again: clients who just changed their own password
                 // would be refused with the old one.
-                Ok(Some((changed, _))) => (changed.object, reading),
+                Ok(Some((changed, _))) => (changed.object, reader),
                 // Another change of the resource intervened, so the edits are computed again from
                 // the current state. If the request has an `If-Match` header, the client has to
                 // decide whether to repeat it.
-                Err(refusal)
-                    if refusal.status == StatusCode::PRECONDITION_FAILED
+                Err(error)
+                    if error.status == StatusCode::PRECONDITION_FAILED
                         && !self.headers.contains_key(header::IF_MATCH)
                         && tries < TRIES =>
                 {
                     tries += 1;
                     continue;
                 }
-                Err(refusal) => return Err(refusal),
+                Err(error) => return Err(error),
             };
-            let is_long = of == ScimResourceType::Group
+            let is_too_large = resource_type == ScimResourceType::Group
                 && matches!(change, UpdateBody::Operations(_))
-                && !self.parameters.wanted(of).names_some()
-                && reading.members_page(&id, None, SHOWN_MEMBERS_MAX).await?.1;
-            let response = if is_long {
+                && !self.parameters.wanted(resource_type).names_some()
+                && reader.members_page(&id, None, RESPONSE_MEMBERS_MAX).await?.1;
+            let response = if is_too_large {
                 super::empty()
             } else {
-                self.shown(StatusCode::OK, of, &reading, &object).await?
+                self.shown(StatusCode::OK, resource_type, &reader, &object).await?
             };
             let mut response = with_warnings(response, &object, &left_out);
             if is_active == Some(true) && object.is_set(DISABLED) {
@@ -266,12 +265,12 @@ impl ScimRequest {
     /// object.
     async fn apply_changes(
         &self,
-        reading: &Reader,
-        of: ScimResourceType,
+        reader: &Reader,
+        resource_type: ScimResourceType,
         object: &DirectoryObject,
         changes: ScimDraftChanges,
     ) -> Result<Option<(VisibleObject, Revision)>, ScimError> {
-        let members = members(reading, object, &changes.members).await?;
+        let members = members(reader, object, &changes.members).await?;
         let keeps_attributes =
             changes.edits.is_empty() && matches!(changes.password, PasswordChange::Keep);
         if keeps_attributes && members.is_none() {
@@ -279,14 +278,14 @@ impl ScimRequest {
         }
         // A SCIM request that only adds or removes members skips the check of the group's version,
         // so that concurrent requests do not conflict.
-        let by_version = !keeps_attributes
+        let needs_version = !keeps_attributes
             || changes.members.replace
             || self.headers.contains_key(header::IF_MATCH);
         let change = ChangeRequest {
-            expected_version: by_version.then_some(object.version),
+            expected_version: needs_version.then_some(object.version),
             members,
             password: changes.password,
-            ..ChangeRequest::new(of.selector(object.id), changes.edits)
+            ..ChangeRequest::new(resource_type.selector(object.id), changes.edits)
         };
         let service = &self.frontend.service;
         let changed = service.objects().modify(&self.caller, change).await?;
@@ -297,15 +296,15 @@ impl ScimRequest {
     /// directory.
     pub(super) async fn delete(
         &self,
-        of: ScimResourceType,
+        resource_type: ScimResourceType,
         id: ObjectId,
     ) -> Result<Response, ScimError> {
-        let reading = self.reading(ReadConsistency::Linearizable).await?;
-        let object = find_resource(&reading, of, id)?;
-        check(&self.headers, &object)?;
+        let reader = self.reading(ReadConsistency::Linearizable).await?;
+        let object = find_resource(&reader, resource_type, id)?;
+        check_if_match(&self.headers, &object)?;
         let conditional = self.headers.contains_key(header::IF_MATCH);
         let removal = DeleteRequest {
-            target: of.selector(id),
+            target: resource_type.selector(id),
             expected_version: conditional.then_some(object.version),
             current_password: None,
             request: None,
@@ -314,16 +313,17 @@ impl ScimRequest {
         let Err(error) = objects.delete(&self.caller, removal).await else {
             return Ok(super::empty());
         };
-        let mut refusal = ScimError::from(error);
-        // Only admins delete a user with a role, but the leaver must not stay in until one does.
-        if refusal.status == StatusCode::FORBIDDEN
-            && of == ScimResourceType::User
-            && self.deactivate(id, &self.client(&reading)?).await.is_ok()
+        let mut error = ScimError::from(error);
+        // Only admins can delete a user with a role. Disable the user instead, so that they lose
+        // access now.
+        if error.status == StatusCode::FORBIDDEN
+            && resource_type == ScimResourceType::User
+            && self.deactivate(id, &self.client(&reader)?).await.is_ok()
         {
             warn!("SCIM: account {id} has a role, so it was disabled instead of deleted");
-            refusal.detail = format!("the user was disabled, but not deleted: {}", refusal.detail);
+            error.detail = format!("the user was disabled, but not deleted: {}", error.detail);
         }
-        Err(refusal)
+        Err(error)
     }
 }
 
@@ -353,41 +353,41 @@ fn add_warning(response: &mut Response, warning: &str) {
 
 /// Returns the user or group with this id. Fails with HTTP status 404 if it does not exist.
 pub(super) fn find_resource(
-    reading: &Reader,
-    of: ScimResourceType,
+    reader: &Reader,
+    resource_type: ScimResourceType,
     id: ObjectId,
 ) -> Result<DirectoryObject, ScimError> {
-    let found = reading.find(&of.selector(id))?;
-    let found = found.filter(|object| of.kinds().contains(&object.kind));
-    found.ok_or_else(|| ScimError::not_found(&format!("{} {id}", of.name().to_lowercase())))
+    let found = reader.find(&resource_type.selector(id))?;
+    let found = found.filter(|object| resource_type.kinds().contains(&object.kind));
+    found.ok_or_else(|| ScimError::not_found(&format!("{} {id}", resource_type.name().to_lowercase())))
 }
 
 /// Checks the `If-Match` header of a SCIM request. Fails if the object has another version.
-fn check(headers: &HeaderMap, object: &DirectoryObject) -> Result<(), ScimError> {
-    let known = headers.get(header::IF_MATCH);
-    let known = known.is_none_or(|header| {
+fn check_if_match(headers: &HeaderMap, object: &DirectoryObject) -> Result<(), ScimError> {
+    let if_match = headers.get(header::IF_MATCH);
+    let is_match = if_match.is_none_or(|header| {
         let text = header.to_str().unwrap_or_default();
         names_version(text, object.version)
     });
-    known.then_some(()).ok_or_else(ScimError::version_mismatch)
+    is_match.then_some(()).ok_or_else(ScimError::version_mismatch)
 }
 
 /// Creates the edit for the members of a group. `None` if the SCIM request does not change them.
 async fn members(
-    reading: &Reader,
+    reader: &Reader,
     group: &DirectoryObject,
-    asked: &ScimMemberChanges,
+    changes: &ScimMemberChanges,
 ) -> Result<Option<GroupMemberEdits>, ScimError> {
-    if asked.are_kept() {
+    if changes.are_kept() {
         return Ok(None);
     }
-    let mut add = asked.add.clone();
-    let remove = if asked.replace {
-        members_not_listed(reading, &group.id, &mut add).await?
+    let mut add = changes.add.clone();
+    let remove = if changes.replace {
+        members_not_listed(reader, &group.id, &mut add).await?
     } else {
-        selectors(reading, &asked.remove, UnknownScimMemberPolicy::PassedOver).await?
+        selectors(reader, &changes.remove, UnknownScimMemberPolicy::Ignored).await?
     };
-    let add = selectors(reading, &add, UnknownScimMemberPolicy::Refused).await?;
+    let add = selectors(reader, &add, UnknownScimMemberPolicy::Rejected).await?;
     let is_same = add.is_empty() && remove.is_empty();
     Ok((!is_same).then_some(GroupMemberEdits { add, remove }))
 }
@@ -395,57 +395,57 @@ async fn members(
 /// Returns the members of a group that are not in `listed`, and removes the other members from
 /// `listed`.
 async fn members_not_listed(
-    reading: &Reader,
+    reader: &Reader,
     group: &ObjectId,
     listed: &mut BTreeSet<ObjectId>,
 ) -> Result<Vec<ObjectSelector>, ScimError> {
     let (mut not_listed, mut after) = (Vec::new(), None);
     loop {
-        let step = reading.members_step(group, after.as_ref(), MEMBERS_PER_YIELD)?;
+        let step = reader.members_step(group, after.as_ref(), MEMBERS_PER_YIELD)?;
         for membership in &step.members {
-            // SCIM does not show service accounts, so a client's list of all members lacks them.
-            // They stay in the group.
-            if let Some(of) = type_of(membership.kind)
+            // SCIM does not show service accounts, so a client's list of all members does not
+            // include them. They stay in the group.
+            if let Some(resource_type) = type_of(membership.kind)
                 && !listed.remove(&membership.member)
             {
-                not_listed.push(of.selector(membership.member));
+                not_listed.push(resource_type.selector(membership.member));
             }
         }
         after = step.next;
         if after.is_none() {
             return Ok(not_listed);
         }
-        reading.wait_for_turn().await;
+        reader.wait_for_turn().await;
     }
 }
 
 /// Whether a SCIM member id that belongs to no user or group is an error or is ignored.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum UnknownScimMemberPolicy {
-    Refused,
-    PassedOver,
+    Rejected,
+    Ignored,
 }
 
 /// Creates selectors for users and groups from their ids. An id does not show whether it belongs to
 /// a user or a group, so both are looked up.
 async fn selectors(
-    reading: &Reader,
+    reader: &Reader,
     ids: &BTreeSet<ObjectId>,
     missing: UnknownScimMemberPolicy,
 ) -> Result<Vec<ObjectSelector>, ScimError> {
     let mut selectors = Vec::with_capacity(ids.len());
     for (index, id) in ids.iter().enumerate() {
         if index % MEMBERS_PER_YIELD == MEMBERS_PER_YIELD - 1 {
-            reading.wait_for_turn().await;
+            reader.wait_for_turn().await;
         }
-        let named = ScimResourceType::ALL.map(|of| of.selector(*id));
+        let named = ScimResourceType::ALL.map(|resource_type| resource_type.selector(*id));
         let mut found = None;
         for selector in named {
-            if found.is_none() && reading.find(&selector)?.is_some() {
+            if found.is_none() && reader.find(&selector)?.is_some() {
                 found = Some(selector);
             }
         }
-        if found.is_none() && missing == UnknownScimMemberPolicy::Refused {
+        if found.is_none() && missing == UnknownScimMemberPolicy::Rejected {
             let why = format!("members: there is no user or group {id}");
             return Err(ScimError::invalid_value(why));
         }

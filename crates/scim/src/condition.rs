@@ -21,7 +21,7 @@ use super::{
 /// Data for converting a SCIM filter to a filter of the directory.
 pub(super) struct ScimFilterConverter<'a> {
     pub(super) schema: &'a Schema,
-    pub(super) of: ScimResourceType,
+    pub(super) resource_type: ScimResourceType,
     /// Name under which the external ids of this SCIM client are stored.
     pub(super) client: &'a str,
 }
@@ -32,7 +32,7 @@ impl ScimFilterConverter<'_> {
         let condition = condition
             .map(|condition| self.condition(condition))
             .transpose()?;
-        let kinds = SearchFilter::Kinds(self.of.kinds());
+        let kinds = SearchFilter::Kinds(self.resource_type.kinds());
         Ok(SearchFilter::And(
             [kinds].into_iter().chain(condition).collect(),
         ))
@@ -49,75 +49,75 @@ impl ScimFilterConverter<'_> {
             Condition::And(conditions) => Ok(SearchFilter::And(all(conditions)?)),
             Condition::Or(conditions) => Ok(SearchFilter::Or(all(conditions)?)),
             Condition::Not(condition) => Ok(not(self.condition(condition)?)),
-            Condition::Present(path) => self.at(path, None),
-            Condition::Compared { path, by, value } => self.at(path, Some((*by, value))),
+            Condition::Present(path) => self.attribute_filter(path, None),
+            Condition::Compared { path, by, value } => self.attribute_filter(path, Some((*by, value))),
         }
     }
 
-    /// Creates a filter for the attribute at a SCIM path. Without `compared`, the filter tests
+    /// Creates a filter for the attribute at a SCIM path. Without `comparison`, the filter tests
     /// whether the attribute has a value.
-    fn at(
+    fn attribute_filter(
         &self,
         path: &AttributePath,
-        compared: Option<(CompareOp, &Json)>,
+        comparison: Option<(CompareOp, &Json)>,
     ) -> Result<SearchFilter, ScimError> {
-        let target = SelectedScimAttribute::resolve(self.schema, self.of, path);
+        let target = SelectedScimAttribute::resolve(self.schema, self.resource_type, path);
         let target = target.ok_or_else(|| {
             let name = &path.attribute;
-            ScimError::invalid_filter(format!("{}s have no {name:?}", self.of.name()))
+            ScimError::invalid_filter(format!("{}s have no {name:?}", self.resource_type.name()))
         })?;
         // The SCIM filter `title eq null` matches users without a title.
-        let compared = match compared {
+        let comparison = match comparison {
             Some((CompareOp::Equal, Json::Null)) => {
-                return Ok(not(self.at(path, None)?));
+                return Ok(not(self.attribute_filter(path, None)?));
             }
             Some((CompareOp::NotEqual, Json::Null)) => None,
             Some((CompareOp::NotEqual, value)) => {
-                return Ok(not(self.at(path, Some((CompareOp::Equal, value)))?));
+                return Ok(not(self.attribute_filter(path, Some((CompareOp::Equal, value)))?));
             }
             other => other,
         };
-        let unknown = || Err(self.unsupported(path));
+        let unsupported = || Err(self.unsupported(path));
         match target {
             SelectedScimAttribute::Row(row) | SelectedScimAttribute::AlternativeOf(row) => {
-                self.row(row, path, compared)
+                self.row(row, path, comparison)
             }
-            SelectedScimAttribute::Several(rows) => match compared {
+            SelectedScimAttribute::Several(rows) => match comparison {
                 None => Ok(SearchFilter::Or(rows.into_iter().map(present).collect())),
-                Some(_) => unknown(),
+                Some(_) => unsupported(),
             },
             SelectedScimAttribute::NotStored => Ok(match_none()),
-            SelectedScimAttribute::Id => match compared {
+            SelectedScimAttribute::Id => match comparison {
                 None => Ok(everything()),
                 Some((CompareOp::Equal, value)) => {
                     let id = text(value).parse::<ObjectId>();
                     Ok(id.map_or(match_none(), |id| SearchFilter::Ids([id].into())))
                 }
-                Some(_) => unknown(),
+                Some(_) => unsupported(),
             },
-            SelectedScimAttribute::Schemas => match compared {
+            SelectedScimAttribute::Schemas => match comparison {
                 None => Ok(everything()),
                 Some((CompareOp::Equal, value)) => {
                     let schema = text(value);
-                    if schema.eq_ignore_ascii_case(self.of.core()) {
+                    if schema.eq_ignore_ascii_case(self.resource_type.core()) {
                         return Ok(everything());
                     }
                     // A resource has an extension if it has one of its attributes.
-                    let rows = self.of.rows(self.schema);
+                    let rows = self.resource_type.rows(self.schema);
                     let rows = rows.filter(|row| {
                         schema.eq_ignore_ascii_case(
-                            ScimAttributePath::for_attribute(row, self.of).schema,
+                            ScimAttributePath::for_attribute(row, self.resource_type).schema,
                         )
                     });
                     Ok(SearchFilter::Or(rows.map(present).collect()))
                 }
-                Some(_) => unknown(),
+                Some(_) => unsupported(),
             },
-            SelectedScimAttribute::Meta => self.meta(path, compared),
+            SelectedScimAttribute::Meta => self.meta(path, comparison),
             SelectedScimAttribute::Active(row) => {
                 let disabled =
                     SearchFilter::equal(row.number, AttributeValue::Text("true".to_owned()));
-                match compared {
+                match comparison {
                     None => Ok(everything()),
                     Some((CompareOp::Equal, value)) => {
                         match text(value).to_ascii_lowercase().as_str() {
@@ -126,33 +126,33 @@ impl ScimFilterConverter<'_> {
                             _ => Ok(match_none()),
                         }
                     }
-                    Some(_) => unknown(),
+                    Some(_) => unsupported(),
                 }
             }
             SelectedScimAttribute::ExternalId(row) => {
-                let own = format!("{}:", self.client);
-                let Some((by, value)) = compared else {
-                    return Ok(substring_filter(row, &own, "", ""));
+                let prefix = format!("{}:", self.client);
+                let Some((by, value)) = comparison else {
+                    return Ok(substring_filter(row, &prefix, "", ""));
                 };
                 let value = text(value);
                 Ok(match by {
                     CompareOp::Equal => {
-                        SearchFilter::equal(row.number, AttributeValue::Text(own + &value))
+                        SearchFilter::equal(row.number, AttributeValue::Text(prefix + &value))
                     }
-                    CompareOp::StartsWith => substring_filter(row, &(own + &value), "", ""),
-                    CompareOp::Contains => substring_filter(row, &own, &value, ""),
-                    CompareOp::EndsWith => substring_filter(row, &own, "", &value),
+                    CompareOp::StartsWith => substring_filter(row, &(prefix + &value), "", ""),
+                    CompareOp::Contains => substring_filter(row, &prefix, &value, ""),
+                    CompareOp::EndsWith => substring_filter(row, &prefix, "", &value),
                     CompareOp::NotEqual
                     | CompareOp::Greater
                     | CompareOp::GreaterOrEqual
                     | CompareOp::Less
-                    | CompareOp::LessOrEqual => return unknown(),
+                    | CompareOp::LessOrEqual => return unsupported(),
                 })
             }
             SelectedScimAttribute::Members | SelectedScimAttribute::Groups => {
-                self.membership(path, compared)
+                self.membership(path, comparison)
             }
-            SelectedScimAttribute::Password => unknown(),
+            SelectedScimAttribute::Password => unsupported(),
         }
     }
 
@@ -168,14 +168,14 @@ impl ScimFilterConverter<'_> {
         &self,
         row: &SchemaAttribute,
         path: &AttributePath,
-        compared: Option<(CompareOp, &Json)>,
+        comparison: Option<(CompareOp, &Json)>,
     ) -> Result<SearchFilter, ScimError> {
-        let typed = ScimAttributePath::for_attribute(row, self.of).is_typed(row);
-        let own = match &path.which {
+        let typed = ScimAttributePath::for_attribute(row, self.resource_type).is_typed(row);
+        let in_brackets = match &path.which {
             None => None,
-            Some(which) => Some(self.within(row, which)?),
+            Some(which) => Some(self.bracket_filter(row, which)?),
         };
-        let compared = match compared {
+        let comparison = match comparison {
             // The directory does not store the type of a SCIM list entry, such as `work` in
             // `emails`: it follows from the entry's position, which filters do not consider. So the
             // condition matches every user with a value.
@@ -186,21 +186,21 @@ impl ScimFilterConverter<'_> {
             _ if typed && path.is_sub("primary") => present(row),
             None => present(row),
             Some((by, value)) => match path.sub.as_deref() {
-                Some(sub) if !sub.eq_ignore_ascii_case(VALUE) && !has_own_place(row, sub) => {
+                Some(sub) if !sub.eq_ignore_ascii_case(VALUE) && !has_sub_attribute(row, sub) => {
                     return Err(self.unsupported(path));
                 }
                 _ => compare(row, by, value),
             },
         };
-        Ok(match own {
-            Some(own) => SearchFilter::And(vec![own, compared]),
-            None => compared,
+        Ok(match in_brackets {
+            Some(in_brackets) => SearchFilter::And(vec![in_brackets, comparison]),
+            None => comparison,
         })
     }
 
     /// Creates a filter for the condition in the brackets of a SCIM path, as in
     /// `emails[type eq "work"]`.
-    fn within(
+    fn bracket_filter(
         &self,
         row: &SchemaAttribute,
         condition: &Condition,
@@ -208,7 +208,7 @@ impl ScimFilterConverter<'_> {
         let all = |conditions: &[Condition]| -> Result<Vec<SearchFilter>, ScimError> {
             conditions
                 .iter()
-                .map(|condition| self.within(row, condition))
+                .map(|condition| self.bracket_filter(row, condition))
                 .collect()
         };
         let as_part = |part: &AttributePath| AttributePath {
@@ -220,7 +220,7 @@ impl ScimFilterConverter<'_> {
         match condition {
             Condition::And(conditions) => Ok(SearchFilter::And(all(conditions)?)),
             Condition::Or(conditions) => Ok(SearchFilter::Or(all(conditions)?)),
-            Condition::Not(condition) => Ok(not(self.within(row, condition)?)),
+            Condition::Not(condition) => Ok(not(self.bracket_filter(row, condition)?)),
             Condition::Present(part) => self.row(row, &as_part(part), None),
             Condition::Compared { path, by, value } if *by == CompareOp::NotEqual => {
                 let equal = self.row(row, &as_part(path), Some((CompareOp::Equal, value)));
@@ -237,9 +237,9 @@ impl ScimFilterConverter<'_> {
     fn membership(
         &self,
         path: &AttributePath,
-        compared: Option<(CompareOp, &Json)>,
+        comparison: Option<(CompareOp, &Json)>,
     ) -> Result<SearchFilter, ScimError> {
-        let (compared, by_value) = match (&path.which, compared) {
+        let (comparison, by_value) = match (&path.which, comparison) {
             (Some(which), None) => match &**which {
                 Condition::Compared { path, by, value } => {
                     let by_value = path.attribute.eq_ignore_ascii_case(VALUE);
@@ -250,15 +250,15 @@ impl ScimFilterConverter<'_> {
                 | Condition::Not(_)
                 | Condition::Present(_) => (None, false),
             },
-            (_, compared) => (compared, path.sub.is_none() || path.is_sub(VALUE)),
+            (_, comparison) => (comparison, path.sub.is_none() || path.is_sub(VALUE)),
         };
-        match (compared, self.of) {
+        match (comparison, self.resource_type) {
             (None, ScimResourceType::User) if path.which.is_none() => Ok(SearchFilter::InAnyGroup),
-            (Some((CompareOp::Equal, value)), of) if by_value => {
+            (Some((CompareOp::Equal, value)), resource_type) if by_value => {
                 let Ok(id) = text(value).parse::<ObjectId>() else {
                     return Ok(match_none());
                 };
-                Ok(match of {
+                Ok(match resource_type {
                     ScimResourceType::User => SearchFilter::MemberOf {
                         group: id,
                         at_any_depth: true,
@@ -276,14 +276,14 @@ impl ScimFilterConverter<'_> {
     fn meta(
         &self,
         path: &AttributePath,
-        compared: Option<(CompareOp, &Json)>,
+        comparison: Option<(CompareOp, &Json)>,
     ) -> Result<SearchFilter, ScimError> {
-        let Some((by, value)) = compared else {
+        let Some((by, value)) = comparison else {
             return Ok(everything());
         };
         let value = text(value);
         if path.is_sub("resourceType") && by == CompareOp::Equal {
-            let is_own = value.eq_ignore_ascii_case(self.of.name());
+            let is_own = value.eq_ignore_ascii_case(self.resource_type.name());
             return Ok(if is_own { everything() } else { match_none() });
         }
         let times: fn(RangeInclusive<Time>) -> SearchFilter = match path.sub.as_deref() {
@@ -315,7 +315,7 @@ impl ScimFilterConverter<'_> {
 
 /// Whether the SCIM path of a directory attribute ends with this sub-attribute, as in
 /// `name.givenName`.
-fn has_own_place(row: &SchemaAttribute, sub: &str) -> bool {
+fn has_sub_attribute(row: &SchemaAttribute, sub: &str) -> bool {
     let own = row.scim.rsplit_once('.');
     own.is_some_and(|(_, own)| own.eq_ignore_ascii_case(sub)) || sub == "formatted"
 }
@@ -339,7 +339,7 @@ fn compare(row: &SchemaAttribute, by: CompareOp, value: &Json) -> SearchFilter {
             from,
             to,
         };
-    let without_it = |range: SearchFilter| match bound() {
+    let exclusive = |range: SearchFilter| match bound() {
         Some(value) => SearchFilter::And(vec![range, not(SearchFilter::equal(row.number, value))]),
         None => match_none(),
     };
@@ -354,15 +354,15 @@ fn compare(row: &SchemaAttribute, by: CompareOp, value: &Json) -> SearchFilter {
         CompareOp::EndsWith => substring_filter(row, "", "", &given),
         CompareOp::GreaterOrEqual => between(bound(), None),
         CompareOp::LessOrEqual => between(None, bound()),
-        CompareOp::Greater => without_it(between(bound(), None)),
-        CompareOp::Less => without_it(between(None, bound())),
+        CompareOp::Greater => exclusive(between(bound(), None)),
+        CompareOp::Less => exclusive(between(None, bound())),
     }
 }
 
-fn substring_filter(row: &SchemaAttribute, begins: &str, then: &str, ends: &str) -> SearchFilter {
+fn substring_filter(row: &SchemaAttribute, prefix: &str, middle: &str, suffix: &str) -> SearchFilter {
     SearchFilter::Like {
         attribute: row.number,
-        like: WildcardTextPattern::new(begins, &[then], ends),
+        like: WildcardTextPattern::new(prefix, &[middle], suffix),
     }
 }
 

@@ -34,7 +34,7 @@ pub(super) enum PatchKind {
 /// SCIM user or group that a request creates or changes.
 pub(super) struct ScimResourceDraft<'a> {
     schema: &'a Schema,
-    of: ScimResourceType,
+    resource_type: ScimResourceType,
     /// Name under which the external ids of this SCIM client are stored.
     client: &'a str,
     /// Stored account or group before the SCIM change. `None` for a new resource.
@@ -64,18 +64,18 @@ impl ScimDraftChanges {
     /// provisioned later.
     pub(super) fn without_unknown_references(
         mut self,
-        reading: &Reader,
-        of: ScimResourceType,
+        reader: &Reader,
+        resource_type: ScimResourceType,
     ) -> Result<Self, ScimError> {
-        let rows = of.rows(reading.schema());
+        let rows = resource_type.rows(reader.schema());
         for row in
             rows.filter(|row| row.syntax == AttributeSyntax::Reference && row.is_descriptive())
         {
             let edit = self.edits.iter().find(|edit| edit.attribute == row.number);
             if let Some([value]) = edit.map(|edit| edit.action.values())
-                && reading.resolve_reference(value)?.is_none()
+                && reader.resolve_reference(value)?.is_none()
             {
-                let place = ScimAttributePath::for_attribute(row, of);
+                let place = ScimAttributePath::for_attribute(row, resource_type);
                 self.left_out
                     .push(format!("{place}: no account has that username or id"));
                 self.edits.retain(|edit| edit.attribute != row.number);
@@ -88,13 +88,13 @@ impl ScimDraftChanges {
 impl<'a> ScimResourceDraft<'a> {
     pub(super) fn new(
         schema: &'a Schema,
-        of: ScimResourceType,
+        resource_type: ScimResourceType,
         client: &'a str,
         before: Option<&'a DirectoryObject>,
     ) -> Self {
         Self {
             schema,
-            of,
+            resource_type,
             client,
             before,
             values: BTreeMap::new(),
@@ -122,36 +122,36 @@ impl<'a> ScimResourceDraft<'a> {
         Ok(())
     }
 
-    /// Fails if a SCIM PUT request lacks a required attribute.
+    /// Fails if a SCIM PUT request is missing a required attribute.
     pub(super) fn check_required(&self) -> Result<(), ScimError> {
-        let lacks = |row: &&SchemaAttribute| {
-            is_needed(row) && self.values.get(&row.number).is_none_or(Vec::is_empty)
+        let is_missing = |row: &&SchemaAttribute| {
+            is_required(row) && self.values.get(&row.number).is_none_or(Vec::is_empty)
         };
-        match self.of.rows(self.schema).find(lacks) {
+        match self.resource_type.rows(self.schema).find(is_missing) {
             Some(row) => {
-                let place = ScimAttributePath::for_attribute(row, self.of);
+                let place = ScimAttributePath::for_attribute(row, self.resource_type);
                 Err(ScimError::invalid_value(format!("{place} is missing")))
             }
             None => Ok(()),
         }
     }
 
-    /// Applies one operation to the attribute at a SCIM path. `named` tells whether the client gave
-    /// this path explicitly: an unknown or read-only attribute is an error then, and is ignored
-    /// otherwise.
+    /// Applies one operation to the attribute at a SCIM path. `is_explicit` tells whether the
+    /// client gave this path explicitly: an unknown or read-only attribute is an error then, and is
+    /// ignored otherwise.
     pub(super) fn apply(
         &mut self,
         action: PatchKind,
         path: &AttributePath,
         value: Option<&Json>,
-        named: bool,
+        is_explicit: bool,
     ) -> Result<(), ScimError> {
         let value = value.filter(|value| !value.is_null());
-        let Some(target) = SelectedScimAttribute::resolve(self.schema, self.of, path) else {
-            return if named {
+        let Some(target) = SelectedScimAttribute::resolve(self.schema, self.resource_type, path) else {
+            return if is_explicit {
                 Err(ScimError::invalid_path(format!(
                     "{}s have no {:?}; see /Schemas for their attributes",
-                    self.of.name(),
+                    self.resource_type.name(),
                     path.attribute
                 )))
             } else {
@@ -159,7 +159,7 @@ impl<'a> ScimResourceDraft<'a> {
             };
         };
         let read_only = || {
-            if named {
+            if is_explicit {
                 Err(ScimError::mutability(format!(
                     "{} is read-only",
                     path.attribute
@@ -188,7 +188,7 @@ impl<'a> ScimResourceDraft<'a> {
             SelectedScimAttribute::ExternalId(row) => self.external_id(action, row, value),
             SelectedScimAttribute::Row(row) => self.row(action, row, path, value),
             SelectedScimAttribute::AlternativeOf(row) => {
-                if self.is_open(row) {
+                if self.is_unset_or_derived(row) {
                     self.row(action, row, &AttributePath::plain(row.scim), value)
                 } else {
                     Ok(())
@@ -214,8 +214,8 @@ impl<'a> ScimResourceDraft<'a> {
 
     /// Computes the differences between the draft of a SCIM resource and the stored object.
     pub(super) fn changes(mut self) -> Result<ScimDraftChanges, ScimError> {
-        if self.of == ScimResourceType::User {
-            self.name()?;
+        if self.resource_type == ScimResourceType::User {
+            self.derive_full_name()?;
         }
         if self.before.is_none() {
             self.check_required()?;
@@ -224,8 +224,8 @@ impl<'a> ScimResourceDraft<'a> {
         let is_active = self.values.get(&DISABLED).map(Vec::is_empty);
         let values = self.values.into_iter();
         let edits = values.filter_map(|(attribute, values)| {
-            let own = before.map_or(&[][..], |object| object.values(attribute));
-            if own == values {
+            let stored = before.map_or(&[][..], |object| object.values(attribute));
+            if stored == values {
                 return None;
             }
             let action = if values.is_empty() {
@@ -246,25 +246,23 @@ impl<'a> ScimResourceDraft<'a> {
 
     /// Whether an attribute has no value that a client has chosen: it has none, or it is a full
     /// name that was derived.
-    fn is_open(&self, row: &SchemaAttribute) -> bool {
+    fn is_unset_or_derived(&self, row: &SchemaAttribute) -> bool {
         let is_derived = |before: &DirectoryObject| {
             let derived = derived_full_name(|attribute| before.values(attribute));
             derived.is_some_and(|name| {
                 row.syntax.parse(&name).ok().as_slice() == before.values(REAL_NAME)
             })
         };
-        self.values_of(row).is_empty()
-            || row.number == REAL_NAME
-                && !self.values.contains_key(&REAL_NAME)
-                && self.before.is_some_and(is_derived)
+        let keeps_full_name = row.number == REAL_NAME && !self.values.contains_key(&REAL_NAME);
+        self.values_of(row).is_empty() || (keeps_full_name && self.before.is_some_and(is_derived))
     }
 
     /// Derives the full name of a user who has none, or whose full name was derived before.
-    fn name(&mut self) -> Result<(), ScimError> {
+    fn derive_full_name(&mut self) -> Result<(), ScimError> {
         let Some(row) = self
             .schema
             .by_number(REAL_NAME)
-            .filter(|row| self.is_open(row))
+            .filter(|row| self.is_unset_or_derived(row))
         else {
             return Ok(());
         };
@@ -291,7 +289,7 @@ impl<'a> ScimResourceDraft<'a> {
     ) -> Result<Option<AttributeValue>, ScimError> {
         match self.parse(row, text) {
             Err(error) if row.is_descriptive() => {
-                let place = ScimAttributePath::for_attribute(row, self.of);
+                let place = ScimAttributePath::for_attribute(row, self.resource_type);
                 self.left_out.push(format!("{place}: {error}"));
                 Ok(None)
             }
@@ -318,14 +316,14 @@ impl<'a> ScimResourceDraft<'a> {
 
     fn parse_value(&self, row: &SchemaAttribute, text: &str) -> Result<AttributeValue, ScimError> {
         self.parse(row, text).map_err(|error| {
-            let place = ScimAttributePath::for_attribute(row, self.of);
+            let place = ScimAttributePath::for_attribute(row, self.resource_type);
             ScimError::invalid_value(format!("{place}: {error}"))
         })
     }
 
     fn clear(&mut self, action: PatchKind, row: &SchemaAttribute) -> Result<(), ScimError> {
-        if is_needed(row) {
-            let place = ScimAttributePath::for_attribute(row, self.of);
+        if is_required(row) {
+            let place = ScimAttributePath::for_attribute(row, self.resource_type);
             let why = format!("{place} is required: it can be replaced, but not removed");
             return Err(match action {
                 PatchKind::Remove => ScimError::mutability(why),
@@ -370,12 +368,12 @@ impl<'a> ScimResourceDraft<'a> {
         row: &SchemaAttribute,
         value: Option<&Json>,
     ) -> Result<(), ScimError> {
-        let own = format!("{}:", self.client);
+        let prefix = format!("{}:", self.client);
         let mut ids = self.values_of(row);
-        ids.retain(|id| !id.to_string().starts_with(&own));
+        ids.retain(|id| !id.to_string().starts_with(&prefix));
         let id = value.map(text).filter(|id| !id.is_empty());
         if let (PatchKind::Add | PatchKind::Replace, Some(id)) = (action, id) {
-            ids.push(self.parse_value(row, &(own + &id))?);
+            ids.push(self.parse_value(row, &(prefix + &id))?);
         }
         self.values.insert(row.number, ids);
         Ok(())
@@ -401,7 +399,7 @@ impl<'a> ScimResourceDraft<'a> {
                 [] => None,
                 [value] => Some(value),
                 _ => {
-                    let place = ScimAttributePath::for_attribute(row, self.of);
+                    let place = ScimAttributePath::for_attribute(row, self.resource_type);
                     return Err(ScimError::invalid_value(format!(
                         "{place} is single-valued"
                     )));
@@ -428,50 +426,51 @@ impl<'a> ScimResourceDraft<'a> {
         path: &AttributePath,
         value: Option<&Json>,
     ) -> Result<(), ScimError> {
-        let (mut own, left_out) = (self.values_of(row), self.left_out.len());
-        let count = own.len();
+        let mut current = self.values_of(row);
+        let left_out_before = self.left_out.len();
+        let count_before = current.len();
         let key = |value: &AttributeValue| row.syntax.key(value);
         if let Some(which) = &path.which {
-            self.entries(action, row, path, which, value, &mut own)?;
+            self.entries(action, row, path, which, value, &mut current)?;
         } else {
             let given = self.parse_list(row, value)?;
             // The limit on the number of attribute values is checked first, because each value is
             // then compared with all others.
-            if given.len() > row.values_max || own.len() > row.values_max {
+            if given.len() > row.values_max || current.len() > row.values_max {
                 let (place, max) = (
-                    ScimAttributePath::for_attribute(row, self.of),
+                    ScimAttributePath::for_attribute(row, self.resource_type),
                     row.values_max,
                 );
                 let why = format!("{place} can have at most {max} values");
                 return Err(ScimError::invalid_value(why));
             }
             match (action, value) {
-                (PatchKind::Remove, None) | (PatchKind::Replace, _) => own.clear(),
+                (PatchKind::Remove, None) | (PatchKind::Replace, _) => current.clear(),
                 (PatchKind::Remove, Some(_)) => {
-                    own.retain(|value| !given.iter().any(|(other, _)| key(other) == key(value)));
+                    current.retain(|value| !given.iter().any(|(other, _)| key(other) == key(value)));
                 }
                 (PatchKind::Add, _) => {}
             }
             if action != PatchKind::Remove {
                 for (value, is_first) in given {
-                    let there = own.iter().position(|other| key(other) == key(&value));
-                    match (there, is_first) {
-                        (Some(at), true) => own[..=at].rotate_right(1),
+                    let existing = current.iter().position(|other| key(other) == key(&value));
+                    match (existing, is_first) {
+                        (Some(at), true) => current[..=at].rotate_right(1),
                         (Some(_), false) => {}
-                        (None, true) => own.insert(0, value),
-                        (None, false) => own.push(value),
+                        (None, true) => current.insert(0, value),
+                        (None, false) => current.push(value),
                     }
                 }
             }
         }
-        // A value that is left out does not take the old one with it, unless valid ones replace
-        // that, or it is a key.
-        let keeps_old = self.left_out.len() > left_out
-            && own.len() < count
-            && (own.is_empty() || path.which.is_some())
+        // Keep the old values if skipping an invalid new value would shorten the list, unless valid
+        // values replace the whole list or the values are SSH keys.
+        let keeps_old = self.left_out.len() > left_out_before
+            && current.len() < count_before
+            && (current.is_empty() || path.which.is_some())
             && row.syntax != AttributeSyntax::SshKey;
         if !keeps_old {
-            self.values.insert(row.number, own);
+            self.values.insert(row.number, current);
         }
         Ok(())
     }
@@ -488,7 +487,7 @@ impl<'a> ScimResourceDraft<'a> {
             Some(entry) => std::slice::from_ref(entry),
             None => &[],
         };
-        let typed = ScimAttributePath::for_attribute(row, self.of).is_typed(row);
+        let typed = ScimAttributePath::for_attribute(row, self.resource_type).is_typed(row);
         let kept = entries.iter().filter(|entry| !typed || is_kept(entry));
         let given = kept.filter_map(|entry| {
             let text = text(entry);
@@ -509,9 +508,9 @@ impl<'a> ScimResourceDraft<'a> {
         path: &AttributePath,
         which: &Condition,
         value: Option<&Json>,
-        own: &mut Vec<AttributeValue>,
+        current: &mut Vec<AttributeValue>,
     ) -> Result<(), ScimError> {
-        let is_meant = |value: &AttributeValue, is_first| {
+        let is_selected = |value: &AttributeValue, is_first| {
             let value = value.to_string();
             let entry = ListEntry {
                 value: &value,
@@ -519,16 +518,16 @@ impl<'a> ScimResourceDraft<'a> {
             };
             entry.matches(which)
         };
-        let meant: Vec<_> = own
+        let selected: Vec<_> = current
             .iter()
             .enumerate()
-            .filter(|(at, value)| is_meant(value, *at == 0))
+            .filter(|(at, value)| is_selected(value, *at == 0))
             .map(|(at, _)| at)
             .collect();
         if path.is_sub("primary") {
             let is_first = value.is_some_and(|value| text(value).eq_ignore_ascii_case("true"));
-            if let (Some(&at), true) = (meant.first(), is_first) {
-                own[..=at].rotate_right(1);
+            if is_first && let Some(&at) = selected.first() {
+                current[..=at].rotate_right(1);
             }
             return Ok(());
         }
@@ -541,11 +540,11 @@ impl<'a> ScimResourceDraft<'a> {
                 self.parse_list(row, value)?.pop().map(|(new, _)| new)
             }
         };
-        if let (Some(new), None) = (&new, meant.first()) {
-            if is_meant(new, own.is_empty()) {
-                own.push(new.clone());
+        if let (Some(new), None) = (&new, selected.first()) {
+            if is_selected(new, current.is_empty()) {
+                current.push(new.clone());
             } else if !names_type(which) {
-                let place = ScimAttributePath::for_attribute(row, self.of);
+                let place = ScimAttributePath::for_attribute(row, self.resource_type);
                 return Err(ScimError::no_target(format!(
                     "no entry of {place} matches the path"
                 )));
@@ -554,12 +553,12 @@ impl<'a> ScimResourceDraft<'a> {
             // store, such as `home`. The new value is ignored.
             return Ok(());
         }
-        for &at in meant.iter().rev() {
-            own.remove(at);
+        for &at in selected.iter().rev() {
+            current.remove(at);
         }
-        if let (Some(new), Some(&first)) = (new, meant.first()) {
-            own.retain(|value| row.syntax.key(value) != row.syntax.key(&new));
-            own.insert(first.min(own.len()), new);
+        if let (Some(new), Some(&first)) = (new, selected.first()) {
+            current.retain(|value| row.syntax.key(value) != row.syntax.key(&new));
+            current.insert(first.min(current.len()), new);
         }
         Ok(())
     }
@@ -583,7 +582,7 @@ fn derived_full_name<'v>(
 
 /// Whether a SCIM request must have this attribute. The full name is not required, because the
 /// server computes a missing one.
-fn is_needed(row: &SchemaAttribute) -> bool {
+fn is_required(row: &SchemaAttribute) -> bool {
     row.required && row.number != REAL_NAME
 }
 

@@ -11,9 +11,9 @@ use super::{
 
 /// SCIM type of the first entry in a list such as `emails`. The directory belongs to an employer,
 /// so a user's first address counts as the work address.
-const FIRST: &str = "work";
+const FIRST_TYPE: &str = "work";
 /// SCIM type of all entries after the first in a list such as `emails`.
-const FURTHER: &str = "other";
+const OTHER_TYPE: &str = "other";
 
 /// Converts a JSON value, or the member `value` of a JSON object, to text. Some SCIM clients send
 /// `"True"` instead of `true`, so both give the same text, apart from case.
@@ -56,7 +56,7 @@ pub(super) struct ListEntry<'v> {
 
 impl ListEntry<'_> {
     fn kind(&self) -> &'static str {
-        if self.is_first { FIRST } else { FURTHER }
+        if self.is_first { FIRST_TYPE } else { OTHER_TYPE }
     }
 
     pub(super) fn shown(&self) -> Json {
@@ -73,28 +73,28 @@ impl ListEntry<'_> {
             Condition::And(all) => all.iter().all(|condition| self.matches(condition)),
             Condition::Or(any) => any.iter().any(|condition| self.matches(condition)),
             Condition::Not(condition) => !self.matches(condition),
-            Condition::Present(path) => self.has(&path.attribute).is_some(),
+            Condition::Present(path) => self.sub_attribute(&path.attribute).is_some(),
             Condition::Compared { path, by, value } => {
-                let Some(own) = self.has(&path.attribute) else {
+                let Some(actual) = self.sub_attribute(&path.attribute) else {
                     return *by == CompareOp::NotEqual;
                 };
-                let (own, value) = (own.to_lowercase(), text(value).to_lowercase());
+                let (actual, value) = (actual.to_lowercase(), text(value).to_lowercase());
                 match by {
-                    CompareOp::Equal => own == value,
-                    CompareOp::NotEqual => own != value,
-                    CompareOp::Contains => own.contains(&value),
-                    CompareOp::StartsWith => own.starts_with(&value),
-                    CompareOp::EndsWith => own.ends_with(&value),
-                    CompareOp::Greater => own > value,
-                    CompareOp::GreaterOrEqual => own >= value,
-                    CompareOp::Less => own < value,
-                    CompareOp::LessOrEqual => own <= value,
+                    CompareOp::Equal => actual == value,
+                    CompareOp::NotEqual => actual != value,
+                    CompareOp::Contains => actual.contains(&value),
+                    CompareOp::StartsWith => actual.starts_with(&value),
+                    CompareOp::EndsWith => actual.ends_with(&value),
+                    CompareOp::Greater => actual > value,
+                    CompareOp::GreaterOrEqual => actual >= value,
+                    CompareOp::Less => actual < value,
+                    CompareOp::LessOrEqual => actual <= value,
                 }
             }
         }
     }
 
-    fn has(&self, part: &str) -> Option<&str> {
+    fn sub_attribute(&self, part: &str) -> Option<&str> {
         match part.to_ascii_lowercase().as_str() {
             VALUE => Some(self.value),
             "type" => Some(self.kind()),
@@ -113,7 +113,7 @@ pub(super) fn is_kept(entry: &Json) -> bool {
     };
     let kind = part(parts, "type").map(text).unwrap_or_default();
     is_primary(entry)
-        || ["", FIRST, FURTHER]
+        || ["", FIRST_TYPE, OTHER_TYPE]
             .iter()
             .any(|known| known.eq_ignore_ascii_case(&kind))
 }

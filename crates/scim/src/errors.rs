@@ -19,7 +19,7 @@ use tonic::Code;
 use super::SCIM_JSON;
 
 /// Value of the `Retry-After` header if the server is overloaded or the Raft cluster has no leader.
-const SOON: Duration = Duration::from_secs(1);
+const RETRY_AFTER_DEFAULT: Duration = Duration::from_secs(1);
 
 /// Maximum length of a SCIM error message in characters. The message can quote the request, which
 /// may be long.
@@ -120,7 +120,7 @@ impl ScimError {
 
     pub(super) fn too_many_requests() -> Self {
         let why = "too many requests from your address are still being processed";
-        Self::retry_later(StatusCode::TOO_MANY_REQUESTS, SOON, why.to_owned())
+        Self::retry_later(StatusCode::TOO_MANY_REQUESTS, RETRY_AFTER_DEFAULT, why.to_owned())
     }
 
     pub(super) fn too_late(deadline: Duration) -> Self {
@@ -206,19 +206,19 @@ impl From<ServiceError> for ScimError {
             ServiceError::TooManyFailures { wait } => {
                 Self::retry_later(StatusCode::TOO_MANY_REQUESTS, *wait, detail)
             }
-            ServiceError::Overloaded(refusal) => {
-                Self::retry_later(StatusCode::SERVICE_UNAVAILABLE, refusal.retry_after, detail)
+            ServiceError::Overloaded(overload) => {
+                Self::retry_later(StatusCode::SERVICE_UNAVAILABLE, overload.retry_after, detail)
             }
             ServiceError::Password(PasswordHashingError::Weak(_)) => Self::invalid_value(detail),
             ServiceError::Password(PasswordHashingError::Busy { .. })
             | ServiceError::TooManyWatchers { .. } => {
-                Self::retry_later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail)
+                Self::retry_later(StatusCode::SERVICE_UNAVAILABLE, RETRY_AFTER_DEFAULT, detail)
             }
             ServiceError::Unavailable(ServerUnavailable::OutcomeUnknown) => {
                 Self::new(StatusCode::GATEWAY_TIMEOUT, detail)
             }
             ServiceError::Unavailable(_) | ServiceError::SourceUnavailable => {
-                Self::retry_later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail)
+                Self::retry_later(StatusCode::SERVICE_UNAVAILABLE, RETRY_AFTER_DEFAULT, detail)
             }
             ServiceError::InsufficientStorage { .. } => {
                 Self::new(StatusCode::INSUFFICIENT_STORAGE, detail)
@@ -250,7 +250,7 @@ fn rejected(rejection: &Rejection, detail: String) -> ScimError {
         Class::Forbidden => ScimError::new(StatusCode::FORBIDDEN, detail),
         Class::NotFound => ScimError::new(StatusCode::NOT_FOUND, detail),
         Class::Conflict => ScimError::version_mismatch(),
-        Class::Busy => ScimError::retry_later(StatusCode::SERVICE_UNAVAILABLE, SOON, detail),
+        Class::Busy => ScimError::retry_later(StatusCode::SERVICE_UNAVAILABLE, RETRY_AFTER_DEFAULT, detail),
         Class::Precondition => ScimError::new(StatusCode::BAD_REQUEST, detail),
     }
 }

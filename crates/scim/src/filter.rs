@@ -53,7 +53,7 @@ const EXAMPLE: &str = "userName eq \"ana\"";
 /// Parses a SCIM filter.
 pub(super) fn filter(text: &str) -> Result<Condition, ScimError> {
     let mut reader = ScimFilterParser::new(text, ScimError::invalid_filter);
-    reader.bounded()?;
+    reader.check_length()?;
     let condition = reader.disjunction(0)?;
     reader.end("`and`, `or` or the end")?;
     Ok(condition)
@@ -62,7 +62,7 @@ pub(super) fn filter(text: &str) -> Result<Condition, ScimError> {
 /// Parses the path of a SCIM PATCH operation, which can contain a condition.
 pub(super) fn path(text: &str) -> Result<AttributePath, ScimError> {
     let mut reader = ScimFilterParser::new(text, ScimError::invalid_path);
-    reader.bounded()?;
+    reader.check_length()?;
     let path = reader.path(0)?;
     reader.end("the end")?;
     Ok(path)
@@ -73,24 +73,24 @@ struct ScimFilterParser<'t> {
     /// Position in bytes of the next character of the SCIM filter.
     at: usize,
     terms: usize,
-    refuse: fn(String) -> ScimError,
+    make_error: fn(String) -> ScimError,
 }
 
 impl<'t> ScimFilterParser<'t> {
-    fn new(text: &'t str, refuse: fn(String) -> ScimError) -> Self {
+    fn new(text: &'t str, make_error: fn(String) -> ScimError) -> Self {
         Self {
             text,
             at: 0,
             terms: 0,
-            refuse,
+            make_error,
         }
     }
 
     /// Checks that the SCIM filter is not too long. The limit is the same as for filters in all
     /// other interfaces.
-    fn bounded(&self) -> Result<(), ScimError> {
+    fn check_length(&self) -> Result<(), ScimError> {
         match self.text.len() {
-            bytes if bytes > SearchFilter::BYTES_MAX => Err((self.refuse)(format!(
+            bytes if bytes > SearchFilter::BYTES_MAX => Err((self.make_error)(format!(
                 "the filter is {bytes} bytes long; the maximum is {}",
                 SearchFilter::BYTES_MAX
             ))),
@@ -120,16 +120,16 @@ impl<'t> ScimFilterParser<'t> {
                 "the filter is nested more than {} levels deep",
                 SearchFilter::DEPTH_MAX
             );
-            return Err((self.refuse)(why));
+            return Err((self.make_error)(why));
         }
         if self.word("not") {
             return Ok(Condition::Not(Box::new(self.single(depth + 1)?)));
         }
-        if !self.sign('(') {
+        if !self.consume_char('(') {
             return self.term(depth);
         }
         let condition = self.disjunction(depth + 1)?;
-        if self.sign(')') {
+        if self.consume_char(')') {
             Ok(condition)
         } else {
             Err(self.unexpected("`)`, `and` or `or`"))
@@ -143,7 +143,7 @@ impl<'t> ScimFilterParser<'t> {
                 "the filter has more than {} conditions; split it into several searches",
                 SearchFilter::TERMS_MAX
             );
-            return Err((self.refuse)(why));
+            return Err((self.make_error)(why));
         }
         let path = self.path(depth)?;
         if self.word("pr") {
@@ -167,8 +167,8 @@ impl<'t> ScimFilterParser<'t> {
     }
 
     fn path(&mut self, depth: usize) -> Result<AttributePath, ScimError> {
-        self.spaces();
-        let name = self.run(|c| c.is_ascii_alphanumeric() || "$_-:./".contains(c));
+        self.skip_spaces();
+        let name = self.take_while(|c| c.is_ascii_alphanumeric() || "$_-:./".contains(c));
         if name.is_empty() {
             return Err(self.unexpected("the name of an attribute"));
         }
@@ -176,12 +176,12 @@ impl<'t> ScimFilterParser<'t> {
         if self.rest().starts_with('[') {
             self.at += 1;
             path.which = Some(Box::new(self.disjunction(depth + 1)?));
-            if !self.sign(']') {
+            if !self.consume_char(']') {
                 return Err(self.unexpected("`]`, `and` or `or`"));
             }
             if self.rest().starts_with('.') {
                 self.at += 1;
-                let sub = self.run(|c| c.is_ascii_alphanumeric() || "$_-".contains(c));
+                let sub = self.take_while(|c| c.is_ascii_alphanumeric() || "$_-".contains(c));
                 path.sub = Some(sub.to_owned());
             }
         }
@@ -190,7 +190,7 @@ impl<'t> ScimFilterParser<'t> {
 
     /// Parses the JSON value of a comparison in a SCIM filter.
     fn value(&mut self) -> Result<Json, ScimError> {
-        self.spaces();
+        self.skip_spaces();
         let rest = self.rest();
         let end = match rest.strip_prefix('"') {
             Some(inside) => {
@@ -219,45 +219,45 @@ impl<'t> ScimFilterParser<'t> {
         &self.text[self.at..]
     }
 
-    fn spaces(&mut self) {
-        self.run(|c| c == ' ');
+    fn skip_spaces(&mut self) {
+        self.take_while(|c| c == ' ');
     }
 
-    fn run(&mut self, fits: impl Fn(char) -> bool) -> &'t str {
+    fn take_while(&mut self, predicate: impl Fn(char) -> bool) -> &'t str {
         let rest = self.rest();
-        let end = rest.find(|c| !fits(c)).unwrap_or(rest.len());
+        let end = rest.find(|c| !predicate(c)).unwrap_or(rest.len());
         self.at += end;
         &rest[..end]
     }
 
     /// Consumes `word`, ignoring case, if it is the next word of the SCIM filter.
     fn word(&mut self, word: &str) -> bool {
-        self.spaces();
+        self.skip_spaces();
         let rest = self.rest();
-        let is_it = rest
+        let is_match = rest
             .get(..word.len())
             .is_some_and(|start| start.eq_ignore_ascii_case(word))
             && rest[word.len()..]
                 .chars()
                 .next()
                 .is_none_or(|c| " ()]".contains(c));
-        if is_it {
+        if is_match {
             self.at += word.len();
         }
-        is_it
+        is_match
     }
 
-    fn sign(&mut self, sign: char) -> bool {
-        self.spaces();
-        let is_it = self.rest().starts_with(sign);
-        if is_it {
-            self.at += sign.len_utf8();
+    fn consume_char(&mut self, symbol: char) -> bool {
+        self.skip_spaces();
+        let is_match = self.rest().starts_with(symbol);
+        if is_match {
+            self.at += symbol.len_utf8();
         }
-        is_it
+        is_match
     }
 
     fn end(&mut self, expected: &str) -> Result<(), ScimError> {
-        self.spaces();
+        self.skip_spaces();
         match self.rest() {
             "" => Ok(()),
             _ => Err(self.unexpected(expected)),
@@ -266,7 +266,7 @@ impl<'t> ScimFilterParser<'t> {
 
     fn unexpected(&self, expected: &str) -> ScimError {
         let position = self.at + 1;
-        (self.refuse)(format!(
+        (self.make_error)(format!(
             "at position {position}: expected {expected}; for example: {EXAMPLE}"
         ))
     }

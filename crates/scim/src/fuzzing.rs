@@ -26,26 +26,26 @@ pub fn check(data: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else {
         return;
     };
-    let of = ScimResourceType::ALL[usize::from(kind & 1)];
+    let resource_type = ScimResourceType::ALL[usize::from(kind & 1)];
     if kind & 2 == 0 {
-        searched(of, text);
+        searched(resource_type, text);
     } else if let Ok(Json::Object(body)) = serde_json::from_str(text) {
         let change = match kind & 4 {
             0 => UpdateBody::operations(body),
             _ => Ok(UpdateBody::Whole(body)),
         };
         if let Ok(change) = change {
-            changed(of, &change);
+            changed(resource_type, &change);
         }
     }
 }
 
-fn searched(of: ScimResourceType, text: &str) {
+fn searched(resource_type: ScimResourceType, text: &str) {
     let parameters = ScimSearchParameters::of_address(text);
-    drop((parameters.wanted(of), part_of(&parameters)));
+    drop((parameters.wanted(resource_type), part_of(&parameters)));
     let conditions = ScimFilterConverter {
         schema: Schema::builtin(),
-        of,
+        resource_type,
         client: "okta",
     };
     for text in [Some(text), parameters.get("filter")].into_iter().flatten() {
@@ -57,11 +57,11 @@ fn searched(of: ScimResourceType, text: &str) {
     }
 }
 
-fn changed(of: ScimResourceType, change: &UpdateBody) {
+fn changed(resource_type: ScimResourceType, change: &UpdateBody) {
     let schema = Schema::builtin();
-    let before = existing(of);
+    let before = existing(resource_type);
     for before in [None, Some(&before)] {
-        let mut draft = ScimResourceDraft::new(schema, of, "okta", before);
+        let mut draft = ScimResourceDraft::new(schema, resource_type, "okta", before);
         if let UpdateBody::Whole(resource) = change
             && draft.apply_resource(PatchKind::Add, resource).is_err()
         {
@@ -76,7 +76,7 @@ fn changed(of: ScimResourceType, change: &UpdateBody) {
         for edit in changes.edits {
             let row = schema.by_number(edit.attribute).expect("an attribute");
             assert!(
-                row.kinds.iter().any(|kind| of.kinds().contains(kind)),
+                row.kinds.iter().any(|kind| resource_type.kinds().contains(kind)),
                 "{edit:?}"
             );
             for value in edit.action.values() {
@@ -86,7 +86,7 @@ fn changed(of: ScimResourceType, change: &UpdateBody) {
     }
 }
 
-fn existing(of: ScimResourceType) -> DirectoryObject {
+fn existing(resource_type: ScimResourceType) -> DirectoryObject {
     let stamp = ChangeMetadata {
         time: Time(1),
         actor: ChangeAuthor::Unauthenticated,
@@ -96,11 +96,11 @@ fn existing(of: ScimResourceType) -> DirectoryObject {
     let mut attributes = BTreeMap::new();
     for (name, value) in [("mail", "ana@example.org"), ("external_id", "okta:00u1")] {
         let row = schema.by_name(name).expect("an attribute");
-        if row.kinds.contains(&of.kinds()[0]) {
+        if row.kinds.contains(&resource_type.kinds()[0]) {
             attributes.insert(row.number, vec![AttributeValue::Text(value.to_owned())]);
         }
     }
-    let names: &[_] = match of {
+    let names: &[_] = match resource_type {
         ScimResourceType::User => &[(LOGIN_NAME, "ana"), (REAL_NAME, "Ana Lima")],
         ScimResourceType::Group => &[(quorid_directory::GROUP_NAME, "staff")],
     };
@@ -109,7 +109,7 @@ fn existing(of: ScimResourceType) -> DirectoryObject {
     }
     DirectoryObject {
         id: ObjectId::from_bytes([1; 16]),
-        kind: of.kinds().first().copied().unwrap_or(ObjectKind::User),
+        kind: resource_type.kinds().first().copied().unwrap_or(ObjectKind::User),
         created: stamp.clone(),
         changed: stamp,
         version: Revision(7),
@@ -137,10 +137,10 @@ pub fn seeds() -> Vec<Vec<u8>> {
     let whole = r#"{"schemas":[],"userName":"ana","displayName":"staff","members":[],
         "emails":[{"value":"a@example.org","type":"work","primary":true}],"externalId":"00u1",
         "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User":{"manager":{"value":"ben"}}}"#;
-    let searches = (0..2).flat_map(|of| searches.map(|text| (of, text.to_owned())));
+    let searches = (0..2).flat_map(|resource_type| searches.map(|text| (resource_type, text.to_owned())));
     let changes = operations.map(|operation| format!(r#"{{"Operations":[{operation}]}}"#));
-    let changes = (2..4).flat_map(|of| changes.clone().map(|text| (of, text)));
-    let whole = (6..8).map(|of| (of, whole.to_owned()));
+    let changes = (2..4).flat_map(|resource_type| changes.clone().map(|text| (resource_type, text)));
+    let whole = (6..8).map(|resource_type| (resource_type, whole.to_owned()));
     let all = searches.chain(changes).chain(whole);
     all.map(|(kind, text)| [&[kind], text.as_bytes()].concat())
         .collect()

@@ -64,7 +64,7 @@ pub const PATH: &str = "/scim/v2";
 /// Media type of SCIM requests and responses.
 const SCIM_JSON: &str = "application/scim+json";
 /// Maximum time for a response to a SCIM request.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum body size in bytes of a SCIM request from an unauthenticated client.
 const UNAUTHENTICATED_BYTES_MAX: usize = 64 * 1024;
 /// Maximum body size in bytes of a SCIM request. A group with about 10,000 members fits.
@@ -183,21 +183,21 @@ async fn answer(State(frontend): State<Arc<Frontend>>, request: Request) -> Resp
         method: metrics::MethodLabel::named(request_name(request.method(), &steps)),
         parent: traces::parent(request.headers()),
         remote: remote.as_ref(),
-        deadline: ANSWERED_WITHIN,
+        deadline: RESPONSE_TIMEOUT,
     };
     let answer = async {
         let served = dispatch(&frontend, remote.as_ref(), &steps, request).await;
         served.unwrap_or_else(ScimError::into_response)
     };
-    let unanswered = |why| match why {
+    let on_envelope_error = |why| match why {
         EnvelopeError::Refused => ScimError::too_many_requests().into_response(),
         EnvelopeError::Overloaded(refusal) => {
             ScimError::from(ServiceError::from(refusal)).into_response()
         }
-        EnvelopeError::TimedOut => ScimError::too_late(ANSWERED_WITHIN).into_response(),
+        EnvelopeError::TimedOut => ScimError::too_late(RESPONSE_TIMEOUT).into_response(),
     };
     let code = |response: &Response| code(response.status());
-    let (response, permit) = envelope.run(answer, unanswered, code).await;
+    let (response, permit) = envelope.run(answer, on_envelope_error, code).await;
     response.map(|body| until_taken(body, permit))
 }
 
@@ -212,13 +212,13 @@ fn steps(request: &Request) -> Vec<String> {
 }
 
 /// Name of a SCIM request's type in metrics and traces.
-fn request_name(method: &Method, steps: &[String]) -> &'static str {
-    let last = steps.last().map(String::as_str);
-    let is_resource = ScimResourceType::ALL.iter().any(|of| {
-        let first = steps.first();
-        first.is_some_and(|first| first == of.endpoint())
+fn request_name(method: &Method, segments: &[String]) -> &'static str {
+    let last = segments.last().map(String::as_str);
+    let is_resource = ScimResourceType::ALL.iter().any(|resource_type| {
+        let first = segments.first();
+        first.is_some_and(|first| first == resource_type.endpoint())
     });
-    match (method, steps.len()) {
+    match (method, segments.len()) {
         _ if !is_resource => "scim/about",
         (&Method::GET | &Method::HEAD, 1) => "scim/search",
         (&Method::POST, _) if last == Some(SEARCH) => "scim/search",
@@ -240,10 +240,10 @@ const SEARCH: &str = ".search";
 async fn dispatch(
     frontend: &Arc<Frontend>,
     remote: Option<&Remote>,
-    steps: &[String],
+    segments: &[String],
     request: Request,
 ) -> Result<Response, ScimError> {
-    let steps: Vec<_> = steps.iter().map(String::as_str).collect();
+    let segments: Vec<_> = segments.iter().map(String::as_str).collect();
     let (parts, body) = request.into_parts();
     let host = parts.headers.get(header::HOST);
     let host = host.and_then(|host| host.to_str().ok());
@@ -259,9 +259,9 @@ async fn dispatch(
         ref method => method.as_str(),
     };
     let (route, id) = ROUTES
-        .find(method, &steps)
-        .map_err(|why| no_route(why, &steps))?;
-    let (of, action) = match route {
+        .find(method, &segments)
+        .map_err(|why| no_route(why, &segments))?;
+    let (resource_type, action) = match route {
         // A client must not take the whole list for the result of its filter (RFC 7644, 4).
         ScimEndpoint::About(_) if parameters.get("filter").is_some() => {
             let why = "schemas and resource types cannot be filtered: request the full list, or a single \
@@ -269,7 +269,7 @@ async fn dispatch(
             return Err(ScimError::new(StatusCode::FORBIDDEN, why));
         }
         ScimEndpoint::About(what) => return about(frontend, what, id, &base),
-        ScimEndpoint::Resource(of, action) => (of, action),
+        ScimEndpoint::Resource(resource_type, action) => (resource_type, action),
     };
     let remote = remote.ok_or_else(|| {
         ServiceError::from(Fault::new(
@@ -277,7 +277,7 @@ async fn dispatch(
             "its connection details are missing",
         ))
     })?;
-    let asked = ScimRequest {
+    let scim_request = ScimRequest {
         caller: quorid_frontend::caller_of(&parts.headers, &parts.extensions, Interface::Scim)?,
         frontend: Arc::clone(frontend),
         remote: remote.clone(),
@@ -286,37 +286,37 @@ async fn dispatch(
         base,
     };
     // A path segment that is not a valid id belongs to no SCIM resource.
-    let missing = || ScimError::not_found(&format!("{} {id:?}", of.name().to_lowercase()));
+    let missing = || ScimError::not_found(&format!("{} {id:?}", resource_type.name().to_lowercase()));
     let object = || id.parse::<ObjectId>().map_err(|_| missing());
     match action {
-        ScimResourceOperation::Search => asked.search(of, &asked.parameters).await,
+        ScimResourceOperation::Search => scim_request.search(resource_type, &scim_request.parameters).await,
         ScimResourceOperation::SearchPosted => {
-            let search = ScimSearchParameters::from_body(&asked.body(body).await?);
-            asked.search(of, &search).await
+            let search = ScimSearchParameters::from_body(&scim_request.body(body).await?);
+            scim_request.search(resource_type, &search).await
         }
         ScimResourceOperation::Create => {
-            let resource = asked.body(body).await?;
-            asked.begin_change().await?.create(of, resource).await
+            let resource = scim_request.body(body).await?;
+            scim_request.begin_change().await?.create(resource_type, resource).await
         }
-        ScimResourceOperation::Get => asked.get(of, object()?).await,
-        ScimResourceOperation::Delete => asked.begin_change().await?.delete(of, object()?).await,
+        ScimResourceOperation::Get => scim_request.get(resource_type, object()?).await,
+        ScimResourceOperation::Delete => scim_request.begin_change().await?.delete(resource_type, object()?).await,
         ScimResourceOperation::Replace => {
             let id = object()?;
-            let change = UpdateBody::Whole(asked.body(body).await?);
-            asked.begin_change().await?.change(of, id, &change).await
+            let change = UpdateBody::Whole(scim_request.body(body).await?);
+            scim_request.begin_change().await?.change(resource_type, id, &change).await
         }
         ScimResourceOperation::Patch => {
             let id = object()?;
-            let change = UpdateBody::operations(asked.body(body).await?)?;
-            asked.begin_change().await?.change(of, id, &change).await
+            let change = UpdateBody::operations(scim_request.body(body).await?)?;
+            scim_request.begin_change().await?.change(resource_type, id, &change).await
         }
     }
 }
 
-fn no_route(why: HttpRouteError, steps: &[&str]) -> ScimError {
+fn no_route(why: HttpRouteError, segments: &[&str]) -> ScimError {
     match why {
         HttpRouteError::Method(allowed) => ScimError::wrong_method(allowed),
-        HttpRouteError::Path if matches!(steps, [] | ["Bulk" | "Me" | SEARCH]) => {
+        HttpRouteError::Path if matches!(segments, [] | ["Bulk" | "Me" | SEARCH]) => {
             let why = "this server does not support Bulk, Me or searches across all resource types; use Users and \
                 Groups";
             ScimError::new(StatusCode::NOT_IMPLEMENTED, why)
@@ -367,45 +367,45 @@ impl ScimRequest {
 
     /// Name under which the external ids of this SCIM client are stored. Each client has its own
     /// external ids.
-    fn client(&self, reading: &Reader) -> Result<String, ScimError> {
+    fn client(&self, reader: &Reader) -> Result<String, ScimError> {
         if let Some(admin) = &self.caller.admin {
             return Ok(admin.as_str().to_owned());
         }
-        Ok(reading.reader()?.unwrap_or_else(|| "scim".to_owned()))
+        Ok(reader.reader()?.unwrap_or_else(|| "scim".to_owned()))
     }
 
     async fn search(
         &self,
-        of: ScimResourceType,
+        resource_type: ScimResourceType,
         parameters: &ScimSearchParameters,
     ) -> Result<Response, ScimError> {
-        let reading = self.reading(ReadConsistency::Leased).await?;
-        let shows = ScimResourceBuilder {
-            reading: &reading,
-            of,
+        let reader = self.reading(ReadConsistency::Leased).await?;
+        let builder = ScimResourceBuilder {
+            reader: &reader,
+            resource_type,
             base: &self.base,
-            client: &self.client(&reading)?,
-            wanted: &parameters.wanted(of),
+            client: &self.client(&reader)?,
+            wanted: &parameters.wanted(resource_type),
         };
         // The SCIM search awaits this memory reservation only after it has checked its parameters,
         // and only if it will hold many ids.
         let room = self.remote.room(&self.frontend.long_answers);
-        let found = search(&shows, parameters, room).await?;
-        let page = async { Ok(with_body(StatusCode::OK, found.shown(&shows).await?)) };
+        let found = search(&builder, parameters, room).await?;
+        let page = async { Ok(with_body(StatusCode::OK, found.shown(&builder).await?)) };
         Ok(self.long_response(page).await)
     }
 
-    async fn get(&self, of: ScimResourceType, id: ObjectId) -> Result<Response, ScimError> {
-        let reading = self.reading(ReadConsistency::Leased).await?;
-        let object = find_resource(&reading, of, id)?;
-        let mut response = self.shown(StatusCode::OK, of, &reading, &object).await?;
+    async fn get(&self, resource_type: ScimResourceType, id: ObjectId) -> Result<Response, ScimError> {
+        let reader = self.reading(ReadConsistency::Leased).await?;
+        let object = find_resource(&reader, resource_type, id)?;
+        let mut response = self.shown(StatusCode::OK, resource_type, &reader, &object).await?;
         let etag = response.headers().get(header::ETAG);
-        let known = self.headers.get(header::IF_NONE_MATCH);
-        let is_known = known.zip(etag).is_some_and(|(known, etag)| {
+        let if_none_match = self.headers.get(header::IF_NONE_MATCH);
+        let is_unchanged = if_none_match.zip(etag).is_some_and(|(if_none_match, etag)| {
             let text = |value: &HeaderValue| value.to_str().unwrap_or_default().to_owned();
-            names_etag(&text(known), &text(etag))
+            names_etag(&text(if_none_match), &text(etag))
         });
-        if is_known {
+        if is_unchanged {
             *response.status_mut() = StatusCode::NOT_MODIFIED;
             *response.body_mut() = Body::empty();
         }
@@ -416,39 +416,39 @@ impl ScimRequest {
     async fn shown(
         &self,
         status: StatusCode,
-        of: ScimResourceType,
-        reading: &Reader,
+        resource_type: ScimResourceType,
+        reader: &Reader,
         object: &DirectoryObject,
     ) -> Result<Response, ScimError> {
-        let made = async {
-            let shows = ScimResourceBuilder {
-                reading,
-                of,
+        let build_response = async {
+            let builder = ScimResourceBuilder {
+                reader,
+                resource_type,
                 base: &self.base,
-                client: &self.client(reading)?,
-                wanted: &self.parameters.wanted(of),
+                client: &self.client(reader)?,
+                wanted: &self.parameters.wanted(resource_type),
             };
-            let resource = shows.resource(object)?;
-            let mut body = ScimBodyWriter::new(reading, &self.base);
+            let resource = builder.resource(object)?;
+            let mut body = ScimBodyWriter::new(reader, &self.base);
             body.push_resource(&resource);
             let mut response = with_body(status, body.finish().await?);
             let headers = response.headers_mut();
-            let mut say = |name, text: &str| {
+            let mut set_header = |name, text: &str| {
                 // The URL of the resource contains the client's `Host` header, which may have
                 // characters that are invalid in a response header.
                 if let Ok(value) = HeaderValue::from_str(text) {
                     headers.insert(name, value);
                 }
             };
-            say(header::ETAG, &resource.etag);
-            say(header::LOCATION, &resource.location);
+            set_header(header::ETAG, &resource.etag);
+            set_header(header::LOCATION, &resource.location);
             Ok(response)
         };
-        match of {
-            ScimResourceType::User => made.await,
+        match resource_type {
+            ScimResourceType::User => build_response.await,
             // A SCIM response with a group first waits for a memory reservation, because its member
             // list can be very long.
-            ScimResourceType::Group => Ok(self.long_response(made).await),
+            ScimResourceType::Group => Ok(self.long_response(build_response).await),
         }
     }
 
@@ -456,11 +456,11 @@ impl ScimRequest {
     /// memory.
     async fn long_response(
         &self,
-        made: impl Future<Output = Result<Response, ScimError>>,
+        build_response: impl Future<Output = Result<Response, ScimError>>,
     ) -> Response {
-        let made = async { made.await.unwrap_or_else(ScimError::into_response) };
+        let build_response = async { build_response.await.unwrap_or_else(ScimError::into_response) };
         let all = &self.frontend.long_answers;
-        self.remote.answer_at_length(all, made).await
+        self.remote.answer_at_length(all, build_response).await
     }
 
     /// Reads the JSON object in the body of a SCIM request.
@@ -482,7 +482,7 @@ impl ScimRequest {
         let length = self.headers.get(header::CONTENT_LENGTH);
         let length = length.and_then(|value| value.to_str().ok()?.parse().ok());
         let is_short = length.is_some_and(|length: usize| length <= UNAUTHENTICATED_BYTES_MAX);
-        let is_known = !is_short && {
+        let allows_large_body = !is_short && {
             // Clients without read access get an authentication error instead of an error about the
             // size of the request body.
             self.reading(ReadConsistency::Leased).await?;
@@ -492,7 +492,7 @@ impl ScimRequest {
                 .log_in(&self.caller, ReadConsistency::Leased);
             self.caller.admin.is_some() || login.await.is_ok()
         };
-        let (max, _room) = if is_known {
+        let (max, _room) = if allows_large_body {
             let room = self.remote.room(&self.frontend.long_answers).await;
             (BODY_BYTES_MAX, Some(room))
         } else {

@@ -48,14 +48,14 @@ impl ScimMemberChanges {
             Some(entry) => std::slice::from_ref(entry),
             None => &[],
         };
-        let mut named: Vec<_> = entries.iter().map(text).collect();
+        let mut given_ids: Vec<_> = entries.iter().map(text).collect();
         if let Some(which) = &path.which {
-            named = ids(which).ok_or_else(|| {
+            given_ids = ids(which).ok_or_else(|| {
                 ScimError::invalid_path("use members[value eq \"…\"] with an id".to_owned())
             })?;
         }
         let mut members = BTreeSet::new();
-        for id in &named {
+        for id in &given_ids {
             match id.parse::<ObjectId>() {
                 Ok(id) => {
                     members.insert(id);
@@ -68,7 +68,7 @@ impl ScimMemberChanges {
                 }
             }
         }
-        let all = path.which.is_none() && value.is_none();
+        let removes_all = path.which.is_none() && value.is_none();
         match action {
             PatchKind::Add => {
                 for member in &members {
@@ -78,7 +78,7 @@ impl ScimMemberChanges {
             }
             // Entra ID sends an operation `remove` with a list of values to remove single members.
             // According to RFC 7644, 3.5.2.2, the operation would remove all members.
-            PatchKind::Remove if !all => {
+            PatchKind::Remove if !removes_all => {
                 for member in &members {
                     self.add.remove(member);
                 }

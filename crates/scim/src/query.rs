@@ -49,9 +49,9 @@ impl ScimSearchParameters {
         found.map(|(_, value)| value.as_str())
     }
 
-    pub(super) fn wanted(&self, of: ScimResourceType) -> ScimAttributeSelection {
+    pub(super) fn wanted(&self, resource_type: ScimResourceType) -> ScimAttributeSelection {
         let list = |name| self.get(name).unwrap_or_default();
-        ScimAttributeSelection::new(of, list("attributes"), list("excludedAttributes"))
+        ScimAttributeSelection::new(resource_type, list("attributes"), list("excludedAttributes"))
     }
 
     fn number(&self, name: &str) -> Result<Option<i64>, ScimError> {
@@ -83,7 +83,7 @@ pub(super) fn part_of(
     parameters: &ScimSearchParameters,
 ) -> Result<(ScimPageStart, usize), ScimError> {
     // Search parameters below their minimum count as the minimum (RFC 7644, 3.4.2.4).
-    let at_least = |number: i64, least| usize::try_from(number).unwrap_or(0).max(least);
+    let at_least = |number: i64, min| usize::try_from(number).unwrap_or(0).max(min);
     let count = parameters.number("count")?;
     let count = count
         .map_or(COUNT, |count| at_least(count, 0))

@@ -29,8 +29,8 @@ pub(super) struct ScimResource {
 
 /// Data for converting accounts and groups to SCIM resources.
 pub(super) struct ScimResourceBuilder<'a> {
-    pub(super) reading: &'a Reader,
-    pub(super) of: ScimResourceType,
+    pub(super) reader: &'a Reader,
+    pub(super) resource_type: ScimResourceType,
     /// URL of the SCIM service, with which the URLs of all resources begin.
     pub(super) base: &'a str,
     /// Name under which the external ids of this SCIM client are stored. The client does not see
@@ -43,32 +43,32 @@ impl ScimResourceBuilder<'_> {
     pub(super) fn resource(&self, object: &DirectoryObject) -> Result<ScimResource, ServiceError> {
         let mut attributes = Map::new();
         self.add_stored_attributes(object, &mut attributes);
-        let groups = match self.of {
+        let groups = match self.resource_type {
             ScimResourceType::User => self.groups(object)?,
             ScimResourceType::Group => Vec::new(),
         };
         let etag = etag(object.version, &groups);
-        let location = self.of.location(self.base, &object.id);
+        let location = self.resource_type.location(self.base, &object.id);
         let id = object.id.to_string();
         attributes.insert("id".to_owned(), id.into());
         attributes.insert(
             "meta".to_owned(),
             json!({
-                "resourceType": self.of.name(),
+                "resourceType": self.resource_type.name(),
                 "created": object.created.time.to_string(),
                 "lastModified": object.changed.time.to_string(),
                 "location": location,
                 "version": etag,
             }),
         );
-        if self.of == ScimResourceType::User {
+        if self.resource_type == ScimResourceType::User {
             attributes.insert("groups".to_owned(), groups.into());
         }
         self.wanted.trim(&mut attributes);
-        let has = |schema: &&str| *schema == self.of.core() || attributes.contains_key(*schema);
-        let schemas: Vec<_> = self.of.schemas().filter(has).collect();
+        let has = |schema: &&str| *schema == self.resource_type.core() || attributes.contains_key(*schema);
+        let schemas: Vec<_> = self.resource_type.schemas().filter(has).collect();
         attributes.insert("schemas".to_owned(), schemas.into());
-        let has_members = self.of == ScimResourceType::Group && self.wanted.has("members");
+        let has_members = self.resource_type == ScimResourceType::Group && self.wanted.has("members");
         Ok(ScimResource {
             attributes,
             members_of: has_members.then_some(object.id),
@@ -79,12 +79,12 @@ impl ScimResourceBuilder<'_> {
 
     /// Adds the stored attributes of an account or group to its SCIM resource.
     fn add_stored_attributes(&self, object: &DirectoryObject, attributes: &mut Map<String, Json>) {
-        for row in self.of.rows(self.reading.schema()) {
+        for row in self.resource_type.rows(self.reader.schema()) {
             let values = object.values(row.number);
-            let place = ScimAttributePath::for_attribute(row, self.of);
+            let place = ScimAttributePath::for_attribute(row, self.resource_type);
             let value = match row.scim {
                 "active" => self
-                    .reading
+                    .reader
                     .shows(object, row.number)
                     .then(|| Json::from(!object.is_set(row.number))),
                 "externalId" => {
@@ -117,7 +117,7 @@ impl ScimResourceBuilder<'_> {
             let Some(value) = value else {
                 continue;
             };
-            let parts = match (place.schema == self.of.core(), place.sub) {
+            let parts = match (place.schema == self.resource_type.core(), place.sub) {
                 (true, None) => &mut *attributes,
                 (true, Some(_)) => object_at(attributes, place.attribute),
                 (false, _) => object_at(attributes, place.schema),
@@ -129,7 +129,7 @@ impl ScimResourceBuilder<'_> {
     /// Groups of a user for a SCIM response, including groups to which the user belongs through
     /// nested groups.
     fn groups(&self, user: &DirectoryObject) -> Result<Vec<Json>, ServiceError> {
-        let groups = self.reading.memberships(&user.id)?.into_iter();
+        let groups = self.reader.memberships(&user.id)?.into_iter();
         let shown = groups.map(|group| {
             json!({
                 VALUE: group.id.to_string(),

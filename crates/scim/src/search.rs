@@ -58,32 +58,32 @@ enum ScimSortCriterion<'s> {
 /// Runs a SCIM search. If the search needs much memory, it first waits for the reservation `room`
 /// and keeps it until the search ends.
 pub(super) async fn search(
-    shows: &ScimResourceBuilder<'_>,
+    builder: &ScimResourceBuilder<'_>,
     parameters: &ScimSearchParameters,
     room: impl Future,
 ) -> Result<ScimSearchResult, ScimError> {
-    let reading = shows.reading;
+    let reader = builder.reader;
     let conditions = ScimFilterConverter {
-        schema: reading.schema(),
-        of: shows.of,
-        client: shows.client,
+        schema: reader.schema(),
+        resource_type: builder.resource_type,
+        client: builder.client,
     };
     let condition = parameters.get("filter").map(filter).transpose()?;
     let condition = conditions.of_type(condition.as_ref())?;
     let (part, count) = part_of(parameters)?;
-    let sorted = sorted_by(shows, parameters)?;
+    let sorted = sorted_by(builder, parameters)?;
     let after = match part {
         ScimPageStart::Index(_) => None,
         ScimPageStart::Cursor(after) => after,
     };
-    let mut search = reading.search(condition, after).await?;
-    let mut kept = None;
+    let mut search = reader.search(condition, after).await?;
+    let mut reservation = None;
     if sorted.is_some() || search.is_long() {
         // The search is dropped while it waits for a memory reservation, so that it holds no
         // memory.
         let filter = search.into_filter();
-        kept = Some(room.await);
-        search = reading.search(filter, after).await?;
+        reservation = Some(room.await);
+        search = reader.search(filter, after).await?;
     }
     let mut found = ScimSearchResult::default();
     match (part, sorted) {
@@ -93,7 +93,7 @@ pub(super) async fn search(
         }
         (ScimPageStart::Cursor(_), None) => {
             while !search.has_ended() && found.ids.len() < count {
-                let next = reading.next(&mut search, count - found.ids.len()).await?;
+                let next = reader.next(&mut search, count - found.ids.len()).await?;
                 found.ids.extend(next.iter().map(|object| object.id));
             }
             // With `count=0` the first page ends before the first resource, at id zero.
@@ -101,14 +101,14 @@ pub(super) async fn search(
             found.next = (!search.has_ended()).then_some(next);
         }
         (ScimPageStart::Index(start), None) => {
-            let (ids, total) = reading.page_by_index(search, start - 1, count).await?;
+            let (ids, total) = reader.page_by_index(search, start - 1, count).await?;
             (found.ids, found.total, found.start) = (ids, Some(total), Some(start));
         }
-        (ScimPageStart::Index(start), Some((by, descending))) => {
+        (ScimPageStart::Index(start), Some((criterion, descending))) => {
             let mut all = Vec::new();
             while !search.has_ended() {
-                let next = reading.next(&mut search, usize::MAX).await?;
-                all.extend(next.iter().map(|object| by.key(object)));
+                let next = reader.next(&mut search, usize::MAX).await?;
+                all.extend(next.iter().map(|object| criterion.key(object)));
                 if all.len() > SORTED_MAX {
                     let why = format!(
                         "more than {SORTED_MAX} resources were found, too many to sort: omit sortBy, or use a filter"
@@ -125,21 +125,21 @@ pub(super) async fn search(
             found.ids = part.map(|(_, _, id)| id).collect();
         }
     }
-    drop(kept);
+    drop(reservation);
     Ok(found)
 }
 
 impl ScimSearchResult {
     /// Creates the SCIM list response with the resources that the search found.
-    pub(super) async fn shown(self, shows: &ScimResourceBuilder<'_>) -> Result<Body, ScimError> {
+    pub(super) async fn shown(self, builder: &ScimResourceBuilder<'_>) -> Result<Body, ScimError> {
         let mut resources = Vec::with_capacity(self.ids.len());
-        let mut since = Instant::now();
+        let mut last_yield = Instant::now();
         for id in self.ids {
-            let Some(object) = shows.reading.find(&shows.of.selector(id))? else {
+            let Some(object) = builder.reader.find(&builder.resource_type.selector(id))? else {
                 continue;
             };
-            resources.push(shows.resource(&object)?);
-            shows.reading.yield_after_long_work(&mut since).await;
+            resources.push(builder.resource(&object)?);
+            builder.reader.yield_after_long_work(&mut last_yield).await;
         }
         let fields = ScimListResponse {
             schemas: [LIST],
@@ -148,7 +148,7 @@ impl ScimSearchResult {
             items_per_page: resources.len(),
             next_cursor: self.next.map(|id| id.to_string()),
         };
-        let mut body = ScimBodyWriter::new(shows.reading, shows.base);
+        let mut body = ScimBodyWriter::new(builder.reader, builder.base);
         body.push_list(&fields, &resources);
         Ok(body.finish().await?)
     }
@@ -157,14 +157,14 @@ impl ScimSearchResult {
 /// Returns the sort criterion of a SCIM search, and whether the order is descending. `None` without
 /// the parameter `sortBy`: the results are then in the order of their creation.
 fn sorted_by<'s>(
-    shows: &ScimResourceBuilder<'s>,
+    builder: &ScimResourceBuilder<'s>,
     parameters: &ScimSearchParameters,
 ) -> Result<Option<(ScimSortCriterion<'s>, bool)>, ScimError> {
     let Some(by) = parameters.get("sortBy").filter(|by| !by.is_empty()) else {
         return Ok(None);
     };
     let path = AttributePath::plain(by);
-    let sorted = match SelectedScimAttribute::resolve(shows.reading.schema(), shows.of, &path) {
+    let sorted = match SelectedScimAttribute::resolve(builder.reader.schema(), builder.resource_type, &path) {
         Some(
             SelectedScimAttribute::Row(row)
             | SelectedScimAttribute::AlternativeOf(row)
@@ -186,7 +186,7 @@ fn sorted_by<'s>(
             | SelectedScimAttribute::NotStored,
         )
         | None => {
-            let why = format!("{}s cannot be sorted by {by:?}", shows.of.name());
+            let why = format!("{}s cannot be sorted by {by:?}", builder.resource_type.name());
             return Err(ScimError::invalid_path(why));
         }
     };

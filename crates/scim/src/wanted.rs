@@ -19,14 +19,14 @@ pub(super) struct ScimAttributeSelection {
 impl ScimAttributeSelection {
     /// Parses the SCIM parameters `attributes` and `excludedAttributes`, which are lists separated
     /// by commas.
-    pub(super) fn new(of: ScimResourceType, only: &str, without: &str) -> Self {
+    pub(super) fn new(resource_type: ScimResourceType, only: &str, without: &str) -> Self {
         let read = |list: &str| {
             let names = list
                 .split(',')
                 .map(str::trim)
                 .filter(|name| !name.is_empty());
             names
-                .map(|name| steps(of, AttributePath::plain(name)))
+                .map(|name| steps(resource_type, AttributePath::plain(name)))
                 .collect()
         };
         Self {
@@ -37,14 +37,14 @@ impl ScimAttributeSelection {
 
     /// Whether the SCIM response contains this core attribute or any part of it.
     pub(super) fn has(&self, attribute: &str) -> bool {
-        let is_it = |steps: &Vec<String>| steps[0].eq_ignore_ascii_case(attribute);
+        let starts_with_attribute = |steps: &Vec<String>| steps[0].eq_ignore_ascii_case(attribute);
         if self.only.is_empty() {
             !self
                 .without
                 .iter()
-                .any(|path| path.len() == 1 && is_it(path))
+                .any(|path| path.len() == 1 && starts_with_attribute(path))
         } else {
-            self.only.iter().any(is_it)
+            self.only.iter().any(starts_with_attribute)
         }
     }
 
@@ -70,10 +70,10 @@ impl ScimAttributeSelection {
 
 /// Converts a SCIM attribute path to the JSON keys that lead to the attribute. A schema extension
 /// is a JSON object under the name of its schema.
-fn steps(of: ScimResourceType, path: AttributePath) -> Vec<String> {
+fn steps(resource_type: ScimResourceType, path: AttributePath) -> Vec<String> {
     let schema = path
         .schema
-        .filter(|schema| !schema.eq_ignore_ascii_case(of.core()));
+        .filter(|schema| !schema.eq_ignore_ascii_case(resource_type.core()));
     let attribute = Some(path.attribute).filter(|attribute| !attribute.is_empty());
     let mut steps: Vec<_> = schema
         .into_iter()

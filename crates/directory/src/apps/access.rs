@@ -1,6 +1,6 @@
-//! The decision whether an account gets into an app or an API.
+//! Decides whether an account has access to an app or an API.
 //!
-//! **Invariant:** logins, tokens, introspection, deliveries, previews and reports all ask
+//! **Invariant:** logins, tokens, introspection, provisioning, previews and reports all ask
 //! [`decide`], and have no rule of their own.
 //!
 //! **Invariant:** a stored or signed list of scopes is only an upper bound. [`decide`] reduces it
@@ -43,10 +43,10 @@ pub(crate) use opening::{
     check_apps_of_deleted, keep_apps_closed, keep_edited_app_closed, opening_groups,
 };
 
-/// Stands for a login whose strength is checked later.
+/// Placeholder for a login whose strength is checked later.
 pub const STRONGEST_LOGIN: LoginMethod = LoginMethod::Passkey;
 
-/// The service that an account wants to use, and the way in which it comes.
+/// The service that an account wants to use, and how it requests access.
 #[derive(Debug, Clone, Copy)]
 pub enum Target<'a> {
     /// A login to an app.
@@ -55,7 +55,7 @@ pub enum Target<'a> {
         app: &'a DirectoryObject,
         /// The flow of the login. SAML and proxies count as an authorization code.
         flow: Flow,
-        /// The proof that the user has given.
+        /// How the user has authenticated.
         login: LoginMethod,
     },
     /// A token for an API.
@@ -66,18 +66,18 @@ pub enum Target<'a> {
         client: &'a DirectoryObject,
         /// The flow by which it gets the token.
         flow: Flow,
-        /// The proof that the user has given; `None` for a machine.
+        /// How the user has authenticated; `None` for an M2M app.
         login: Option<LoginMethod>,
         /// The scopes that the token may have at most.
         scopes: &'a [String],
     },
-    /// A machine's token in Keycloak's format, which names no API. The groups of the service are
-    /// for people.
+    /// An M2M app's own token in Keycloak's format, which names no API. The groups that are
+    /// assigned to the service restrict only users.
     Machine,
     /// An active user at the SCIM target of this service. Disabling the service deactivates nobody
     /// there.
     Provisioning(&'a DirectoryObject),
-    /// Like `Provisioning`, for a first delivery that may take over an account of the same
+    /// Like `Provisioning`, for a first provisioning that may take over an account of the same
     /// username.
     Adoption(&'a DirectoryObject),
 }
@@ -95,14 +95,15 @@ pub struct Admission {
     pub scopes: Vec<String>,
     /// Whether a login needs a second factor.
     pub needs_factor: bool,
-    /// The earliest known end of anything that the admission relies on, or [`Time::NEVER`].
+    /// The earliest known expiry of anything that the admission relies on, or [`Time::NEVER`].
     pub until: Time,
 }
 
-/// Reason why an account does not get in.
+/// Reason why an account is denied access.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
-    /// The account may not log in anywhere. At a target, nothing else keeps it out.
+    /// The account may not log in anywhere. For provisioning, this also means that all other checks
+    /// have passed.
     #[error("the account is disabled, has expired or is not valid yet")]
     Barred(AccountBar),
     /// The app, or the client of the API, is disabled.
@@ -117,7 +118,7 @@ pub enum Refusal {
     /// The API is disabled or has expired.
     #[error("the API is disabled")]
     ApiDisabled,
-    /// A stranger has created or taken the account.
+    /// An unauthenticated client has created the account or set its password.
     #[error("the account was created, or its password was set, without authentication")]
     Stranger,
     /// The target is open to its groups, and the account is in none of them.
@@ -140,21 +141,21 @@ pub enum Refusal {
     NoScope,
 }
 
-/// Decides whether an account gets in at this time. The outer error means that the state could not
-/// be read.
+/// Decides whether an account has access at this time. The outer error means that the state could
+/// not be read.
 pub fn decide<O: ObjectView>(
     view: &O,
     applicant: &Applicant,
     target: Target<'_>,
     now: Time,
 ) -> Result<Result<Admission, Refusal>, O::Error> {
-    let factor = LoginRequirement::SecondFactor;
+    let mfa = LoginRequirement::SecondFactor;
     let (service, needs_factor) = match target {
         Target::App { app, .. } => (
             app,
-            factor.applies_at_app(view, &applicant.account.id, app)?,
+            mfa.applies_at_app(view, &applicant.account.id, app)?,
         ),
-        Target::Api { api, login, .. } => (api, login.is_some() && factor.is_set_by(api)),
+        Target::Api { api, login, .. } => (api, login.is_some() && mfa.is_set_by(api)),
         Target::Machine => (&applicant.account, false),
         Target::Provisioning(app) | Target::Adoption(app) => (app, false),
     };
@@ -171,7 +172,7 @@ pub fn decide<O: ObjectView>(
         applicant,
         service,
         open_to: open_to(view, service)?,
-        lacks_confirmation: names::is_denied(view, service, &applicant.account, may_adopt)?,
+        is_name_denied: names::is_denied(view, service, &applicant.account, may_adopt)?,
         flow_check,
         needs_factor,
         now,
@@ -184,7 +185,7 @@ struct Case<'a> {
     applicant: &'a Applicant,
     service: &'a DirectoryObject,
     open_to: OpenTo,
-    lacks_confirmation: bool,
+    is_name_denied: bool,
     flow_check: Result<(), FlowRefusal>,
     needs_factor: bool,
     now: Time,
@@ -273,14 +274,15 @@ impl Case<'_> {
         if let OpenTo::Groups(groups) = &self.open_to {
             admission.require_membership(self.applicant, groups)?;
         }
-        let lacks_email = Subject::chosen_by(self.service) == Subject::Email
+        let is_email_missing = Subject::chosen_by(self.service) == Subject::Email
             && Subject::Email.value_for(account).is_none();
-        require(!lacks_email, Refusal::NoSubject)?;
-        require(!self.lacks_confirmation, Refusal::UnconfirmedName)?;
+        require(!is_email_missing, Refusal::NoSubject)?;
+        require(!self.is_name_denied, Refusal::UnconfirmedName)?;
         Ok(admission)
     }
 
-    /// A role lasts as long as the last group that grants it. The scopes of an API are no roles.
+    /// Adds the account's roles, each valid until the last membership that grants it expires.
+    /// Grants of API scopes are not roles.
     fn add_roles(&self, admission: &mut Admission) {
         let app = self.service;
         let mut roles = BTreeMap::new();
@@ -289,8 +291,8 @@ impl Case<'_> {
                 .texts(API_SCOPE)
                 .any(|scope| grants_scope(app, name, scope))
             {
-                let last_end = roles.entry(name).or_insert(until);
-                *last_end = until.max(*last_end);
+                let latest_expiry = roles.entry(name).or_insert(until);
+                *latest_expiry = until.max(*latest_expiry);
             }
         }
         for (role, until) in roles {
@@ -299,7 +301,8 @@ impl Case<'_> {
         }
     }
 
-    /// An API without scopes needs no grant.
+    /// Adds the requested scopes that the account's groups grant. At least one is required, unless
+    /// the API has no scopes.
     fn add_scopes(&self, admission: &mut Admission, wanted: &[String]) -> Result<(), Refusal> {
         let api = self.service;
         let granted: Vec<_> = self.applicant.grants_at(api).collect();
@@ -308,9 +311,9 @@ impl Case<'_> {
             let grants = granted
                 .iter()
                 .filter(|(name, _)| grants_scope(api, name, scope));
-            if let Some(last_end) = grants.map(|(_, until)| *until).max() {
+            if let Some(latest_expiry) = grants.map(|(_, until)| *until).max() {
                 admission.scopes.push(scope.to_owned());
-                admission.end_by(last_end);
+                admission.end_by(latest_expiry);
             }
         }
         require(
@@ -329,16 +332,16 @@ impl Admission {
         until: Time::NEVER,
     };
 
-    /// Needs a membership in one of these groups, which are in ascending order.
+    /// Requires membership in one of `groups`, which must be sorted.
     fn require_membership(
         &mut self,
         applicant: &Applicant,
         groups: &[ObjectId],
     ) -> Result<(), Refusal> {
-        let own = applicant.among(groups);
-        let last_end = own.clone().map(|reach| reach.until).max();
-        self.end_by(last_end.ok_or(Refusal::NotInGroup)?);
-        self.paths = own.map(|reach| applicant.path(reach)).collect();
+        let memberships = applicant.among(groups);
+        let latest_expiry = memberships.clone().map(|reach| reach.until).max();
+        self.end_by(latest_expiry.ok_or(Refusal::NotInGroup)?);
+        self.paths = memberships.map(|reach| applicant.path(reach)).collect();
         Ok(())
     }
 

@@ -17,7 +17,7 @@ pub struct ApiAccess {
     pub api: ObjectId,
     /// Names of the scopes, as the API has them.
     pub scopes: Vec<String>,
-    /// Whether the app did not ask for the API, so that the login goes on without it.
+    /// Whether the login stays valid without access to the API, because the app did not request it.
     pub is_optional: bool,
 }
 
@@ -43,26 +43,27 @@ pub(crate) fn grants_scope(api: &DirectoryObject, granted: &str, scope: &str) ->
 
 /// The scopes of the API `to` for which the API `from` may exchange a token that has `held`.
 ///
-/// A scope leads only to one of the same name, so that a token for reading never becomes one for
-/// writing.
+/// A scope is exchanged only for one of the same name, so that a token for reading never becomes
+/// one for writing.
 pub fn exchangeable_scopes(
     from: &DirectoryObject,
     held: &[String],
     to: &DirectoryObject,
 ) -> Vec<String> {
-    let (own, other) = (from.username(), to.username());
+    let from_name = from.username();
+    let to_name = to.username();
     let held: Vec<_> = held
         .iter()
-        .map(|scope| short_scope(other, short_scope(own, scope)))
+        .map(|scope| short_scope(to_name, short_scope(from_name, scope)))
         .collect();
-    let is_held = |scope: &&str| held.contains(&short_scope(other, scope));
+    let is_held = |scope: &&str| held.contains(&short_scope(to_name, scope));
     to.texts(API_SCOPE)
         .filter(is_held)
         .map(str::to_owned)
         .collect()
 }
 
-/// A scope without the name of its API, if it begins with that: `read` for `billing:read`.
+/// A scope without the name of its API, if it has that prefix: `read` for `billing:read`.
 fn short_scope<'a>(api: &str, scope: &'a str) -> &'a str {
     let rest = scope
         .strip_prefix(api)

@@ -1,4 +1,4 @@
-//! The typed view of a service account that is an app, an API or a machine.
+//! The typed view of a service account that is an app, an API or an M2M app.
 //!
 //! The kind of a service is not stored. It follows from its attributes, and only this module
 //! infers it. Token requests need one fact at a time, so they call the predicates that
@@ -51,7 +51,7 @@ pub enum Protocol {
     Saml,
 }
 
-/// A service account, parsed as an app, an API or a machine.
+/// A service account, parsed as an app, an API or an M2M app.
 #[derive(Debug, Clone, Copy)]
 pub struct App<'a> {
     pub(super) service: &'a DirectoryObject,
@@ -145,7 +145,7 @@ pub fn is_app(object: &DirectoryObject) -> bool {
     object.kind == ObjectKind::Service && !object.values(REDIRECT_URI).is_empty()
 }
 
-/// End of the redirect URIs of an app that uses forward authentication.
+/// Suffix of the redirect URIs of an app that uses forward authentication.
 pub const PROXY_CALLBACK: &str = "/.quorid/callback";
 
 /// Whether users can log in to an app only through a proxy that uses forward authentication.
@@ -159,7 +159,7 @@ pub fn is_api(object: &DirectoryObject) -> bool {
     object.kind == ObjectKind::Service && !object.values(API_ADDRESS).is_empty()
 }
 
-/// Whether an object is an app, an API or a machine, and so may use the OAuth endpoints.
+/// Whether an object is an app, an API or an M2M app, and so may use the OAuth endpoints.
 pub fn is_oauth_client(object: &DirectoryObject) -> bool {
     is_app(object)
         || is_api(object)

@@ -19,7 +19,7 @@ use crate::{
 /// digests, so its neighbours are a random sample, and no index by time is needed.
 const EXAMINED: usize = 8;
 /// Id of the row with the latest expiry among the removed assertions. It is the lowest id, so it is
-/// nobody's neighbour.
+/// never examined as a neighbour.
 const FLOOR: TokenId = TokenId::from_bytes([0; 8]);
 
 /// A client assertion that was used.
@@ -43,8 +43,8 @@ impl Assertion {
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Stores a new assertion. One whose id may have been removed is refused, also after the clock
-    /// was set back.
+    /// Stores a new assertion. Rejects a replay, an expired assertion, and one that is old enough
+    /// to have been removed already, even if the clock was set back.
     pub(crate) fn use_assertion(self, new: Assertion) -> RuleResult<V> {
         let has_expired = |assertion: &Assertion| assertion.expires <= self.stamp.time;
         let floor = self
@@ -55,8 +55,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             .view
             .assertion(&new.id)?
             .is_some_and(|assertion| !has_expired(&assertion));
-        if is_used && !is_planted(PlantedBug::AssertionAcceptedTwice)
-            || has_expired(&new)
+        let is_replay = is_used && !is_planted(PlantedBug::AssertionAcceptedTwice);
+        if is_replay || has_expired(&new)
             || new.expires <= floor
         {
             return reject(Rejection::TokenEnded { token: new.id });

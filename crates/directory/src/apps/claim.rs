@@ -52,8 +52,8 @@ impl Subject {
         Self::parse(service.text(SUBJECT)).unwrap_or_default()
     }
 
-    /// The value for an account; `None` if it lacks the attribute. A service has no name or address
-    /// here, so that it cannot pass for a user (RFC 9700, section 4.15).
+    /// The value for an account; `None` if the attribute is missing. A service is never identified
+    /// by username or email address, so that it cannot pass for a user (RFC 9700, section 4.15).
     pub fn value_for(self, account: &DirectoryObject) -> Option<String> {
         match self {
             Self::Email if account.kind == ObjectKind::User => {
@@ -82,7 +82,7 @@ pub(crate) fn changeable_subject(
     (chosen != Subject::Id).then(|| chosen.value_for(account))?
 }
 
-/// Refuses a new `former_subject` or `machine_subject` that is the `sub` of another account.
+/// Rejects a new `former_subject` or `machine_subject` that is the `sub` of another account.
 pub(crate) fn check_former_subject<O: ObjectView>(
     view: &O,
     account: &DirectoryObject,
@@ -141,7 +141,7 @@ pub enum Source<'a> {
     GroupPaths,
     /// The last names in these paths.
     DirectGroups,
-    /// The client id of a machine.
+    /// The client id of an M2M app.
     Machine,
     /// The first value of an attribute.
     First(&'a str),
@@ -181,8 +181,8 @@ pub fn attribute_claims<'a>(
     })
 }
 
-/// The names that lead to a nested claim. A dot separates them, unless it follows a backslash or
-/// the name is a URI.
+/// Splits the name of a nested claim at each dot that does not follow a backslash. A URI is not
+/// split.
 pub fn claim_path(name: &str) -> Vec<String> {
     if name.contains("://") || name.starts_with("urn:") {
         return vec![name.to_owned()];
@@ -208,7 +208,7 @@ pub fn fill_template(template: &str, values: impl FnOnce(&str) -> Vec<String>) -
     }
 }
 
-/// Removes the names of the groups that an app or an API does not learn.
+/// Removes the group names that do not match the `group_filter` of an app or an API.
 pub fn filter_groups(service: &DirectoryObject, names: &mut Vec<String>) {
     let patterns: Vec<_> = service.texts(GROUP_FILTER).map(pattern).collect();
     if !patterns.is_empty() {
@@ -218,12 +218,12 @@ pub fn filter_groups(service: &DirectoryObject, names: &mut Vec<String>) {
 
 fn pattern(text: &str) -> WildcardTextPattern {
     match text.split('*').collect::<Vec<_>>()[..] {
-        [begins, ref then @ .., ends] => WildcardTextPattern::new(begins, then, ends),
+        [prefix, ref middle @ .., suffix] => WildcardTextPattern::new(prefix, middle, suffix),
         _ => WildcardTextPattern::exactly(text),
     }
 }
 
-/// Refuses an edit that adds a claim which tokens would never have.
+/// Rejects an edit that adds a claim which tokens would never have.
 pub(crate) fn check_claims(schema: &Schema, edit: &AttributeEdit) -> Result<(), SchemaViolation> {
     if ![CLAIM, STAFF_CLAIM].contains(&edit.attribute)
         || matches!(edit.action, EditAction::Remove(_))

@@ -97,8 +97,8 @@ impl Flow {
             .is_ok()
     }
 
-    /// Checks that a client may use this flow: it is equipped for it, and lists it in `client_flow`
-    /// or has it by default. The attribute means nothing for SAML.
+    /// Checks that a client may use this flow: it has the required attributes, and lists it in
+    /// `client_flow` or has it by default. The attribute means nothing for SAML.
     pub fn check(self, client: &DirectoryObject, level: FeatureLevel) -> Result<(), FlowRefusal> {
         match self {
             Self::AuthorizationCode | Self::RefreshToken | Self::DeviceCode => {
@@ -111,7 +111,7 @@ impl Flow {
             }
             Self::ClientCredentials | Self::TokenExchange => {
                 let has_target = !client.values(CALLS_API).is_empty()
-                    || self == Self::ClientCredentials && has_own_tokens(client);
+                    || (self == Self::ClientCredentials && has_own_tokens(client));
                 if is_public(client) || !has_target {
                     return Err(FlowRefusal::NoMachine);
                 }
@@ -128,8 +128,8 @@ impl Flow {
         Ok(())
     }
 
-    /// Like [`check`](Self::check), at the directory's level. A lower level allows no less, so only
-    /// a refusal has to read it.
+    /// Like [`check`](Self::check), at the directory's level. A lower level never allows less, so
+    /// the level is read only after a denial.
     pub fn check_in<O: ObjectView>(
         self,
         view: &O,
@@ -165,8 +165,8 @@ pub fn flows(client: &DirectoryObject, level: FeatureLevel) -> impl Iterator<Ite
     })
 }
 
-/// The names of the parts that a service has. One from below feature level 14 may be a provider and
-/// a client at once.
+/// The names of a service's kinds. A service from below feature level 14 may be both an identity
+/// provider and a client.
 pub fn kinds(service: &DirectoryObject) -> impl Iterator<Item = &'static str> {
     let only_calls = !service.values(CALLS_API).is_empty() && !is_app(service) && !is_api(service);
     let kinds = [
@@ -189,7 +189,7 @@ pub fn kinds(service: &DirectoryObject) -> impl Iterator<Item = &'static str> {
 
 /// Whether an app's logins need PKCE (RFC 7636).
 pub fn needs_pkce(app: &DirectoryObject) -> bool {
-    is_public(app) && !app.is_set(PKCE_OPTIONAL) || app.is_set(NEEDS_PKCE)
+    (is_public(app) && !app.is_set(PKCE_OPTIONAL)) || app.is_set(NEEDS_PKCE)
 }
 
 /// Whether a client's access tokens without an API have Keycloak's form.
@@ -197,7 +197,8 @@ pub fn has_keycloak_format(client: &DirectoryObject) -> bool {
     client.text(TOKEN_FORMAT) == KEYCLOAK
 }
 
-/// Whether a client gets tokens for itself that name no API. Its flows must say so.
+/// Whether a client gets tokens for itself that name no API. It must list the client credentials
+/// flow explicitly.
 pub fn has_own_tokens(client: &DirectoryObject) -> bool {
     let flow = Flow::ClientCredentials.as_str();
     has_keycloak_format(client) && client.texts(CLIENT_FLOW).any(|name| name == flow)
@@ -216,7 +217,7 @@ pub fn usual_id(client: &DirectoryObject) -> &str {
         .unwrap_or(client.username())
 }
 
-/// Whether an app stands for other users's programs: it has a metadata document, or allows
+/// Whether an app represents third-party clients: it has a metadata document, or allows
 /// registration.
 pub fn is_agent(app: &DirectoryObject) -> bool {
     let has_document = app

@@ -7,8 +7,8 @@
 //!
 //! The grant of a device begins as `Approved`. That of an authorization code begins as `Redeemed`,
 //! because no server stores a code. Nothing leads out of the last three states. `rules` has the
-//! steps that an app takes, `validity` judges a grant, and `logins` ends grants and tells their
-//! apps.
+//! steps that an app takes, `validity` checks a grant, and `logins` revokes grants and notifies
+//! their apps.
 //!
 //! Below feature level 13, every stored grant is `Redeemed`, and one that ends is removed.
 //!
@@ -46,7 +46,7 @@ pub enum GrantState {
     Redeemed,
     /// The app has replaced its refresh token.
     Rotated,
-    /// Somebody has ended the grant, or the user may no longer open the app.
+    /// The grant was revoked, or the user no longer has access to the app.
     Revoked,
     /// The session has timed out, or the grant was not used in time.
     Expired,
@@ -55,7 +55,7 @@ pub enum GrantState {
 }
 
 impl GrantState {
-    /// Whether the grant opens nothing any more. It is stored only because the app may still have a
+    /// Whether the grant no longer gives access. It is stored only because the app may still have a
     /// session of its own.
     pub const fn is_final(self) -> bool {
         match self {
@@ -89,9 +89,10 @@ pub struct OauthAppGrant {
     /// The claim `sub` at the login, unless it is the account's id. The rules set it. It must not
     /// change within a login (OpenID Connect Core, section 12.2).
     pub subject: Option<String>,
-    /// The APIs of the login beside that of the token. The login goes on without any of them.
+    /// The APIs of the login in addition to that of the token. The login stays valid without access
+    /// to them.
     pub further_apis: Vec<ApiAccess>,
-    /// Name of the level that the app has asked for and got; empty for none.
+    /// Name of the level that the app has requested and received; empty for none.
     pub acr: String,
     /// Whether a SAML app has got a transient `NameID`.
     pub is_transient: bool,

@@ -1,5 +1,5 @@
-//! The lifetimes of access tokens and refresh tokens. Of those that the client, its APIs and the
-//! site set, the shortest holds.
+//! The lifetimes of access tokens and refresh tokens. If the client, its APIs or the site set
+//! several, the shortest applies.
 
 use crate::{
     engine::view::ObjectView,

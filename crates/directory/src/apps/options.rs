@@ -1,4 +1,4 @@
-//! The options of apps, APIs and machines: one row for each attribute that admins set on them.
+//! The options of apps, APIs and M2M apps: one row for each attribute that admins set on them.
 //!
 //! The rules and the console's forms read this table. A row with a [`Flag`] also defines a
 //! command-line option, a key in files and exports, a line of `quorid app show`, and their entries
@@ -23,7 +23,7 @@ use crate::model::schema::{
     WEB_ORIGIN, WORKLOAD,
 };
 
-/// An attribute that admins set on an app, an API or a machine.
+/// An attribute that admins set on an app, an API or an M2M app.
 #[derive(Debug, Clone, Copy)]
 pub struct AppOption {
     /// The attribute that stores it. The schema has its name and syntax.

@@ -29,7 +29,7 @@ pub const STANDARD_CLAIMS: [&str; 12] = [
     "roles",
 ];
 
-/// A contradiction among the options of an app, an API or a machine.
+/// A contradiction among the options of an app, an API or an M2M app.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Violation {
     /// It has scopes, but is not an API.
@@ -47,13 +47,13 @@ pub enum Violation {
         /// The name between the braces.
         claim: String,
     },
-    /// It is neither an app, an API nor a machine.
+    /// It is neither an app, an API nor an M2M app.
     NoKind,
     /// It is public, but has no logins.
     PublicWithoutLogin,
     /// It must push its authorization requests, but has no logins.
     PushedWithoutLogin,
-    /// It is a machine, but has this option for claims or refresh tokens.
+    /// It is an M2M app, but has this option for claims or refresh tokens.
     AudienceOption(AttributeNumber),
     /// It is public, but has a client key.
     PublicWithKey,

@@ -76,7 +76,7 @@ pub struct LoginPageAppearance {
     pub dark_logo: Vec<u8>,
     /// The site's own texts. None of them is empty.
     pub texts: BTreeMap<SiteText, String>,
-    /// Image files for the tiles of apps. They are no attributes, so that lists, exports and the
+    /// Image files for the tiles of apps. They are not attributes, so that lists, exports and the
     /// history stay small.
     pub app_icons: BTreeMap<ObjectId, Vec<u8>>,
 }
@@ -133,7 +133,7 @@ pub enum NoticeSubject {
     Unrecorded,
     /// The subject that the app got in the session.
     Known(String),
-    /// The app got different ones, so the notice names only the session.
+    /// The app got several different subjects, so the logout names only the session.
     Several,
 }
 
@@ -178,21 +178,21 @@ impl SsoConfiguration {
     /// The change of an algorithm's signing keys that is due at this time. Each algorithm has its
     /// own schedule.
     pub fn next_rotation_step(&self, algorithm: &str, now: Time) -> Option<SigningKeyRotationStep> {
-        let is_over = |since: Time, ms: u64| since.after(ms) <= now;
+        let has_elapsed = |since: Time, ms: u64| since.after(ms) <= now;
         let oldest = self.keys_of(algorithm).next().and_then(|key| key.replaced);
-        if oldest.is_some_and(|replaced| is_over(replaced, Self::PUBLISHED_FOR_MS)) {
+        if oldest.is_some_and(|replaced| has_elapsed(replaced, Self::PUBLISHED_FOR_MS)) {
             return Some(SigningKeyRotationStep::Remove);
         }
         let signs_from = self.signing_key(algorithm).and_then(|key| key.signs_from);
         match self.keys_of(algorithm).next_back() {
             Some(next) if next.signs_from.is_none() => {
-                let is_known = is_over(next.published, Self::PUBLISHED_FOR_MS);
-                let is_needed = signs_from.is_none_or(|from| is_over(from, Self::SIGNS_FOR_MS));
+                let is_known = has_elapsed(next.published, Self::PUBLISHED_FOR_MS);
+                let is_needed = signs_from.is_none_or(|from| has_elapsed(from, Self::SIGNS_FOR_MS));
                 (is_known && is_needed).then_some(SigningKeyRotationStep::Activate)
             }
             _ => {
-                let ahead = Self::SIGNS_FOR_MS - Self::PUBLISHED_FOR_MS;
-                let is_due = signs_from.is_none_or(|from| is_over(from, ahead));
+                let publish_after_ms = Self::SIGNS_FOR_MS - Self::PUBLISHED_FOR_MS;
+                let is_due = signs_from.is_none_or(|from| has_elapsed(from, publish_after_ms));
                 is_due.then_some(SigningKeyRotationStep::Publish)
             }
         }
@@ -234,10 +234,10 @@ impl SsoConfiguration {
     }
 
     fn is_within_limits(&self) -> bool {
-        let fits = |key: &SsoSigningKey| {
+        let is_key_within_limit = |key: &SsoSigningKey| {
             key.public.len() <= Self::KEY_BYTES_MAX && key.private.len() <= Self::KEY_BYTES_MAX
         };
-        let issuer_fits = (1..=Self::ISSUER_BYTES_MAX).contains(&self.issuer.len());
+        let is_issuer_within_limit = (1..=Self::ISSUER_BYTES_MAX).contains(&self.issuer.len());
         let LoginPageAppearance {
             name,
             color,
@@ -246,17 +246,17 @@ impl SsoConfiguration {
             texts,
             app_icons: _,
         } = &self.appearance;
-        let appearance_fits = name.len().max(color.len()) <= Self::APPEARANCE_BYTES_MAX
+        let is_appearance_within_limits = name.len().max(color.len()) <= Self::APPEARANCE_BYTES_MAX
             && logo.len().max(dark_logo.len()) <= Self::LOGO_BYTES_MAX
             && texts
                 .iter()
                 .all(|(text, value)| value.len() <= text.bytes_max());
-        issuer_fits
-            && appearance_fits
+        is_issuer_within_limit
+            && is_appearance_within_limits
             && self.appearance.icons_fit()
             && self.keys.len() <= Self::KEYS_MAX
             && self.saml_keys.len() <= Self::SAML_KEYS_MAX
-            && self.keys.iter().chain(&self.saml_keys).all(fits)
+            && self.keys.iter().chain(&self.saml_keys).all(is_key_within_limit)
             && self.earlier_secrets.len() <= Self::EARLIER_SECRETS_MAX
     }
 }

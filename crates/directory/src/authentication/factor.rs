@@ -60,8 +60,8 @@ pub struct FactorCredential {
     pub wrong_codes: u32,
     /// Time until which no one-time code is accepted, after too many wrong ones.
     pub locked_until: Option<Time>,
-    /// Whether a passkey or an authenticator app rests on the password alone, so that a thief may
-    /// have added it.
+    /// Whether a passkey or an authenticator app was added with only the password, so that someone
+    /// who stole the password may have added it.
     pub is_unconfirmed: bool,
 }
 
@@ -174,8 +174,8 @@ impl LoginMethod {
         matches!(self, Self::Provider(login) if login.is_trusted)
     }
 
-    /// Whether the user may have proved nothing at this login, because a provider remembered them.
-    /// It is never fresh.
+    /// Whether the user may have logged in without authenticating, because an identity provider
+    /// remembered them. Such a login never counts as re-authentication.
     pub fn is_silent(self) -> bool {
         self == Self::ProviderOnRememberedDevice
             || matches!(self, Self::Provider(login) if !login.is_fresh)

@@ -13,7 +13,7 @@ use crate::{
     sources::{PasswordSource, has_matchable_password},
 };
 
-/// What a server offers to all users. The state does not have it.
+/// The login features that a server offers to all users. They are not part of the state.
 #[derive(Debug, Clone, Copy)]
 pub struct LoginSupport<'a> {
     /// The host at which passkeys are used; `None` if the site cannot use passkeys.
@@ -38,16 +38,17 @@ pub struct WorkingMethods {
     pub totp: bool,
     /// The same for unused recovery codes.
     pub recovery_codes: bool,
-    /// Why one loss would lock the user out; `None` if a recovery method works.
+    /// Why losing one credential would lock the user out; `None` if a recovery method works.
     pub gap: Option<RecoveryGap>,
 }
 
 /// The reason why a user has no working recovery method.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecoveryGap {
-    /// Nothing replaces the only passkey or authenticator app. Recovery codes would.
+    /// The only passkey or authenticator app has no fallback. Recovery codes would be one.
     SingleFactor,
-    /// Nothing replaces the only passkey, and codes would not, because they follow a password.
+    /// The only passkey has no fallback. Recovery codes would not help, because they require a
+    /// password.
     NoPassword,
     /// The user has no MFA, and only an admin can replace a forgotten password.
     NoReset,

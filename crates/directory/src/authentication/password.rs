@@ -105,12 +105,12 @@ impl ClearTextPassword {
         }
     }
 
-    /// Refuses a new password that equals the account's username in any case, or contains a
+    /// Rejects a new password that equals the account's username in any case, or contains a
     /// username of at least four characters. Shorter names occur in many good passwords by chance.
     fn check_without_username(&self, username: &str) -> Result<(), WeakPasswordReason> {
         let (password, name) = (fold_case(&self.normal), fold_case(username));
         let is_long = username.chars().count() >= CONTAINED_NAME_CHARS_MIN;
-        if password == name || is_long && password.contains(name.as_str()) {
+        if password == name || (is_long && password.contains(name.as_str())) {
             Err(WeakPasswordReason::Username)
         } else {
             Ok(())
@@ -123,7 +123,7 @@ impl ClearTextPassword {
         !name.is_empty() && repeated_unit(&password) == repeated_unit(&name)
     }
 
-    /// Refuses a new password that reaches its length in an expected way (NIST SP 800-63B-4,
+    /// Rejects a new password that reaches its length in an expected way (NIST SP 800-63B-4,
     /// 3.1.1.2). Few common passwords are long, so a list of them alone would refuse almost nothing
     /// at a high minimum length.
     ///
@@ -134,8 +134,9 @@ impl ClearTextPassword {
         let letters = letters(&self.normal);
         let is_common = |text: &str| COMMON.binary_search(&text).is_ok();
         let (unit, word) = (repeated_unit(&password), repeated_unit(&letters));
-        let is_predictable = unit.len() < password.len()
-            && (unit.chars().count() < REPEATED_UNIT_CHARS_MIN || is_common(unit))
+        let is_repetition = unit.len() < password.len()
+            && (unit.chars().count() < REPEATED_UNIT_CHARS_MIN || is_common(unit));
+        let is_predictable = is_repetition
             || SEQUENCES
                 .iter()
                 .any(|sequence| follows_sequence(&password, sequence))
@@ -152,7 +153,8 @@ impl ClearTextPassword {
         &self.normal
     }
 
-    /// The texts of which a stored hash may be: the normal one, and the typed one if it differs.
+    /// The texts that a stored hash may have been computed from: the normalised password, and the
+    /// typed one if it differs.
     pub fn spellings(&self) -> impl Iterator<Item = &str> {
         let spellings = [&self.normal].into_iter().chain(&self.typed);
         spellings.map(|text| text.as_str())
@@ -170,7 +172,7 @@ impl fmt::Debug for ClearTextPassword {
     }
 }
 
-/// Names that a guesser tries first for an account.
+/// Names that an attacker tries first for an account.
 #[derive(Debug, Default)]
 pub struct PasswordContext<'a> {
     /// The usernames before and after the change.
@@ -214,7 +216,7 @@ fn letters(text: &str) -> Zeroizing<String> {
     letters
 }
 
-/// Returns the shortest beginning of a text that the rest repeats at least once, such as `abc` of
+/// Returns the shortest prefix of a text that the rest repeats at least once, such as `abc` of
 /// `abcabcab`. Returns the whole text if there is none.
 fn repeated_unit(text: &str) -> &str {
     let ends = text.char_indices().skip(1).map(|(end, _)| end);

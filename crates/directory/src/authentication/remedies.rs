@@ -1,7 +1,8 @@
-//! The table that says which event ends which credential of a user.
+//! The table of which events revoke which credentials of a user.
 //!
-//! **Invariant:** a rule that ends credentials names its [`Remedy`], and selects no tokens itself.
-//! SECURITY.md is generated from [`Remedy::fate`], and a test runs every cell against a server.
+//! **Invariant:** a rule that revokes credentials names its [`Remedy`], and selects no tokens
+//! itself. SECURITY.md is generated from [`Remedy::fate`], and a test runs every cell against a
+//! server.
 
 use strum::VariantArray;
 
@@ -242,21 +243,21 @@ impl Remedy {
     }
 
     /// Whether this event removes a stored token.
-    fn ends(self, token: &AccountToken, level: FeatureLevel) -> bool {
-        let ends = |credential| !matches!(self.fate(credential), Fate::Stays(_));
+    fn revokes(self, token: &AccountToken, level: FeatureLevel) -> bool {
+        let revokes = |credential| !matches!(self.fate(credential), Fate::Stays(_));
         match token.purpose {
-            TokenPurpose::Session => ends(Credential::Session),
+            TokenPurpose::Session => revokes(Credential::Session),
             TokenPurpose::Grant => match &token.grant {
-                Some(grant) if grant.outlives_session() => ends(Credential::OfflineToken),
-                Some(_) | None => ends(Credential::AppLogin),
+                Some(grant) if grant.outlives_session() => revokes(Credential::OfflineToken),
+                Some(_) | None => revokes(Credential::AppLogin),
             },
-            TokenPurpose::RememberedDevice => ends(Credential::RememberedDevice),
-            TokenPurpose::PasswordLink => ends(Credential::Link),
+            TokenPurpose::RememberedDevice => revokes(Credential::RememberedDevice),
+            TokenPurpose::PasswordLink => revokes(Credential::Link),
             TokenPurpose::Program if level < FeatureLevel::SAFE_DEFAULTS => false,
             TokenPurpose::Program if token.is_trusted == Some(true) => {
-                ends(Credential::TrustedToken)
+                revokes(Credential::TrustedToken)
             }
-            TokenPurpose::Program => ends(Credential::PasswordToken),
+            TokenPurpose::Program => revokes(Credential::PasswordToken),
             // The rules for MFA methods choose among them, and update the account.
             TokenPurpose::SecondFactor(_) => false,
             // These belong to service accounts.
@@ -266,8 +267,9 @@ impl Remedy {
         }
     }
 
-    /// Returns the events that end what this remedy ends of an account, and that tell its apps.
-    /// The session `kept` and its app logins stay, and so do the tokens of a service account.
+    /// Returns the events that revoke the account's credentials for this remedy and notify its
+    /// apps. The session `kept` and its app logins stay valid, as do the API tokens of a service
+    /// account.
     pub fn apply<V: StateView>(
         self,
         view: &V,
@@ -283,7 +285,7 @@ impl Remedy {
             let session = token.grant.as_ref().map_or(token.id, |grant| grant.session);
             Some(session) != kept
                 && (is_user || token.purpose != TokenPurpose::Program)
-                && self.ends(token, level)
+                && self.revokes(token, level)
         })
     }
 }

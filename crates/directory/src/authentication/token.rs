@@ -1,7 +1,7 @@
 //! Tokens. A token is a secret with which a client acts for an account without the account's
-//! password. Programs use tokens to log in, sessions of the web console are tokens, and password
-//! reset links contain one. Apps that use single sign-on prove their identity with a token, and get
-//! one for each login of a user.
+//! password. Applications use API tokens to log in, sessions of the web console are tokens, and
+//! password reset links contain one. Apps that use single sign-on prove their identity with a
+//! token, and get one for each login of a user.
 //!
 //! The secret has 256 random bits. The directory stores only its digest. A fast hash is enough for
 //! the digest, because the secret cannot be guessed. A client with a token has the permissions of
@@ -96,12 +96,11 @@ impl fmt::Debug for TokenSecretDigest {
     }
 }
 
-/// Purpose of a token: program login, web console session or password reset. Each interface accepts
-/// only tokens for its own purpose.
+/// Purpose of a token. Each interface accepts only tokens for its own purpose.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum TokenPurpose {
-    /// A program logs in with the token instead of a password.
+    /// An API token, with which an application logs in instead of a password.
     Program,
     /// A browser sends the token as its session cookie after a login at the web console.
     Session,
@@ -114,7 +113,7 @@ pub enum TokenPurpose {
     Grant,
     /// The token is a pending OAuth device login: a device without a browser waits for a user to
     /// approve it elsewhere. The token belongs to the device's app, and its label has the requested
-    /// scopes. A recorded use of the token means that the user has refused.
+    /// scopes. A recorded use of the token means that the user has denied the login.
     DeviceLogin,
     /// The token stores a second factor of a user. It is used only for logins in a browser.
     #[strum(transparent)]
@@ -142,8 +141,8 @@ impl TokenPurpose {
 /// Operations that a token allows. Each scope includes the scopes before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TokenScope {
-    /// The token allows reading all data that its account can read. This is enough for a program
-    /// that checks users' passwords.
+    /// The token allows reading all data that its account can read. This is enough for an
+    /// application that checks users' passwords.
     Read,
     /// The token allows every operation of its account, except those whose effect would outlive the
     /// token, such as setting the password.
@@ -191,8 +190,8 @@ impl TokenLabel {
         }
     }
 
-    /// Reads back a stored token description; `None` if it is too long or has control characters.
-    /// It is not normalised again, because the Unicode tables may have changed.
+    /// Loads a stored token description; `None` if it is too long or has control characters. It is
+    /// not normalised again, because the Unicode tables may have changed.
     pub fn from_stored(text: String) -> Option<Self> {
         let is_valid = text.len() <= Self::BYTES_MAX && !text.contains(char::is_control);
         is_valid.then_some(Self(text))
@@ -211,7 +210,7 @@ pub struct AccountToken {
     pub id: TokenId,
     /// Id of the account that owns the token.
     pub account: ObjectId,
-    /// Purpose of the token: program login, web console session or password reset.
+    /// Purpose of the token, such as API access, a session or a password reset.
     pub purpose: TokenPurpose,
     /// Operations that the token allows.
     pub scope: TokenScope,
@@ -271,12 +270,12 @@ impl AccountToken {
     /// keys of single sign-on were replaced.
     pub fn has_ended<O: ObjectView>(&self, objects: &O, now: Time) -> Result<bool, O::Error> {
         Ok(self.is_expired(now)
-            || self.purpose.is_login() && self.epoch != objects.login_epoch()?
+            || (self.purpose.is_login() && self.epoch != objects.login_epoch()?)
             || self.has_lost_provider(objects, now)?)
     }
 
-    /// Whether the lifetime or the login epoch of a session is over. One that is only idle can be
-    /// continued by a login.
+    /// Whether a session has exceeded its lifetime or belongs to an earlier login epoch. A session
+    /// that is only idle can be continued by a login.
     pub fn is_finished(&self, epoch: Revision, now: Time) -> bool {
         self.epoch != epoch || self.expires.is_some_and(|end| end <= now)
     }
@@ -309,7 +308,7 @@ impl AccountToken {
     pub fn end(&self) -> Time {
         let last = self.last_use();
         let state = self.grant.as_ref().map(|grant| grant.state);
-        let ends_idle = match self.purpose {
+        let idle_expiry = match self.purpose {
             TokenPurpose::Program
             | TokenPurpose::PasswordLink
             | TokenPurpose::ClientSecret
@@ -325,7 +324,7 @@ impl AccountToken {
             }
             TokenPurpose::Grant => Some(last.after(Self::GRANT_IDLE_MAX_MS)),
         };
-        [ends_idle, self.expires]
+        [idle_expiry, self.expires]
             .into_iter()
             .flatten()
             .fold(Time::NEVER, Time::min)
@@ -337,7 +336,8 @@ impl AccountToken {
         self.used < Some(self.rounded_use_time(now))
     }
 
-    /// Whether a use is worth a command. The beginning of a session counts as a use already.
+    /// Whether to propose a command that stores this use. The creation of a session already counts
+    /// as a use.
     pub fn should_propose_use(&self, now: Time) -> bool {
         self.should_store_use(now)
             && (self.purpose != TokenPurpose::Session
@@ -368,7 +368,7 @@ pub struct NewTokenSpec {
     pub id: TokenId,
     /// SHA-256 digest of the new token's secret.
     pub digest: TokenSecretDigest,
-    /// Purpose of the new token: program login, web console session or password reset.
+    /// Purpose of the new token, such as API access, a session or a password reset.
     pub purpose: TokenPurpose,
     /// Operations that the new token allows.
     pub scope: TokenScope,

@@ -39,8 +39,8 @@ pub fn bound_to<O: ObjectView>(
     Ok((!is_released).then_some(id))
 }
 
-/// Id of the provider that has created a user. Once that is purged, only a link shows that it was a
-/// provider.
+/// Id of the provider that has created a user. Once the provider is purged, only a link shows that
+/// it was a provider.
 pub(crate) fn creating_provider<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
@@ -61,8 +61,9 @@ pub(crate) fn creating_provider<O: ObjectView>(
     Ok(creator.filter(is_provider).map(|provider| provider.id))
 }
 
-/// Refuses a way in that does not lead through the provider of a bound account. `through` is `None`
-/// for a way without any provider. An account with a password has such a way already.
+/// Rejects a sign-in method that bypasses the provider of a bound account. `through` is the
+/// method's provider, if it has one. An account with a password is exempt, as it can already bypass
+/// the provider.
 pub(crate) fn check_way_in<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
@@ -76,7 +77,7 @@ pub(crate) fn check_way_in<O: ObjectView>(
     Ok(())
 }
 
-/// Whether an account, whoever has created it, has no way in but by providers that allow no local
+/// Whether an account, whoever created it, can log in only via providers that do not allow local
 /// logins.
 fn depends_on_provider<O: ObjectView>(
     objects: &O,
@@ -96,8 +97,8 @@ fn depends_on_provider<O: ObjectView>(
     Ok(!providers.is_empty() && !providers.iter().any(allows))
 }
 
-/// Refuses a first password, a link for one, and a token for programs, unless an admin gives them
-/// to the bound account. A link that is requested by email is refused even if the account has a
+/// Rejects a first password, a password reset link or an API token for a bound account, unless an
+/// admin creates it. A link that is requested by email is rejected even if the account has a
 /// password.
 pub(crate) fn check_new_credential<O: ObjectView>(
     objects: &O,
@@ -117,7 +118,7 @@ pub(crate) fn check_new_credential<O: ObjectView>(
     if bound_to(objects, account)?.is_none() {
         return Ok(());
     }
-    // A link counts for its creator.
+    // A request with a password reset link is attributed to the link's creator.
     let mut author = principal.actor();
     if let Principal::Token { id, .. } = principal
         && let Some(token) = objects.token(id)?

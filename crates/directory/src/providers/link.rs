@@ -1,6 +1,6 @@
 //! Links between users and their accounts at providers.
 //!
-//! A link is a value of the unique attribute `provider_link`, and no token. So the index of unique
+//! A link is a value of the unique attribute `provider_link`, not a token. So the index of unique
 //! values finds it, the history records it, and a deleted user keeps it, instead of getting a new
 //! account at the next login.
 
@@ -31,7 +31,7 @@ pub struct Link {
     issuer: u64,
     /// Digest of provider, issuer and subject.
     subject: [u128; 2],
-    /// Name at the provider when the link was made, only to show it. May be empty.
+    /// Name at the provider when the link was made, for display only. May be empty.
     pub label: String,
 }
 
@@ -75,7 +75,7 @@ impl Link {
         (is_label && link.to_string() == text).then_some(link)
     }
 
-    /// The beginning of all links to the present issuer of a provider.
+    /// The common prefix of all links to the present issuer of a provider.
     pub fn prefix(provider: &DirectoryObject) -> String {
         format!("{}/{:016x}/", provider.id, issuer_digest(provider))
     }

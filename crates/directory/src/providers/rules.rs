@@ -108,8 +108,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.recorded(provider, effects, events))
     }
 
-    /// A password link makes only a first way in, so that it bypasses no factor. The change uses it
-    /// up.
+    /// Links the caller's own account. A password reset link can add only the account's first
+    /// credential, so that it cannot bypass MFA. The change consumes the reset link.
     fn link_own(self, link: &Link) -> RuleResult<V> {
         let (view, now) = (self.view, self.stamp.time);
         let Principal::Token { id, account } = self.principal else {
@@ -124,7 +124,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             require(!has_credential(&account), Refusal::NotAllowed)?;
         } else {
             check_own_change(view, now, self.principal, &account)?;
-            // That check lets a session pass that still lacks a required factor.
+            // `check_own_change` accepts a session without the required MFA, so check that here.
             self.check_permissions(Action::Change(&account, &[], PasswordAction::Keep))?;
         }
         let provider = link
@@ -158,8 +158,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         self.add_link(account, link, &provider)
     }
 
-    /// Adds a link, in place of one to a former issuer of its provider. Password links end: they
-    /// were made for an account without this way in.
+    /// Adds a link, replacing any to a former issuer of its provider. Revokes password reset links,
+    /// which were created for an account without this sign-in method.
     fn add_link(
         self,
         account: DirectoryObject,
@@ -167,9 +167,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         provider: &DirectoryObject,
     ) -> RuleResult<V> {
         check_way_in(self.view, &account, Some(provider.id))?;
-        let present = links(&account).find(|link| link.is_to(provider));
-        if let Some(present) = present {
-            require(present.key() == link.key(), Refusal::LinkedOtherwise)?;
+        let existing = links(&account).find(|link| link.is_to(provider));
+        if let Some(existing) = existing {
+            require(existing.key() == link.key(), Refusal::LinkedOtherwise)?;
             return Ok(Execution::unchanged(account));
         }
         let kept = links(&account).filter(|link| link.provider != provider.id);
@@ -259,11 +259,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         if self.principal.account() == Some(account.id) {
             own_session = Some(check_own_change(view, now, self.principal, &account)?);
             require(bound_to(view, &account)? != Some(provider), Refusal::Bound)?;
-            let has_other_way = account.password_version.is_some()
+            let has_other_method = account.password_version.is_some()
                 || has_passkey(&account)
                 || has_usable_link(view, now, kept.clone())?;
             require(
-                has_other_way || !has_usable_link(view, now, removed.clone())?,
+                has_other_method || !has_usable_link(view, now, removed.clone())?,
                 Refusal::LastWayIn,
             )?;
         } else {
@@ -365,7 +365,7 @@ fn find_linked<V: ObjectView>(
     Ok((provider, account.ok_or(refused(Refusal::AccountOff))?))
 }
 
-/// Refuses edits that let a privileged group follow a claim, or that rename a provider.
+/// Rejects edits that let a privileged group follow a claim, or that rename a provider.
 /// `former_name` is empty for a new object.
 pub(crate) fn check_edits<V: ObjectView>(
     view: &V,

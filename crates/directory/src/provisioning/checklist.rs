@@ -1,8 +1,8 @@
-//! The apps in which a user may have an account or a session. When she leaves, each must confirm,
-//! or be marked as done.
+//! The offboarding checklist: the apps in which a user may have an account or a session. When the
+//! user leaves, each app must confirm the deprovisioning, or be marked as done.
 //!
-//! The list is stored, because what it follows from does not last: logins expire, and leavers are
-//! taken out of their groups.
+//! The list is stored because its sources do not last: logins expire, and users who leave are
+//! removed from their groups.
 
 use super::consequences::may_bar;
 use crate::{
@@ -31,13 +31,13 @@ const LINES_MAX: usize = 1_000;
 /// The stored list of one user.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Checklist {
-    /// The change by which she has left; `None` while she may log in.
+    /// The change by which the user has left; `None` while they may log in.
     pub departure: Option<Departure>,
     /// At most one line for each app.
     pub lines: Vec<Line>,
 }
 
-/// The change that has disabled or deleted a user, or has recorded her expiry.
+/// The change that has disabled or deleted a user, or has recorded their expiry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Departure {
     /// Its revision. An answer of an app is evidence only if it is newer.
@@ -56,14 +56,15 @@ pub struct Line {
     /// Whether the first login, or the present username, dates from feature level 16 or later.
     /// Otherwise the user keeps this app even with an unconfirmed username.
     pub checks_name: bool,
-    /// Beginning of the last day (UTC) on which she logged in to the app, or the app refreshed her
-    /// tokens.
+    /// Start of the last day (UTC) on which the user logged in to the app, or the app refreshed
+    /// their tokens.
     pub last_opened: Option<Time>,
-    /// Author and time of the statement that she is out there.
+    /// Who marked the line as done, and when.
     pub tick: Option<ChangeMetadata>,
 }
 
-/// A request to tick off a line of a user who has left. It changes nothing for any other account.
+/// A request to mark a line as done for a user who has left. It changes nothing for any other
+/// account.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Tick {
     /// The user, who may be deleted.
@@ -97,7 +98,7 @@ impl Checklist {
         })
     }
 
-    /// Adds the apps of the user's stored logins, and those that her groups open.
+    /// Adds the apps of the user's stored logins, and those that are assigned to the user's groups.
     pub fn add_present<V: StateView>(
         &mut self,
         view: &V,
@@ -136,7 +137,7 @@ pub fn has_left(account: &DirectoryObject, now: Time) -> bool {
         )
 }
 
-/// The event that notes an app in a user's list, at her first use of it on a day.
+/// The event that records an app in a user's list, at the first use of each day.
 pub(crate) fn note_login<V: StateView>(
     view: &V,
     account: &DirectoryObject,
@@ -169,7 +170,7 @@ pub(crate) fn forget<V: StateView>(
         }))
 }
 
-/// The event that completes the list of a user who leaves, or removes the ticks of one who returns.
+/// The event that completes the list of a user who leaves, or reopens the lines of one who returns.
 /// `events` are those of the change.
 pub(crate) fn follow_departure<V: StateView>(
     view: &V,
@@ -182,9 +183,9 @@ pub(crate) fn follow_departure<V: StateView>(
         return Ok(None);
     }
     let time = record.stamp.time;
-    let is_buried = |event: &StateChangeEvent| matches!(event, StateChangeEvent::TombstoneStored(tombstone) if tombstone.object.id == account.id);
-    let is_out = match record.done {
-        ObjectChangeKind::Deleted if events.iter().any(is_buried) => true,
+    let stores_tombstone = |event: &StateChangeEvent| matches!(event, StateChangeEvent::TombstoneStored(tombstone) if tombstone.object.id == account.id);
+    let has_departed = match record.done {
+        ObjectChangeKind::Deleted if events.iter().any(stores_tombstone) => true,
         ObjectChangeKind::Deleted | ObjectChangeKind::Purged => return forget(view, account.id),
         ObjectChangeKind::Restored => has_left(account, time),
         ObjectChangeKind::Changed if may_bar(record) => has_left(account, time),
@@ -192,7 +193,7 @@ pub(crate) fn follow_departure<V: StateView>(
     };
     let before = view.checklist(&account.id)?.unwrap_or_default();
     let mut checklist = before.clone();
-    if !is_out {
+    if !has_departed {
         checklist.departure = None;
         checklist.lines.iter_mut().for_each(|line| line.tick = None);
     } else if checklist.departure.is_none() {
@@ -234,9 +235,9 @@ pub(crate) fn follow_rename<V: StateView>(
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Sets or removes a tick. It needs the right to delete or restore the user.
+    /// Marks a line as done, or reopens it. Requires permission to delete or restore the user.
     pub(crate) fn tick_off(self, tick: &Tick) -> RuleResult<V> {
-        let is_out = match self.view.tombstone(&tick.account)? {
+        let has_departed = match self.view.tombstone(&tick.account)? {
             Some(tombstone) => {
                 self.check_permissions(Action::Restore(&tombstone.object))?;
                 tombstone.object.kind == ObjectKind::User
@@ -249,7 +250,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let mut checklist = self.view.checklist(&tick.account)?.unwrap_or_default();
         checklist.add(tick.app).tick = tick.is_done.then(|| self.stamp.clone());
-        let event = is_out.then(|| checklist.stored_for(tick.account));
+        let event = has_departed.then(|| checklist.stored_for(tick.account));
         Ok(self.directory_result(None, event.into_iter().collect()))
     }
 }

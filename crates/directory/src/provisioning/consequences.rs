@@ -1,5 +1,5 @@
-//! Finds the objects that a change concerns at a SCIM target, and those that the threshold must not
-//! hold.
+//! Finds the objects that a change affects at a SCIM target, and those that are exempt from the
+//! threshold.
 
 use std::collections::BTreeSet;
 
@@ -26,8 +26,8 @@ const FEW: usize = 10;
 pub struct Consequences {
     /// Objects that may differ now.
     pub changed: Vec<ObjectId>,
-    /// Users who may have come or gone, and bypass the threshold: they are few, or their time is
-    /// over.
+    /// Users who may have gained or lost access, and bypass the threshold, because they are few or
+    /// their access has expired.
     pub exempt: Vec<ObjectId>,
     /// Groups whose membership has ended. The users in them, at any depth, bypass the threshold
     /// too.
@@ -38,28 +38,29 @@ pub struct Consequences {
     pub has_members: bool,
 }
 
-/// Whether so many deactivations or creations wait for an admin: more than ten, and a fifth of all
-/// accounts.
+/// Whether this many deactivations or creations need an admin's approval: more than ten, and more
+/// than a fifth of all accounts.
 pub fn exceeds_threshold(count: u64, accounts: u64) -> bool {
     count > FEW as u64 && count * 5 > accounts
 }
 
-/// Whether a change may have taken access away from a few users. Such a change overtakes other
-/// deliveries.
+/// Whether a change may have taken access away from a few users. Such a change is sent before
+/// others.
 pub fn is_urgent(record: &ChangeRecord) -> bool {
     let removed = record.members.iter().filter(|member| !member.added).count();
-    record.kind.is_account() && may_bar(record)
-        || record.kind == ObjectKind::User && record.own_memberships().any(|(_, joined)| !joined)
-        || (1..=FEW).contains(&removed) && !record.is_rule_step()
-        || ended_members(record).next().is_some()
+    let may_block_login = record.kind.is_account() && may_bar(record);
+    let has_left_group =
+        record.kind == ObjectKind::User && record.own_memberships().any(|(_, joined)| !joined);
+    let removes_few_members = (1..=FEW).contains(&removed) && !record.is_rule_step();
+    may_block_login || has_left_group || removes_few_members || ended_members(record).next().is_some()
 }
 
 /// Whether a change may have deleted an account, or decided whether it can log in.
 pub(super) fn may_bar(record: &ChangeRecord) -> bool {
     match record.done {
         ObjectChangeKind::Deleted => true,
-        // Only the passing of time, inactivity, or the refusal of a provider, gives the change of
-        // an account a reason.
+        // A change to an account has a reason only if expiry, inactivity or a denial by an identity
+        // provider caused it.
         ObjectChangeKind::Changed => {
             let bars = [DISABLED, EXPIRES, VALID_FROM];
             !record.reason.is_empty() || bars.iter().any(|bar| record.attributes.contains_key(bar))
@@ -68,14 +69,14 @@ pub(super) fn may_bar(record: &ChangeRecord) -> bool {
     }
 }
 
-/// The members that a change has removed because their time was over.
+/// The members that a change has removed because their membership had expired.
 pub fn ended_members(record: &ChangeRecord) -> impl Iterator<Item = &GroupMemberChange> {
-    let over = record.ends.iter().filter(|end| {
+    let expired = record.ends.iter().filter(|end| {
         end.after.is_none() && end.before.is_some_and(|time| time <= record.stamp.time)
     });
-    let over: BTreeSet<_> = over.map(|end| end.member).collect();
+    let expired: BTreeSet<_> = expired.map(|end| end.member).collect();
     let removed = record.members.iter().filter(|member| !member.added);
-    removed.filter(move |member| over.contains(&member.member))
+    removed.filter(move |member| expired.contains(&member.member))
 }
 
 impl<V: StateView> Scope<'_, V> {
@@ -85,16 +86,16 @@ impl<V: StateView> Scope<'_, V> {
         &self,
         ended: &[(ObjectId, ObjectId)],
     ) -> Result<BTreeSet<ObjectId>, V::Error> {
-        let mut found = BTreeSet::new();
+        let mut groups = BTreeSet::new();
         let mut next = self.opening_groups.clone();
         while let Some(group) = next.pop() {
-            if found.insert(group) {
+            if groups.insert(group) {
                 next.extend(self.view.nested_groups(&group)?);
                 let former = ended.iter().filter(|(outer, _)| *outer == group);
                 next.extend(former.map(|(_, member)| *member));
             }
         }
-        Ok(found)
+        Ok(groups)
     }
 
     /// The work that a change causes. `groups` are the
@@ -102,7 +103,7 @@ impl<V: StateView> Scope<'_, V> {
     /// since. Any other change by which a group has left them causes a comparison, which covers the
     /// group's earlier changes.
     pub fn consequences(&self, groups: &BTreeSet<ObjectId>, record: &ChangeRecord) -> Consequences {
-        let mut found = Consequences::default();
+        let mut consequences = Consequences::default();
         match record.kind {
             ObjectKind::User => {
                 let email = record.attributes.get(&MAIL);
@@ -114,23 +115,23 @@ impl<V: StateView> Scope<'_, V> {
                         .any(|change| groups.contains(&change.group))
                     || email.is_some_and(|email| email.after.is_empty());
                 if is_exempt {
-                    found.exempt.push(record.id);
+                    consequences.exempt.push(record.id);
                 } else {
-                    found.changed.push(record.id);
+                    consequences.changed.push(record.id);
                 }
             }
             ObjectKind::Service => {
                 let mut options = [SUBJECT, SAML_SCOPE, OPEN_TO, NEEDS_CONFIRMED_NAME]
                     .iter()
                     .chain(&Options::ATTRIBUTES);
-                found.needs_comparison = record.id == self.app.id
+                consequences.needs_comparison = record.id == self.app.id
                     && options.any(|option| record.attributes.contains_key(option));
             }
             ObjectKind::Group => {
-                found.changed.push(record.id);
+                consequences.changed.push(record.id);
                 let app = AttributeValue::Text(self.app.id.to_string());
                 let opened = record.attributes.get(&OPENS_APP);
-                found.needs_comparison = record.is_redacted()
+                consequences.needs_comparison = record.is_redacted()
                     || opened.is_some_and(|apps| {
                         apps.before.contains(&app) != apps.after.contains(&app)
                     })
@@ -139,11 +140,11 @@ impl<V: StateView> Scope<'_, V> {
                         .iter()
                         .any(|outer| groups.contains(&outer.group));
                 if groups.contains(&record.id) {
-                    found.add_members(record);
+                    consequences.add_members(record);
                 }
             }
         }
-        found
+        consequences
     }
 }
 
@@ -164,7 +165,8 @@ impl Consequences {
             }
         }
         self.has_members = !record.members.is_empty();
-        // The steps of a rule may each have few members, and many together.
+        // Never exempt the steps of a membership rule: each may be small while their total is
+        // large.
         let exempt_max = if record.is_rule_step() { 0 } else { FEW };
         if removed.len() > exempt_max {
             self.needs_comparison = true;

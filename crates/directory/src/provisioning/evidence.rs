@@ -37,7 +37,7 @@ pub enum Observation<'a> {
     Unseen(&'a str),
 }
 
-/// Whether a user who must be out of an app is out.
+/// Whether a user who must not have access to an app has been deprovisioned there.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Deprovisioning {
     /// The target has not answered since the user left, or shows an active account.
@@ -46,7 +46,7 @@ pub enum Deprovisioning {
     Hidden,
     /// Every known account was seen inactive, or is gone.
     Confirmed,
-    /// No account was ever known, and searches find none. That is no proof.
+    /// No account was ever known, and searches find none. This does not prove that there is none.
     NoAccountFound,
 }
 

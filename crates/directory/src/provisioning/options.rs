@@ -1,4 +1,4 @@
-//! The options of a SCIM target, and the features that one may lack.
+//! The options of a SCIM target, and the features that it may not support.
 
 use strum::{EnumString, IntoStaticStr, VariantArray};
 
@@ -13,14 +13,14 @@ use crate::{
     },
 };
 
-/// The attributes of an app that steer its SCIM target.
+/// The attributes of an app that configure its SCIM target.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Options {
     /// Whether the target's users and groups with equal names are taken over.
     pub adopts: bool,
-    /// Whether what is purged here is deleted there.
+    /// Whether purged objects are deleted at the target.
     pub deletes: bool,
-    /// Whether the threshold holds mass creation too.
+    /// Whether the threshold also applies to mass creation.
     pub limits_creation: bool,
     /// The source of `userName`.
     pub user_name: UserName,
@@ -53,7 +53,7 @@ pub enum UserName {
     Mail,
 }
 
-/// A part of SCIM that some targets lack. The numbers are stored.
+/// A part of SCIM that some targets do not support. The numbers are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, EnumString, IntoStaticStr, VariantArray)]
 #[strum(serialize_all = "snake_case")]
 pub enum Feature {
@@ -105,7 +105,7 @@ impl Options {
     /// Reads the options of an app.
     pub fn for_app(app: &DirectoryObject) -> Self {
         // An app that knows users by their email address gets it as user name too.
-        let usual_name = match Subject::chosen_by(app) {
+        let default_user_name = match Subject::chosen_by(app) {
             Subject::Email => UserName::Mail,
             Subject::Id | Subject::Username | Subject::Former => UserName::LoginName,
         };
@@ -121,7 +121,7 @@ impl Options {
             adopts: app.is_set(SCIM_ADOPTS),
             deletes: app.is_set(SCIM_DELETES),
             limits_creation: app.is_set(SCIM_BRAKES_CREATION),
-            user_name: app.text(SCIM_USER_NAME).parse().unwrap_or(usual_name),
+            user_name: app.text(SCIM_USER_NAME).parse().unwrap_or(default_user_name),
             lacks: app.texts(SCIM_LACKS).flat_map(str::parse).collect(),
             oauth,
         }

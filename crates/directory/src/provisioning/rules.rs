@@ -53,7 +53,7 @@ pub(crate) fn follow_addresses<V: StateView>(
                 revision,
                 ..stored
             },
-            // Ids of one SCIM server may be those of other users at the next.
+            // Start without copies: the same ids may belong to other users at the new server.
             (
                 Protocol::Scim,
                 Some(ProvisioningTarget {
@@ -124,7 +124,8 @@ impl ProvisioningTarget {
 impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn control_receiver(self, request: &ControlRequest) -> RuleResult<V> {
         self.check_permissions(Action::Operate)?;
-        let (app, protocol) = (find(self.view, &request.app)?.id, request.protocol);
+        let app = find(self.view, &request.app)?.id;
+        let protocol = request.protocol;
         let Some(mut target) = self.view.provisioning_target(&TargetId { app, protocol })? else {
             return Ok(self.directory_result(None, Vec::new()));
         };
@@ -134,8 +135,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             (Control::Resume, _) => target.pause = None,
             (Control::Compare, Protocol::Scim) => {
                 (progress.read, progress.is_comparing) = (None, true);
-                // The app may have been upgraded. Hidden members would count as lost, and reading
-                // notices if they appear.
+                // Try all features again, as the app may have been upgraded. Except `MemberList`:
+                // hidden members would count as missing, and a read detects it if they become
+                // visible.
                 let lacks = progress.lacks.iter();
                 progress.lacks = lacks
                     .filter(|feature| *feature == Feature::MemberList)
@@ -174,11 +176,12 @@ impl<V: StateView> OperationExecution<'_, V> {
 
     pub(crate) fn report_deliveries(self, report: &Report) -> RuleResult<V> {
         let stored = self.view.provisioning_target(&report.receiver)?;
-        let Some(mut receiver) = stored.filter(|target| target.revision == report.after) else {
+        let Some(mut target) = stored.filter(|target| target.revision == report.after) else {
             return Ok(self.directory_result(None, Vec::new()));
         };
-        let (mut events, since) = (Vec::new(), receiver.since);
-        let is_scim = receiver.id.protocol == Protocol::Scim;
+        let since = target.since;
+        let mut events = Vec::new();
+        let is_scim = target.id.protocol == Protocol::Scim;
         let mut copies = BTreeMap::new();
         if is_scim {
             copies.extend(
@@ -190,18 +193,18 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         for (item, copy) in copies {
             let before = self.view.copies_of(since, &item.object)?.remove(&item);
-            receiver.count(item, before.as_ref(), copy.as_ref());
+            target.count(item, before.as_ref(), copy.as_ref());
             events.push(StateChangeEvent::CopySet { since, item, copy });
         }
-        receiver.progress = report.progress.clone();
-        receiver.pause = receiver.pause.or(report.is_gone.then_some(Pause::Gone));
-        receiver.revision = self.revision;
-        events.push(StateChangeEvent::TargetStored(Box::new(receiver)));
+        target.progress = report.progress.clone();
+        target.pause = target.pause.or(report.is_gone.then_some(Pause::Gone));
+        target.revision = self.revision;
+        events.push(StateChangeEvent::TargetStored(Box::new(target)));
         Ok(self.directory_result(None, events))
     }
 
-    /// Makes the copies of a user who must be out due now, and discards their evidence. The targets
-    /// keep their `revision`, so their senders go on.
+    /// Makes the copies of a user who must be deprovisioned due now, and discards their evidence.
+    /// The targets keep their `revision`, so their senders keep working.
     pub(crate) fn ask_targets(self, question: &Question) -> RuleResult<V> {
         let now = self.stamp.time;
         let mut events = Vec::new();
@@ -227,7 +230,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             if matches!(copy.state, CopyState::Active(_)) {
                 continue;
             }
-            // An unknown copy is repeated again, so a repetition that was pending is not lost.
+            // A retry is pending. Mark the copy as unknown, so that it is sent twice and the retry
+            // is not lost.
             if copy.due.is_some_and(|due| due > now) {
                 copy.state = CopyState::Unknown;
             }

@@ -51,10 +51,10 @@ pub enum Wanted {
     User(Box<ScimUser>),
     /// No active user.
     Inactive {
-        /// The names by which the target may know the user: her user name and her addresses.
+        /// The names by which the target may know the user: the username and the email addresses.
         names: Vec<String>,
-        /// Whether she would get in if she could log in. Only then may a user with her name be
-        /// adopted.
+        /// Whether the user would have access if they could log in. Only then may an account with
+        /// their name be adopted.
         is_admitted: bool,
     },
     /// A group with this name.
@@ -87,14 +87,14 @@ pub struct Step {
 pub struct Plan {
     /// The items, whether they differ or not.
     pub steps: Vec<Step>,
-    /// Whether the object is a user who can log in, but not to this app. One mistake can do that to
-    /// many.
+    /// Whether the object is a user who can log in, but not to this app. A single mistake can cause
+    /// this for many users.
     pub is_outside: bool,
-    /// Whether the object is a user who has left, and whom the target never got. Only her
+    /// Whether the object is a user who has left, and who was never sent to the target. Only the
     /// deprovisioning status needs the step.
     pub is_for_receipt: bool,
-    /// Revision after which the target must have shown that a user is out; `None` if nothing has to
-    /// be shown.
+    /// Revision after which the target must have shown that a user is deprovisioned; `None` if
+    /// nothing has to be shown.
     pub evidence_after: Option<Revision>,
 }
 
@@ -104,18 +104,18 @@ impl Plan {
         self.steps.first().filter(|step| step.item.group.is_none())
     }
 
-    /// Whether the user must be out, and no answer that is new enough shows it.
+    /// Whether the user must be deprovisioned, and no recent enough response confirms it.
     pub fn lacks_evidence(&self) -> bool {
         let copy = self.own().and_then(|step| step.copy.as_ref());
         let checked = copy.map_or(Revision(0), |copy| copy.checked);
         self.evidence_after.is_some_and(|after| checked <= after)
     }
 
-    /// Whether the target would get a further active user.
+    /// Whether the target would get an additional active user.
     pub fn activates(&self) -> bool {
         self.own().is_some_and(|step| {
-            let is_out = |copy: &RemoteCopy| copy.state == CopyState::Inactive;
-            matches!(step.wanted, Wanted::User(_)) && step.copy.as_ref().is_none_or(is_out)
+            let is_inactive = |copy: &RemoteCopy| copy.state == CopyState::Inactive;
+            matches!(step.wanted, Wanted::User(_)) && step.copy.as_ref().is_none_or(is_inactive)
         })
     }
 }
@@ -213,17 +213,17 @@ impl<'v, V: StateView> Scope<'v, V> {
     /// Compares an object with its copies.
     pub fn plan(&self, id: &ObjectId) -> Result<Plan, V::Error> {
         let mut copies = self.view.copies_of(self.target.since, id)?;
-        let own = copies.remove(&Item::from(*id));
+        let own_copy = copies.remove(&Item::from(*id));
         let mut plan = Plan::default();
         let mut groups = Vec::new();
         let wanted = match self.view.object(id)? {
-            _ if !self.has_groups && own.as_ref().is_some_and(|copy| copy.is_group) => {
+            _ if !self.has_groups && own_copy.as_ref().is_some_and(|copy| copy.is_group) => {
                 Some(Wanted::Unmanaged)
             }
             Some(account) if account.kind == ObjectKind::User => {
                 let applicant = Applicant::without_grants(self.view, account, self.now)?;
                 let account = &applicant.account;
-                let was_sent = own.as_ref().is_some_and(|copy| !copy.is_only_noted());
+                let was_sent = own_copy.as_ref().is_some_and(|copy| !copy.is_only_noted());
                 let target = if self.adopts_by_name && !was_sent {
                     Target::Adoption(self.app)
                 } else {
@@ -239,11 +239,11 @@ impl<'v, V: StateView> Scope<'v, V> {
                             self.user_name(account),
                         ))))
                     }
-                    // Somebody who is barred before the first delivery may have an account there
-                    // already.
+                    // A user who is blocked before they are first provisioned may already have an
+                    // account at the target.
                     Err(Refusal::Barred(_)) => Some(self.inactive(account, true)),
                     Err(_) if super::has_left(account, self.now) => {
-                        plan.is_for_receipt = own.is_none();
+                        plan.is_for_receipt = own_copy.is_none();
                         Some(self.inactive(account, false))
                     }
                     Err(refusal) => {
@@ -253,16 +253,16 @@ impl<'v, V: StateView> Scope<'v, V> {
                     }
                 }
             }
-            Some(group) if own.is_some() || self.groups().binary_search(id).is_ok() => {
+            Some(group) if own_copy.is_some() || self.groups().binary_search(id).is_ok() => {
                 Some(Wanted::Group(group.group_name().to_owned()))
             }
             Some(_) => None,
             None => match self.view.tombstone(id)?.map(|tombstone| tombstone.object) {
                 Some(account) if account.kind == ObjectKind::User => {
-                    plan.is_for_receipt = own.is_none();
+                    plan.is_for_receipt = own_copy.is_none();
                     Some(self.inactive(&account, false))
                 }
-                _ if own.is_none() => None,
+                _ if own_copy.is_none() => None,
                 Some(group) => Some(Wanted::Group(group.group_name().to_owned())),
                 None => Some(Wanted::Gone),
             },
@@ -270,11 +270,11 @@ impl<'v, V: StateView> Scope<'v, V> {
         if matches!(wanted, Some(Wanted::Inactive { .. })) {
             plan.evidence_after = self.evidence_after(id)?;
         }
-        let user = own.as_ref().map(|copy| copy.id.clone()).unwrap_or_default();
+        let remote_user_id = own_copy.as_ref().map(|copy| copy.id.clone()).unwrap_or_default();
         let item = Item::from(*id);
         plan.steps.extend(wanted.map(|wanted| Step {
             item,
-            copy: own,
+            copy: own_copy,
             wanted,
         }));
         for group in groups {
@@ -289,7 +289,7 @@ impl<'v, V: StateView> Scope<'v, V> {
                 .next();
             // The creation of the group causes a comparison, which adds its members.
             if let Some(remote) = remote.filter(|remote| !remote.id.is_empty()) {
-                let wanted = Wanted::Member(remote.id, user.clone());
+                let wanted = Wanted::Member(remote.id, remote_user_id.clone());
                 plan.steps.push(Step {
                     item,
                     copy: copies.remove(&item),
@@ -297,8 +297,8 @@ impl<'v, V: StateView> Scope<'v, V> {
                 });
             }
         }
-        let left = copies.into_iter();
-        plan.steps.extend(left.map(|(item, copy)| Step {
+        let remaining = copies.into_iter();
+        plan.steps.extend(remaining.map(|(item, copy)| Step {
             item,
             copy: Some(copy),
             wanted: if self.has_groups {
@@ -310,14 +310,15 @@ impl<'v, V: StateView> Scope<'v, V> {
         Ok(plan)
     }
 
-    /// An answer counts if it has come after the user has left, and after the cluster was restored.
+    /// The revision after which a response counts as evidence: the user's departure or the last
+    /// restore of the cluster, whichever is later.
     fn evidence_after(&self, user: &ObjectId) -> Result<Option<Revision>, V::Error> {
         if self.view.level()? < FeatureLevel::EVIDENCE {
             return Ok(None);
         }
         let departure = self.view.checklist(user)?.and_then(|list| list.departure);
-        let left = departure.map_or(Revision(0), |departure| departure.revision);
-        Ok(Some(left.max(self.target.progress.restored)))
+        let departed = departure.map_or(Revision(0), |departure| departure.revision);
+        Ok(Some(departed.max(self.target.progress.restored)))
     }
 
     fn user_name(&self, user: &DirectoryObject) -> String {

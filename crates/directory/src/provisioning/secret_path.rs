@@ -1,4 +1,4 @@
-//! Path and query of a webhook's address. Services for automation put their secret there, so only
+//! Path and query of a webhook's address. Automation services put their secret there, so only
 //! admins read them.
 
 use crate::{
@@ -32,7 +32,7 @@ impl DirectoryObject {
         secret_path(self.text(WEBHOOK_ADDRESS)).is_some()
     }
 
-    /// Removes that path, for a reader who is no admin.
+    /// Removes the secret path, for a reader who is not an admin.
     pub fn hide_secret_path(&mut self) {
         if let Some(values) = self.attributes.get_mut(&WEBHOOK_ADDRESS) {
             hide(values);
@@ -41,7 +41,8 @@ impl DirectoryObject {
 }
 
 impl HistoryRecord {
-    /// Removes the path of the old and the new address of a webhook, for a reader who is no admin.
+    /// Removes the path of the old and the new address of a webhook, for a reader who is not an
+    /// admin.
     pub fn hide_secret_path(&mut self) {
         if let Self::Object(record) = self
             && let Some(change) = record.attributes.get_mut(&WEBHOOK_ADDRESS)

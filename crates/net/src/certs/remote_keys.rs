@@ -1,5 +1,5 @@
-//! Signs certificates for invited servers and admins. These create their private keys on their
-//! own machines and send only the public keys.
+//! Signs certificates for invited servers and admins. These create their private keys on their own
+//! hosts and send only the public keys.
 
 use std::path::Path;
 
@@ -51,7 +51,8 @@ impl CertificateAuthority {
         let key = SubjectPublicKeyInfo::from_der(public_key)?;
         let certificate = to_pem(&self.sign(applicant.params()?, &key, expiry(days))?);
         if let (NewCertificateSubject::Server { name, .. }, Some(dir)) = (applicant, &self.dir) {
-            // The copy only spares a renewal the hosts, so a CA in a read-only place still signs.
+            // The copy only lets a renewal reuse the hosts. Ignore errors, so that a CA in a
+            // read-only directory can still sign.
             let copy = CertPaths::named(&dir.join(ISSUED), name).certificate;
             let _ = write_file(&copy, &certificate, 0o644, true);
         }

@@ -23,22 +23,23 @@ const DESCRIPTION: [u64; 4] = [2, 5, 4, 13];
 
 impl CertificateAuthority {
     /// Signs the successors of a server's certificate, until the CA expires. Fails unless this CA
-    /// issued `original` to `name`: a server reports it, and could ask for any name.
+    /// issued `original` to `name`: the server supplies `original`, and could otherwise obtain a
+    /// certificate for any name.
     pub fn sign_renewals(
         &self,
         name: &str,
         original: &CertificateDer<'_>,
         signed: Time,
     ) -> Result<Vec<CertificateDer<'static>>, CertError> {
-        let foreign = || CertError::NotIssued(name.to_owned());
-        let (_, parsed) = X509Certificate::from_der(original).map_err(|_| foreign())?;
-        let (_, ca) = X509Certificate::from_der(&self.certificate).map_err(|_| foreign())?;
+        let not_issued = || CertError::NotIssued(name.to_owned());
+        let (_, parsed) = X509Certificate::from_der(original).map_err(|_| not_issued())?;
+        let (_, ca) = X509Certificate::from_der(&self.certificate).map_err(|_| not_issued())?;
         let verified = parsed.verify_signature(Some(ca.public_key()));
-        let mut facts = facts(original).map_err(|_| foreign())?;
+        let mut facts = facts(original).map_err(|_| not_issued())?;
         if verified.is_err() || facts.purpose != CertificatePurpose::Server || facts.name != name {
-            return Err(foreign());
+            return Err(not_issued());
         }
-        let issued = issued(original).ok_or_else(foreign)?.at;
+        let issued = issued(original).ok_or_else(not_issued)?.at;
         facts.hosts.retain(|host| *host != peer_server_name(name));
         let mut params = server(name, &facts.hosts)?;
         params.distinguished_name.push(

@@ -16,29 +16,29 @@ use tokio::{
 
 use super::load::{ActiveClientAddressCount, SourceLoad};
 
-/// One client address must leave 1/`LEFT` (a quarter) of a port's connection slots to other
-/// addresses.
-const LEFT: usize = 4;
+/// One client address must leave 1/`OTHERS_SHARE_DIVISOR` (a quarter) of a port's connection slots
+/// to other addresses.
+const OTHERS_SHARE_DIVISOR: usize = 4;
 /// Number of additional connection slots that are reserved for clients with a certificate. Any
 /// client may use one during the TLS handshake, but loses it after that if it has no certificate.
 /// When all of them are in use, the slowest handshake is aborted.
 const RESERVED_SLOTS: usize = 64;
-/// One client address may use at most 1/`KEPT_SHARES` (an eighth) of the reserved connection slots
-/// for concurrent TLS handshakes.
-const KEPT_SHARES: usize = 8;
+/// One client address may use at most 1/`RESERVED_SHARE_DIVISOR` (an eighth) of the reserved
+/// connection slots for concurrent TLS handshakes.
+const RESERVED_SHARE_DIVISOR: usize = 8;
 /// Time after a flood of HTTP/2 frames during which only clients with a certificate can connect
 /// from the same address.
-const BARRED: Duration = Duration::from_secs(10);
+const BLOCK_DURATION: Duration = Duration::from_secs(10);
 
 /// Connection slots of one or several ports.
 ///
 /// When all slots are in use, each address can still get an equal share: connections of addresses
 /// with more than their share are closed.
 pub struct ConnectionSlotPool {
-    held: Arc<SharedConnectionSlotTable>,
+    table: Arc<SharedConnectionSlotTable>,
     /// Number of connections to the port that are still open, including those that the server is
     /// closing.
-    living: watch::Sender<usize>,
+    open_connections: watch::Sender<usize>,
 }
 
 struct SharedConnectionSlotTable(Mutex<ConnectionSlotTable>);
@@ -49,13 +49,13 @@ struct ConnectionSlotTable {
     /// Number of normal connection slots in use, without those that are reserved for clients with a
     /// certificate.
     open: usize,
-    kept: usize,
+    reserved: usize,
     sources: HashMap<SourceAddress, SourceSlots>,
     /// Reserved connection slots whose clients have not shown a certificate yet, the oldest first.
-    unproven: BTreeMap<u64, (SourceAddress, Arc<Notify>)>,
-    barred: HashMap<SourceAddress, Instant>,
+    handshaking: BTreeMap<u64, (SourceAddress, Arc<Notify>)>,
+    blocked: HashMap<SourceAddress, Instant>,
     /// Number of connection slots that were ever assigned. It gives each new slot a unique number.
-    counted: u64,
+    last_number: u64,
     loads: ActiveClientAddressCount,
 }
 
@@ -63,17 +63,17 @@ struct SourceSlots {
     open: usize,
     /// Connection slots of this client address that may be given to another address, because their
     /// clients have no certificate.
-    lent: BTreeMap<u64, Arc<Notify>>,
+    revocable: BTreeMap<u64, Arc<Notify>>,
     /// Number of reserved connection slots whose clients have not shown a certificate yet.
-    unproven: usize,
+    handshaking: usize,
     load: Arc<SourceLoad>,
 }
 
 /// Connection slot of one client. Dropping it makes the slot free for another client.
 pub(super) struct ConnectionSlot {
     source: SourceAddress,
-    held: Arc<SharedConnectionSlotTable>,
-    living: watch::Sender<usize>,
+    table: Arc<SharedConnectionSlotTable>,
+    open_connections: watch::Sender<usize>,
     kind: ConnectionSlotStatus,
     number: u64,
     lost: Arc<Notify>,
@@ -85,7 +85,7 @@ enum ConnectionSlotStatus {
     Revocable,
     Open,
     Handshaking(SlotRefusal),
-    Kept,
+    Reserved,
 }
 
 /// Reason why a new connection gets no slot.
@@ -98,7 +98,7 @@ pub(super) enum SlotRefusal {
     #[error("its address already has {0} connections")]
     Share(usize),
     /// The client's address has recently flooded a connection with HTTP/2 frames.
-    #[error("its address sent a flood of frames less than {} s ago", BARRED.as_secs())]
+    #[error("its address sent a flood of frames less than {} s ago", BLOCK_DURATION.as_secs())]
     Barred,
 }
 
@@ -107,42 +107,44 @@ impl ConnectionSlotPool {
     /// `RESERVED_SLOTS` additional slots for clients with a certificate.
     #[must_use]
     pub fn new(max: usize) -> Self {
-        let taken = ConnectionSlotTable {
+        let table = ConnectionSlotTable {
             max,
             ..ConnectionSlotTable::default()
         };
         Self {
-            held: Arc::new(SharedConnectionSlotTable(Mutex::new(taken))),
-            living: watch::Sender::new(0),
+            table: Arc::new(SharedConnectionSlotTable(Mutex::new(table))),
+            open_connections: watch::Sender::new(0),
         }
     }
 
     /// Assigns a connection slot to a new connection from this address.
     pub(super) fn take(&self, address: SocketAddr) -> Result<ConnectionSlot, SlotRefusal> {
         let source = SourceAddress::from_ip(address.ip());
-        let mut taken = self.held.0.lock();
+        let mut table = self.table.0.lock();
         // A client address that has recently sent a flood of frames may do one TLS handshake at a
         // time, because many handshakes would be another flood.
-        let (room, at_once) = if taken.is_barred(source) {
+        let (room, handshakes_max) = if table.is_blocked(source) {
             (Err(SlotRefusal::Barred), 1)
         } else {
-            (taken.make_room(source), RESERVED_SLOTS / KEPT_SHARES)
+            (table.make_room(source), RESERVED_SLOTS / RESERVED_SHARE_DIVISOR)
         };
         let kind = match room {
             Ok(()) => ConnectionSlotStatus::Revocable,
             Err(full) => {
-                let unproven = taken
+                let handshaking = table
                     .sources
                     .get(&source)
-                    .map_or(0, |source| source.unproven);
-                let crowded = unproven >= at_once;
-                if crowded || taken.kept == RESERVED_SLOTS && !taken.dismiss_slowest() {
+                    .map_or(0, |source| source.handshaking);
+                let has_too_many_handshakes = handshaking >= handshakes_max;
+                if has_too_many_handshakes
+                    || (table.reserved == RESERVED_SLOTS && !table.abort_slowest_handshake())
+                {
                     return Err(full);
                 }
                 ConnectionSlotStatus::Handshaking(full)
             }
         };
-        Ok(self.assign(&mut taken, source, kind, Arc::default()))
+        Ok(self.assign(&mut table, source, kind, Arc::default()))
     }
 
     /// Assigns a connection slot to a request that a reverse proxy passes on from this address.
@@ -153,42 +155,42 @@ impl ConnectionSlotPool {
         lost: Arc<Notify>,
     ) -> Result<ConnectionSlot, SlotRefusal> {
         let source = SourceAddress::from_ip(address.ip());
-        let mut taken = self.held.0.lock();
-        if taken.is_barred(source) {
+        let mut table = self.table.0.lock();
+        if table.is_blocked(source) {
             return Err(SlotRefusal::Barred);
         }
-        taken.make_room(source)?;
-        Ok(self.assign(&mut taken, source, ConnectionSlotStatus::Revocable, lost))
+        table.make_room(source)?;
+        Ok(self.assign(&mut table, source, ConnectionSlotStatus::Revocable, lost))
     }
 
     fn assign(
         &self,
-        taken: &mut ConnectionSlotTable,
+        table: &mut ConnectionSlotTable,
         source: SourceAddress,
         kind: ConnectionSlotStatus,
         lost: Arc<Notify>,
     ) -> ConnectionSlot {
-        taken.counted += 1;
-        let number = taken.counted;
+        table.last_number += 1;
+        let number = table.last_number;
         if kind == ConnectionSlotStatus::Revocable {
-            taken.open += 1;
+            table.open += 1;
         } else {
-            taken.kept += 1;
-            let guest = (source, Arc::clone(&lost));
-            taken.unproven.insert(number, guest);
+            table.reserved += 1;
+            let handshake = (source, Arc::clone(&lost));
+            table.handshaking.insert(number, handshake);
         }
-        let counts = taken.slots_mut(source);
+        let counts = table.slots_mut(source);
         if kind == ConnectionSlotStatus::Revocable {
             counts.open += 1;
-            counts.lent.insert(number, Arc::clone(&lost));
+            counts.revocable.insert(number, Arc::clone(&lost));
         } else {
-            counts.unproven += 1;
+            counts.handshaking += 1;
         }
-        self.living.send_modify(|number| *number += 1);
+        self.open_connections.send_modify(|number| *number += 1);
         ConnectionSlot {
             source,
-            held: Arc::clone(&self.held),
-            living: self.living.clone(),
+            table: Arc::clone(&self.table),
+            open_connections: self.open_connections.clone(),
             kind,
             number,
             lost,
@@ -198,9 +200,9 @@ impl ConnectionSlotPool {
 
     /// Waits until all connections of the port have ended.
     pub(super) async fn all_free(&self) {
-        let mut living = self.living.subscribe();
+        let mut open_connections = self.open_connections.subscribe();
         // `wait_for` cannot fail here, because `self` owns the sender.
-        drop(living.wait_for(|number| *number == 0).await);
+        drop(open_connections.wait_for(|number| *number == 0).await);
     }
 }
 
@@ -209,24 +211,24 @@ impl ConnectionSlotTable {
         let (loads, max) = (&self.loads, self.max);
         self.sources.entry(source).or_insert_with(|| SourceSlots {
             open: 0,
-            lent: BTreeMap::new(),
-            unproven: 0,
+            revocable: BTreeMap::new(),
+            handshaking: 0,
             load: Arc::new(SourceLoad::new(loads, max)),
         })
     }
 
-    fn is_barred(&mut self, source: SourceAddress) -> bool {
-        if self.barred.is_empty() {
+    fn is_blocked(&mut self, source: SourceAddress) -> bool {
+        if self.blocked.is_empty() {
             return false;
         }
         let now = Instant::now();
-        self.barred.retain(|_, until| *until > now);
-        self.barred.contains_key(&source)
+        self.blocked.retain(|_, until| *until > now);
+        self.blocked.contains_key(&source)
     }
 
     fn forget_unused(&mut self, source: SourceAddress) {
         if let Some(counts) = self.sources.get(&source)
-            && counts.open + counts.unproven == 0
+            && counts.open + counts.handshaking == 0
         {
             self.sources.remove(&source);
         }
@@ -234,13 +236,13 @@ impl ConnectionSlotTable {
 
     /// Aborts the TLS handshake that has occupied a reserved connection slot for the longest time.
     /// Returns false if all reserved slots belong to clients with a certificate.
-    fn dismiss_slowest(&mut self) -> bool {
-        let Some((_, (source, slowest))) = self.unproven.pop_first() else {
+    fn abort_slowest_handshake(&mut self) -> bool {
+        let Some((_, (source, slowest))) = self.handshaking.pop_first() else {
             return false;
         };
         slowest.notify_one();
-        self.kept -= 1;
-        self.slots_mut(source).unproven -= 1;
+        self.reserved -= 1;
+        self.slots_mut(source).handshaking -= 1;
         self.forget_unused(source);
         true
     }
@@ -250,7 +252,7 @@ impl ConnectionSlotTable {
     fn make_room(&mut self, source: SourceAddress) -> Result<(), SlotRefusal> {
         let max = self.max;
         let own = self.sources.get(&source).map_or(0, |source| source.open);
-        let share = max - max / LEFT;
+        let share = max - max / OTHERS_SHARE_DIVISOR;
         if own >= share {
             return Err(SlotRefusal::Share(share));
         }
@@ -258,18 +260,18 @@ impl ConnectionSlotTable {
             return Ok(());
         }
         let sources = self.sources.len() + usize::from(own == 0);
-        let for_each = max / sources;
-        if own >= for_each {
+        let fair_share = max / sources;
+        if own >= fair_share {
             return Err(SlotRefusal::All(max));
         }
         let sources = self.sources.values_mut();
-        let greedy = sources.filter(|source| source.open > for_each && !source.lent.is_empty());
-        let greedy = greedy
+        let largest = sources.filter(|source| source.open > fair_share && !source.revocable.is_empty());
+        let largest = largest
             .max_by_key(|source| source.open)
             .ok_or(SlotRefusal::All(max))?;
-        if let Some((_, last)) = greedy.lent.pop_last() {
+        if let Some((_, last)) = largest.revocable.pop_last() {
             last.notify_one();
-            greedy.open -= 1;
+            largest.open -= 1;
             self.open -= 1;
         }
         Ok(())
@@ -279,24 +281,24 @@ impl ConnectionSlotTable {
 impl ConnectionSlot {
     /// Decides after the TLS handshake whether a connection may keep its slot.
     pub(super) fn confirm(&mut self, has_certificate: bool) -> Result<(), SlotRefusal> {
-        let mut held = self.held.0.lock();
-        let counts = held.slots_mut(self.source);
+        let mut table = self.table.0.lock();
+        let counts = table.slots_mut(self.source);
         match self.kind {
             ConnectionSlotStatus::Revocable
-                if has_certificate && counts.lent.remove(&self.number).is_some() =>
+                if has_certificate && counts.revocable.remove(&self.number).is_some() =>
             {
                 self.kind = ConnectionSlotStatus::Open;
             }
             ConnectionSlotStatus::Handshaking(full) => {
-                if !has_certificate || held.unproven.remove(&self.number).is_none() {
+                if !has_certificate || table.handshaking.remove(&self.number).is_none() {
                     return Err(full);
                 }
-                held.slots_mut(self.source).unproven -= 1;
-                self.kind = ConnectionSlotStatus::Kept;
+                table.slots_mut(self.source).handshaking -= 1;
+                self.kind = ConnectionSlotStatus::Reserved;
             }
             ConnectionSlotStatus::Revocable
             | ConnectionSlotStatus::Open
-            | ConnectionSlotStatus::Kept => {}
+            | ConnectionSlotStatus::Reserved => {}
         }
         Ok(())
     }
@@ -306,10 +308,10 @@ impl ConnectionSlot {
         self.lost.notified().await;
     }
 
-    /// Refuses clients without a certificate from this address for the time [`BARRED`].
+    /// Refuses clients without a certificate from this address for the time [`BLOCK_DURATION`].
     pub(super) fn block_address(&self) {
-        let until = Instant::now() + BARRED;
-        self.held.0.lock().barred.insert(self.source, until);
+        let until = Instant::now() + BLOCK_DURATION;
+        self.table.0.lock().blocked.insert(self.source, until);
     }
 
     /// Returns the counters of running requests for the client's address.
@@ -320,32 +322,30 @@ impl ConnectionSlot {
 
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
-        let mut taken = self.held.0.lock();
-        let counts = taken.slots_mut(self.source);
-        let (mut open, mut kept) = (0, 0);
+        let mut table = self.table.0.lock();
+        let counts = table.slots_mut(self.source);
+        let (mut open, mut reserved) = (0, 0);
         match self.kind {
-            // A connection slot that is missing from `lent` was already given to another
+            // A connection slot that is missing from `revocable` was already given to another
             // connection, so there is nothing to release.
-            ConnectionSlotStatus::Revocable if counts.lent.remove(&self.number).is_none() => {}
+            ConnectionSlotStatus::Revocable if counts.revocable.remove(&self.number).is_none() => {}
             ConnectionSlotStatus::Revocable | ConnectionSlotStatus::Open => open = 1,
             ConnectionSlotStatus::Handshaking(_) => {
-                if taken.unproven.remove(&self.number).is_some() {
-                    taken.slots_mut(self.source).unproven -= 1;
-                    kept = 1;
+                if table.handshaking.remove(&self.number).is_some() {
+                    table.slots_mut(self.source).handshaking -= 1;
+                    reserved = 1;
                 }
             }
-            ConnectionSlotStatus::Kept => kept = 1,
+            ConnectionSlotStatus::Reserved => reserved = 1,
         }
-        taken.slots_mut(self.source).open -= open;
-        taken.forget_unused(self.source);
-        taken.open -= open;
-        taken.kept -= kept;
-        drop(taken);
-        self.living.send_modify(|number| *number -= 1);
+        table.slots_mut(self.source).open -= open;
+        table.forget_unused(self.source);
+        table.open -= open;
+        table.reserved -= reserved;
+        drop(table);
+        self.open_connections.send_modify(|number| *number -= 1);
     }
 }
-
-impl SharedConnectionSlotTable {}
 
 #[cfg(test)]
 mod tests {
@@ -382,7 +382,7 @@ mod tests {
         // Another address in the same IPv6 network counts as the same client address.
         drop(taken(&places, "[2001:db8::2]:5", 8));
         drop((one, other, third));
-        assert!(places.held.0.lock().sources.is_empty());
+        assert!(places.table.0.lock().sources.is_empty());
         taken(&places, "[::ffff:192.0.2.1]:5", 8 + 8);
     }
 
@@ -400,10 +400,10 @@ mod tests {
         for (place, is_lost) in other.iter().zip([false, false, false, true, true]) {
             assert_eq!(place.lost().now_or_never().is_some(), is_lost);
         }
-        assert_eq!(places.held.0.lock().open, 10);
+        assert_eq!(places.table.0.lock().open, 10);
         drop((one, other, third));
-        assert_eq!(places.held.0.lock().open, 0);
-        assert_eq!(places.held.0.lock().kept, 0);
+        assert_eq!(places.table.0.lock().open, 0);
+        assert_eq!(places.table.0.lock().reserved, 0);
     }
 
     #[tokio::test]
@@ -418,8 +418,8 @@ mod tests {
         assert_eq!(admin.confirm(true), Ok(()));
         assert!(strangers[1].confirm(true).is_err());
         drop((strangers, admin));
-        assert_eq!(places.held.0.lock().kept, 0);
-        assert!(places.held.0.lock().sources.is_empty());
+        assert_eq!(places.table.0.lock().reserved, 0);
+        assert!(places.table.0.lock().sources.is_empty());
     }
 
     #[tokio::test(start_paused = true)]
@@ -434,7 +434,7 @@ mod tests {
         let mut admin = places.take(address).expect("a kept place");
         assert_eq!(admin.confirm(true), Ok(()));
         taken(&places, "192.0.2.2:5", 8 + 8);
-        tokio::time::advance(BARRED).await;
+        tokio::time::advance(BLOCK_DURATION).await;
         let mut stranger = places.take(address).expect("a place");
         assert_eq!(stranger.confirm(false), Ok(()));
     }

@@ -49,16 +49,16 @@ use crate::tls::Holder;
 const STREAMS_MAX: u32 = 100;
 /// Maximum number of requests that a connection without a client certificate may start before other
 /// connections are served.
-const AT_ONCE: usize = 8;
+const REQUESTS_PER_TURN: usize = 8;
 /// HTTP/2 flow-control window of a connection without a client certificate, in bytes. Two requests
 /// that the server does not read yet leave room for the others.
-const UNREAD_BYTES_MAX: u32 = 2 * UNREAD_OF_ONE_BYTES_MAX + 16 * 1024;
+const CONNECTION_WINDOW_BYTES: u32 = 2 * STREAM_WINDOW_BYTES + 16 * 1024;
 /// HTTP/2 flow-control window of a connection with a client certificate, in bytes.
-const UNREAD_BYTES_MAX_KNOWN: u32 = 1024 * 1024;
+const TRUSTED_WINDOW_BYTES: u32 = 1024 * 1024;
 /// HTTP/2 flow-control window of one request without a client certificate, in bytes. It is the
 /// window that HTTP/2 begins with: after a smaller one was announced, a client that has sent more
 /// has a negative window, and some fail then.
-const UNREAD_OF_ONE_BYTES_MAX: u32 = 65_535;
+const STREAM_WINDOW_BYTES: u32 = 65_535;
 /// Maximum size of the headers of one HTTP request, in bytes. For forward authentication, a proxy
 /// sends all cookies of an application, and its address up to three times.
 const HEADERS_BYTES_MAX: u32 = 64 * 1024;
@@ -77,7 +77,7 @@ const UNSENT_BYTES_MAX_OTHER: usize = 1;
 /// Time after which an HTTP connection without a running request is closed.
 pub const IDLE: Duration = Duration::from_secs(15 * 60);
 /// Time for sending the remaining HTTP responses when a connection is being closed.
-const LEAVES_WITHIN: Duration = Duration::from_secs(60);
+const CLOSING_TIMEOUT: Duration = Duration::from_secs(60);
 /// Interval of HTTP/2 keep-alive pings, and time-out for the answers. A client that has vanished is
 /// detected after twice this time.
 const KEEP_ALIVE: Duration = Duration::from_secs(20);
@@ -130,21 +130,21 @@ async fn serve(
             return;
         }
     };
-    let (of_one, of_all, unsent) = match remote.holder {
+    let (stream_window, connection_window, send_buffer_bytes) = match remote.holder {
         Holder::Other => (
-            UNREAD_OF_ONE_BYTES_MAX,
-            UNREAD_BYTES_MAX,
+            STREAM_WINDOW_BYTES,
+            CONNECTION_WINDOW_BYTES,
             UNSENT_BYTES_MAX_OTHER,
         ),
         Holder::Server(_) | Holder::Admin(_) => (
-            UNREAD_BYTES_MAX_KNOWN,
-            UNREAD_BYTES_MAX_KNOWN,
+            TRUSTED_WINDOW_BYTES,
+            TRUSTED_WINDOW_BYTES,
             UNSENT_BYTES_MAX,
         ),
     };
     let has_certificate = !matches!(remote.holder, Holder::Other);
-    let (untaken, under_way) = (Arc::clone(&remote.untaken), watch::Sender::new(0));
-    let requests = under_way.subscribe();
+    let (untaken, in_flight) = (Arc::clone(&remote.untaken), watch::Sender::new(0));
+    let requests = in_flight.subscribe();
     // All HTTP connections share the router. Adding a layer for each connection would copy every
     // route.
     let service = service_fn(move |mut request: http::Request<Incoming>| {
@@ -152,7 +152,7 @@ async fn serve(
         let (request, body) = unread_body::watch(request);
         let answered = router.clone().oneshot(request);
         counted(
-            InFlightRequestCountGuard::begin(&under_way),
+            InFlightRequestCountGuard::begin(&in_flight),
             answered,
             body,
             Arc::clone(&sent),
@@ -168,10 +168,10 @@ async fn serve(
         .http2()
         .timer(TokioTimer::new())
         .max_concurrent_streams(STREAMS_MAX)
-        .initial_stream_window_size(of_one)
-        .initial_connection_window_size(of_all)
+        .initial_stream_window_size(stream_window)
+        .initial_connection_window_size(connection_window)
         .max_header_list_size(HEADERS_BYTES_MAX)
-        .max_send_buf_size(unsent)
+        .max_send_buf_size(send_buffer_bytes)
         .keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE);
     if has_certificate {
@@ -196,7 +196,7 @@ async fn serve(
             ended = serving.as_mut() => return ended,
             () = leaving => serving.as_mut().graceful_shutdown(),
         }
-        timeout(LEAVES_WITHIN, serving).await.unwrap_or(Ok(()))
+        timeout(CLOSING_TIMEOUT, serving).await.unwrap_or(Ok(()))
     };
     let ended = tokio::select! {
         ended = serving => ended,
@@ -238,10 +238,10 @@ impl Drop for InFlightRequestCountGuard {
 }
 
 /// Waits until an HTTP connection has had no running request for the time [`IDLE`].
-async fn idle(mut under_way: watch::Receiver<usize>) {
+async fn idle(mut in_flight: watch::Receiver<usize>) {
     // `wait_for` cannot fail here, because the sender lives as long as the connection.
-    while under_way.wait_for(|number| *number == 0).await.is_ok() {
-        if timeout(IDLE, under_way.changed()).await.is_err() {
+    while in_flight.wait_for(|number| *number == 0).await.is_ok() {
+        if timeout(IDLE, in_flight.changed()).await.is_err() {
             return;
         }
     }
@@ -266,7 +266,7 @@ async fn opening<I: AsyncRead + Unpin>(
         usize::MAX
     };
     let at_once = match remote.holder {
-        Holder::Other => AT_ONCE,
+        Holder::Other => REQUESTS_PER_TURN,
         Holder::Server(_) | Holder::Admin(_) => usize::MAX,
     };
     let flooded = Arc::clone(&remote.flooded);

@@ -19,7 +19,7 @@ use crate::tls::Holder;
 const REQUESTS: usize = 1024;
 /// Minimum number of running requests that each client address may have, even if the common limit
 /// is reached.
-const OF_ONE: usize = 4;
+const REQUESTS_PER_ADDRESS_MIN: usize = 4;
 /// Maximum number of long gRPC messages that clients without a certificate may be sending at the
 /// same time. Each client address may always send one.
 const LONG_MESSAGES: usize = 64;
@@ -46,11 +46,11 @@ pub(super) struct SourceLoad {
 struct ClientAddressQuota {
     taken: AtomicUsize,
     /// Number of client addresses that currently share the limit for requests or messages.
-    askers: Arc<AtomicUsize>,
+    active_addresses: Arc<AtomicUsize>,
     /// Limit for the requests or messages of all client addresses together.
     max: usize,
     /// Minimum number of requests or messages that each client address may have.
-    least: usize,
+    min: usize,
 }
 
 #[derive(Clone, Copy)]
@@ -69,17 +69,17 @@ impl SourceLoad {
     /// Creates the counters for the requests and messages of a new client address.
     /// `connections_max` is the connection limit of the port.
     pub(super) fn new(others: &ActiveClientAddressCount, connections_max: usize) -> Self {
-        let part = |askers, max, least| {
+        let quota = |active_addresses, max, min| {
             Arc::new(ClientAddressQuota {
                 taken: AtomicUsize::new(0),
-                askers: Arc::clone(askers),
+                active_addresses: Arc::clone(active_addresses),
                 max,
-                least,
+                min,
             })
         };
         Self {
-            requests: part(&others.requests, connections_max.max(REQUESTS), OF_ONE),
-            messages: part(&others.messages, LONG_MESSAGES, 1),
+            requests: quota(&others.requests, connections_max.max(REQUESTS), REQUESTS_PER_ADDRESS_MIN),
+            messages: quota(&others.messages, LONG_MESSAGES, 1),
             long: Arc::new(Semaphore::new(LONG_MAX / 2)),
         }
     }
@@ -91,25 +91,25 @@ impl ClientAddressQuota {
     fn begin(self: &Arc<Self>, urgency: Urgency) -> Option<ClientRequestPermit> {
         let others = self.taken.fetch_add(1, Ordering::Relaxed);
         if others == 0 {
-            self.askers.fetch_add(1, Ordering::Relaxed);
+            self.active_addresses.fetch_add(1, Ordering::Relaxed);
         }
-        let under_way = ClientRequestPermit(Some(Arc::clone(self)));
-        let askers = self.askers.load(Ordering::Relaxed).max(1);
-        let share = (self.max / askers).max(self.least);
+        let permit = ClientRequestPermit(Some(Arc::clone(self)));
+        let active_addresses = self.active_addresses.load(Ordering::Relaxed).max(1);
+        let share = (self.max / active_addresses).max(self.min);
         let limit = match urgency {
             Urgency::Normal => share,
             Urgency::Urgent => share + share / 4,
         };
-        (others < limit).then_some(under_way)
+        (others < limit).then_some(permit)
     }
 }
 
 impl Drop for ClientRequestPermit {
     fn drop(&mut self) {
-        if let Some(part) = &self.0
-            && part.taken.fetch_sub(1, Ordering::Relaxed) == 1
+        if let Some(quota) = &self.0
+            && quota.taken.fetch_sub(1, Ordering::Relaxed) == 1
         {
-            part.askers.fetch_sub(1, Ordering::Relaxed);
+            quota.active_addresses.fetch_sub(1, Ordering::Relaxed);
         }
     }
 }
@@ -118,28 +118,28 @@ impl Remote {
     /// Counts a running request of this client. Returns none if the client's address has too many
     /// running requests; the client should retry later.
     pub fn begin(&self) -> Option<ClientRequestPermit> {
-        self.begin_of(&self.load.requests, Urgency::Normal)
+        self.acquire(&self.load.requests, Urgency::Normal)
     }
 
-    /// Counts a running login, which gets in even if other requests of its address have taken the
-    /// whole share.
+    /// Counts a running login, which is admitted even if other requests of its address have taken
+    /// the whole share.
     pub fn begin_urgent(&self) -> Option<ClientRequestPermit> {
-        self.begin_of(&self.load.requests, Urgency::Urgent)
+        self.acquire(&self.load.requests, Urgency::Urgent)
     }
 
     /// Counts a long message of this client that has not arrived completely. Returns none if the
     /// client's address is sending too many.
     pub(super) fn begin_message(&self) -> Option<ClientRequestPermit> {
-        self.begin_of(&self.load.messages, Urgency::Normal)
+        self.acquire(&self.load.messages, Urgency::Normal)
     }
 
-    fn begin_of(
+    fn acquire(
         &self,
-        part: &Arc<ClientAddressQuota>,
+        quota: &Arc<ClientAddressQuota>,
         urgency: Urgency,
     ) -> Option<ClientRequestPermit> {
         match self.holder {
-            Holder::Other => part.begin(urgency),
+            Holder::Other => quota.begin(urgency),
             Holder::Server(_) | Holder::Admin(_) => Some(ClientRequestPermit(None)),
         }
     }

@@ -8,7 +8,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _};
 
 /// Size of the fixed part of a PROXY protocol header: signature, version, address family, and
 /// length of the rest.
-const BEGINNING_BYTES: usize = 16;
+const FIXED_BYTES: usize = 16;
 const SIGNATURE: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
 /// Maximum size of the variable part of a PROXY protocol header. Addresses need 36 bytes, and load
 /// balancers add more fields.
@@ -37,15 +37,15 @@ pub(super) enum ProxyProtocolHeaderError {
 pub(super) async fn origin(
     mut connection: impl AsyncRead + Unpin,
 ) -> Result<Option<SocketAddr>, ProxyProtocolHeaderError> {
-    let mut header = vec![0; BEGINNING_BYTES];
-    let (begun, rest) = header.split_at_mut(1);
-    match connection.read(begun).await {
+    let mut header = vec![0; FIXED_BYTES];
+    let (first_byte, rest) = header.split_at_mut(1);
+    match connection.read(first_byte).await {
         Ok(1) => {}
         Ok(_) | Err(_) => return Err(ProxyProtocolHeaderError::Silent),
     }
     // The first byte is checked alone: a client that starts with TLS may send fewer bytes than the
     // PROXY header has, and then wait for an answer.
-    if begun[0] != SIGNATURE[0] {
+    if first_byte[0] != SIGNATURE[0] {
         return Err(ProxyProtocolHeaderError::NoHeader);
     }
     let cut_off = |error: io::Error| ProxyProtocolHeaderError::Invalid(error.to_string());
@@ -53,13 +53,13 @@ pub(super) async fn origin(
     if !header.starts_with(SIGNATURE) {
         return Err(ProxyProtocolHeaderError::NoHeader);
     }
-    let follows = usize::from(u16::from_be_bytes([header[14], header[15]]));
-    if follows > REST_BYTES_MAX {
-        let what = format!("it has {follows} bytes; the maximum is {REST_BYTES_MAX}");
+    let rest_bytes = usize::from(u16::from_be_bytes([header[14], header[15]]));
+    if rest_bytes > REST_BYTES_MAX {
+        let what = format!("it has {rest_bytes} bytes; the maximum is {REST_BYTES_MAX}");
         return Err(ProxyProtocolHeaderError::Invalid(what));
     }
-    header.resize(BEGINNING_BYTES + follows, 0);
-    let rest = &mut header[BEGINNING_BYTES..];
+    header.resize(FIXED_BYTES + rest_bytes, 0);
+    let rest = &mut header[FIXED_BYTES..];
     connection.read_exact(rest).await.map_err(cut_off)?;
     let config = ParseConfig {
         include_tlvs: false,

@@ -80,7 +80,7 @@ pub struct PortProtocolConfig {
     pub without_tls: PlaintextConnectionPolicy,
 }
 
-/// Handling of a client whose first bytes are no TLS handshake.
+/// Handling of a client whose first bytes are not a TLS handshake.
 #[derive(Debug, Clone, Copy)]
 pub enum PlaintextConnectionPolicy {
     /// The port sends these bytes, which explain that it needs TLS, and closes the connection.
@@ -159,8 +159,8 @@ pub async fn serve(port: ListeningPortConfig, mut phase: watch::Receiver<Shutdow
             continue;
         }
         match places.take(address) {
-            Ok(place) => {
-                let connection = Arc::clone(&shared).connection(accepted, address, place);
+            Ok(slot) => {
+                let connection = Arc::clone(&shared).connection(accepted, address, slot);
                 drop(threads.connection_runtime().spawn(connection));
             }
             Err(full) => shared.refuse(address, &full.to_string()),
@@ -253,8 +253,8 @@ impl ListeningPortSharedState {
             }
         };
         match places.take(address) {
-            Ok(place) => {
-                self.connection(Box::new(move || Ok(io)), address, place)
+            Ok(slot) => {
+                self.connection(Box::new(move || Ok(io)), address, slot)
                     .await;
             }
             Err(full) => self.refuse(address, &full.to_string()),
@@ -265,19 +265,19 @@ impl ListeningPortSharedState {
         self: Arc<Self>,
         mut accepted: AcceptedSocket,
         address: SocketAddr,
-        mut place: ConnectionSlot,
+        mut slot: ConnectionSlot,
     ) {
         loop {
             // The future of the TLS handshake is boxed, so that its memory is freed before the
             // connection is served.
-            let shaking = Box::pin(self.shake_hands(accepted, address));
-            let shaken = tokio::select! {
-                shaken = timeout(self.handshake_timeout, shaking) => shaken,
-                () = place.lost() => {
+            let handshake = Box::pin(self.handshake(accepted, address));
+            let result = tokio::select! {
+                result = timeout(self.handshake_timeout, handshake) => result,
+                () = slot.lost() => {
                     return self.refuse(address, "its connection slot was given to another client before the TLS handshake was complete");
                 }
             };
-            let stream = match shaken {
+            let stream = match result {
                 Ok(Ok(stream)) => stream,
                 Ok(Err(UnservedConnectionReason::Refused(reason))) => {
                     return self.refuse(address, &reason);
@@ -294,7 +294,7 @@ impl ListeningPortSharedState {
                     return self.refuse(address, &format!("no TLS handshake within {seconds} s"));
                 }
             };
-            match self.converse(stream, address, &mut place).await {
+            match self.serve_stream(stream, address, &mut slot).await {
                 Some(io) => accepted = Box::new(move || Ok(io)),
                 None => return,
             }
@@ -303,32 +303,32 @@ impl ListeningPortSharedState {
 
     /// Serves a connection with the protocol of the port until it ends, or until the client asks
     /// for StartTLS.
-    async fn converse(
+    async fn serve_stream(
         &self,
         stream: MaybeTlsStream,
         address: SocketAddr,
-        place: &mut ConnectionSlot,
+        slot: &mut ConnectionSlot,
     ) -> Option<BoxedIo> {
         let chain = match &stream {
             Either::Left(encrypted) => encrypted.get_ref().1.peer_certificates(),
             Either::Right(_) => None,
         };
-        let shown = chain.and_then(|chain| chain.first());
-        if let Err(full) = place.confirm(shown.is_some()) {
+        let client_certificate = chain.and_then(|chain| chain.first());
+        if let Err(full) = slot.confirm(client_certificate.is_some()) {
             self.refuse(address, &full.to_string());
             return None;
         }
-        let holder = shown.map_or(Holder::Other, holder_of);
+        let holder = client_certificate.map_or(Holder::Other, holder_of);
         debug!("{address} connected to the {} port as {holder}", self.name);
         let _counted = self.connections.as_ref().map(OpenConnectionCountGuard::one);
         let remote = Remote {
             port: self.name,
             address,
             holder,
-            certificate: shown.and_then(issued),
+            certificate: client_certificate.and_then(issued),
             revoked: self.revoked.clone(),
             untaken: Arc::default(),
-            load: Arc::clone(place.load()),
+            load: Arc::clone(slot.load()),
             flooded: Arc::default(),
         };
         let certificate = remote.clone();
@@ -338,9 +338,9 @@ impl ListeningPortSharedState {
         );
         let served = (self.protocol.handler)(stream, remote, closing.subscribe());
         let mut served = pin!(served);
-        let mut goes_on = None;
+        let mut start_tls_io = None;
         tokio::select! {
-            ended = served.as_mut() => goes_on = ended,
+            ended = served.as_mut() => start_tls_io = ended,
             () = ShutdownPhase::Closing.reached(&mut phase) => {
                 closing.send_replace(ShutdownPhase::Closing);
                 drop(served.await);
@@ -349,14 +349,14 @@ impl ListeningPortSharedState {
             // checking the client's certificate again.
             () = certificate.until_revoked() => {
                 closing.send_replace(ShutdownPhase::Closing);
-                let patience = match &certificate.holder {
+                let grace_period = match &certificate.holder {
                     Holder::Server(_) => Duration::ZERO,
                     Holder::Admin(_) | Holder::Other => REVOKED_TIMEOUT,
                 };
-                drop(timeout(patience, served).await);
+                drop(timeout(grace_period, served).await);
                 debug!("{address}: the certificate used for this connection was revoked");
             }
-            () = place.lost() => {
+            () = slot.lost() => {
                 closing.send_replace(ShutdownPhase::Closing);
                 drop(timeout(LEAVING_TIMEOUT, served).await);
                 debug!("closed one of many connections from {address} to make room for an address \
@@ -364,15 +364,15 @@ impl ListeningPortSharedState {
             }
         }
         if certificate.flooded.load(Ordering::Relaxed) {
-            place.block_address();
+            slot.block_address();
         }
-        if goes_on.is_none() {
+        if start_tls_io.is_none() {
             debug!("{address} disconnected from the {} port", self.name);
         }
-        goes_on
+        start_tls_io
     }
 
-    async fn shake_hands(
+    async fn handshake(
         &self,
         accepted: AcceptedSocket,
         address: SocketAddr,
@@ -392,12 +392,12 @@ impl ListeningPortSharedState {
             answer_plainly(io, answer).await;
             return Err(UnservedConnectionReason::Refused("it isn't TLS".to_owned()));
         }
-        let begun = ConnectionWithPeekedBytes {
+        let peeked = ConnectionWithPeekedBytes {
             read: first.to_vec(),
             io,
         };
         if !has_tls {
-            return Ok(Either::Right(begun));
+            return Ok(Either::Right(peeked));
         }
         let config = Arc::clone(&self.tls.borrow());
         let source = Some(SourceAddress::from_ip(address.ip()));
@@ -405,10 +405,10 @@ impl ListeningPortSharedState {
         let accepted = match &self.challenges {
             None => {
                 let acceptor = TlsAcceptor::from(Arc::clone(&config));
-                in_turns(&HANDSHAKES, source, acceptor.accept(begun)).await
+                in_turns(&HANDSHAKES, source, acceptor.accept(peeked)).await
             }
             Some(challenges) => {
-                let hello = LazyConfigAcceptor::new(Acceptor::default(), begun);
+                let hello = LazyConfigAcceptor::new(Acceptor::default(), peeked);
                 let hello = Box::pin(hello).await.map_err(failed)?;
                 if let Some(host) = challenged_host(&hello.client_hello()) {
                     let answer = challenges(host.clone()).await.ok_or_else(|| {

@@ -19,7 +19,7 @@ use crate::{
     named_server::NamedServer,
 };
 
-/// Permission bit that lets every user of the machine read a file.
+/// Permission bit that lets every user of the host read a file.
 const READ_BY_ALL: u32 = 0o004;
 
 impl LoadedCertificates {
@@ -75,13 +75,13 @@ impl LoadedCertificates {
         &self,
         error: &rustls::Error,
         own: &NamedServer,
-        end: TlsRole<'_>,
+        role: TlsRole<'_>,
     ) -> TlsSetupError {
-        let Diagnosis { reason, remedy } = explain(error, &self.files.ca, end);
-        let another = self.remedy(own);
+        let Diagnosis { reason, remedy } = explain(error, &self.files.ca, role);
+        let new_certificate = self.remedy(own);
         let remedy = match remedy {
-            Some(remedy) => format!("{remedy}, or {another}"),
-            None => another,
+            Some(remedy) => format!("{remedy}, or {new_certificate}"),
+            None => new_certificate,
         };
         self.unfit(reason, remedy)
     }
@@ -133,16 +133,16 @@ impl LoadedCertificates {
             "quorid cert server {name}{hosts} --ca {} --force",
             ca.display()
         );
-        let made = CertPaths::named(ca, name);
+        let new_files = CertPaths::named(ca, name);
         let files = &self.files;
-        if (&made.certificate, &made.key) == (&files.cert, &files.key) {
+        if (&new_files.certificate, &new_files.key) == (&files.cert, &files.key) {
             return command;
         }
         format!(
             "{command} on the host that has the CA key, then copy {} to {} and {} to {}",
-            made.certificate.display(),
+            new_files.certificate.display(),
             files.cert.display(),
-            made.key.display(),
+            new_files.key.display(),
             files.key.display()
         )
     }

@@ -35,7 +35,7 @@ pub struct PublicCertExpiry {
     /// Expiry of the publicly trusted certificate, or of an intermediate certificate that expires
     /// earlier.
     pub at: Time,
-    /// True if the publicly trusted certificate has expired or will expire soon. Renewal programs
+    /// True if the publicly trusted certificate has expired or will expire soon. Renewal tools
     /// replace a certificate when a third of its validity is left, so "soon" means at most the last
     /// quarter.
     pub is_soon: bool,
@@ -53,11 +53,11 @@ impl CertificateExpiryTimes {
     /// earlier, as text, such as `2026-12-18T10:31:07Z`.
     #[must_use]
     pub fn first_in_words(&self) -> String {
-        in_words(self.first())
+        format_time(self.first())
     }
 }
 
-fn in_words(time: Time) -> String {
+fn format_time(time: Time) -> String {
     let seconds = i64::try_from(time.0 / 1_000).unwrap_or(i64::MAX);
     Timestamp { seconds, nanos: 0 }.to_string()
 }
@@ -89,11 +89,11 @@ impl CertificateExpiryMonitor {
         let now = self.clock.now().0;
         let soon = now.saturating_add(self.warning_ms);
         let loaded = self.loaded.borrow();
-        let (certificate, ca) = loaded.ends();
-        let of_file = loaded.public.as_ref();
-        let of_file = of_file.map(|public| (public.begins, public.expires));
-        let of_acme = loaded.replicated.acme();
-        let public = of_file.or(of_acme.map(|acme| (acme.begins, acme.expires)));
+        let (certificate, ca) = loaded.expiry_times();
+        let from_file = loaded.public.as_ref();
+        let from_file = from_file.map(|public| (public.begins, public.expires));
+        let from_acme = loaded.replicated.acme();
+        let public = from_file.or(from_acme.map(|acme| (acme.begins, acme.expires)));
         let public = public.map(|(begins, expires)| {
             let quarter = expires.0.saturating_sub(begins.0) / 4;
             PublicCertExpiry {
@@ -131,14 +131,14 @@ impl CertificateExpiryMonitor {
         let public = self.now().public.filter(|expiry| expiry.is_soon).map(|expiry| {
             let loaded = self.loaded.borrow();
             let Some(public) = &loaded.public else {
-                let at = in_words(expiry.at);
+                let at = format_time(expiry.at);
                 return format!("the public certificate expires at {at} and was not renewed; try: quorid acme show");
             };
             format!(
                 "the public certificate for {} expires at {}, after which browsers will reject it; renew it, and \
                  copy it to the files set in tls.public_cert and tls.public_key",
                 public.hosts.join(", "),
-                in_words(expiry.at)
+                format_time(expiry.at)
             )
         });
         self.warning(own).into_iter().chain(public).collect()
@@ -169,14 +169,14 @@ impl CertificateExpiryMonitor {
 
 impl LoadedCertificates {
     /// Returns the expiry times of the server's certificate chain and of its CA.
-    fn ends(&self) -> (Time, Time) {
+    fn expiry_times(&self) -> (Time, Time) {
         let end = |certificate: &X509Certificate<'_>| {
             time_of(certificate.validity().not_after.timestamp())
         };
-        let shown: Vec<_> = self.chain.iter().filter_map(parse).collect();
-        let certificate = shown.iter().map(end).min().unwrap_or_default();
+        let chain: Vec<_> = self.chain.iter().filter_map(parse).collect();
+        let certificate = chain.iter().map(end).min().unwrap_or_default();
         let authorities = self.authorities.iter().filter_map(parse);
-        let authorities = authorities.filter(|ca| shown.iter().any(|shown| has_issued(ca, shown)));
+        let authorities = authorities.filter(|ca| chain.iter().any(|issued| has_issued(ca, issued)));
         // After a renewal of the certificate authority, the list may have two certificates of
         // CAs with the same name.
         let authority = authorities.map(|ca| end(&ca)).max();

@@ -66,19 +66,19 @@ pub(super) enum TlsRole<'a> {
 }
 
 /// Converts a certificate error of the TLS library into a message for admins.
-pub(super) fn explain(error: &rustls::Error, ca: &Path, end: TlsRole<'_>) -> Diagnosis {
+pub(super) fn explain(error: &rustls::Error, ca: &Path, role: TlsRole<'_>) -> Diagnosis {
     use TlsRole::{Client, Server};
     use rustls::CertificateError as E;
-    let another_one = |reason: String| Diagnosis {
+    let needs_new_certificate = |reason: String| Diagnosis {
         reason,
         remedy: None,
     };
     let rustls::Error::InvalidCertificate(verdict) = error else {
-        return another_one(format!("was rejected: {error}"));
+        return needs_new_certificate(format!("was rejected: {error}"));
     };
     let ca = ca.display();
-    match (verdict, end) {
-        (E::Expired | E::ExpiredContext { .. }, _) => another_one("has expired".to_owned()),
+    match (verdict, role) {
+        (E::Expired | E::ExpiredContext { .. }, _) => needs_new_certificate("has expired".to_owned()),
         (E::NotValidYet | E::NotValidYetContext { .. }, _) => Diagnosis {
             reason: "isn't valid yet; is this host's clock correct?".to_owned(),
             remedy: Some("timedatectl".to_owned()),
@@ -90,17 +90,17 @@ pub(super) fn explain(error: &rustls::Error, ca: &Path, end: TlsRole<'_>) -> Dia
             )),
         },
         (E::NotValidForName | E::NotValidForNameContext { .. }, Server(host)) => {
-            another_one(format!("isn't valid for the host {host}"))
+            needs_new_certificate(format!("isn't valid for the host {host}"))
         }
         (E::InvalidPurpose | E::InvalidPurposeContext { .. }, _) => {
-            let (purpose, usage) = match end {
+            let (purpose, usage) = match role {
                 Server(_) => ("accept connections", "serverAuth"),
                 Client => ("connect to other servers", "clientAuth"),
             };
-            another_one(format!(
+            needs_new_certificate(format!(
                 "cannot be used to {purpose}: it is missing the extended key usage {usage}"
             ))
         }
-        _ => another_one(format!("was rejected: {error}")),
+        _ => needs_new_certificate(format!("was rejected: {error}")),
     }
 }

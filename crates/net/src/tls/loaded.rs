@@ -190,9 +190,9 @@ impl LoadedCertificates {
         Ok(Arc::new(config))
     }
 
-    /// Returns the certificate chain that clients receive. The chain includes the CA's
-    /// certificate: an invited machine knows only the fingerprint of that certificate, and needs
-    /// the certificate itself to compare it.
+    /// Returns the certificate chain that clients receive. The chain includes the CA's certificate:
+    /// an invited host knows only the fingerprint of that certificate, and needs the certificate
+    /// itself to compare it.
     fn chain_with_ca(&self) -> Vec<CertificateDer<'static>> {
         let mut chain = self.chain.clone();
         let last = &self.chain[self.chain.len() - 1];

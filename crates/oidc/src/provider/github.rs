@@ -4,10 +4,10 @@ use serde_json::{Value, json};
 
 use super::{Claims, Error, Metadata, Preset, Request, Settings, Tokens, invalid, object, text};
 
-/// Most entries on a page of the API. Only the first page is read.
+/// Maximum number of entries on a page of the API. Only the first page is read.
 const PAGE_MAX: usize = 100;
 
-/// The endpoints, which no document names.
+/// GitHub's endpoints. It has no discovery document.
 pub fn metadata(settings: &Settings) -> Metadata {
     Metadata {
         authorization: format!("{}/login/oauth/authorize", settings.base()),
@@ -40,10 +40,10 @@ pub fn requests(settings: &Settings, tokens: &Tokens) -> Vec<Request> {
         .collect()
 }
 
-/// Makes claims of the answers to [`requests`]. The subject is the numeric id, because a username
-/// passes to others.
-pub fn claims(settings: &Settings, answers: &[Vec<u8>]) -> Result<Claims, Error> {
-    let [user, addresses, organisations @ ..] = answers else {
+/// Builds claims from the responses to [`requests`]. The subject is the numeric id, because a
+/// username can be reassigned.
+pub fn claims(settings: &Settings, responses: &[Vec<u8>]) -> Result<Claims, Error> {
+    let [user, emails, organisations @ ..] = responses else {
         return invalid("GitHub did not respond");
     };
     let user = object(user, "GitHub's user")?;
@@ -54,20 +54,20 @@ pub fn claims(settings: &Settings, answers: &[Vec<u8>]) -> Result<Claims, Error>
         serde_json::from_slice::<Vec<Claims>>(json)
             .or_else(|_| invalid("GitHub's response is not a list"))
     };
-    let mut addresses = list(addresses)?;
-    let is = |address: &Claims, flag| address.get(flag) == Some(&Value::Bool(true));
-    // Users often have their address at work beside a private primary one.
+    let mut emails = list(emails)?;
+    let has_flag = |address: &Claims, flag| address.get(flag) == Some(&Value::Bool(true));
+    // Users often have a work email address in addition to a private primary one.
     let is_admitted = |address: &Claims| {
         let domain = text(address, "email")
             .split_once('@')
             .map(|(_, domain)| settings.preset.domain(domain));
         domain.is_some_and(|domain| settings.admits.contains(&domain))
     };
-    addresses.sort_by_key(|address| {
+    emails.sort_by_key(|address| {
         (
-            !is(address, "verified"),
+            !has_flag(address, "verified"),
             !is_admitted(address),
-            !is(address, "primary"),
+            !has_flag(address, "primary"),
         )
     });
     let mut claims = Claims::from_iter([
@@ -76,9 +76,9 @@ pub fn claims(settings: &Settings, answers: &[Vec<u8>]) -> Result<Claims, Error>
         ("preferred_username".to_owned(), json!(text(&user, "login"))),
         ("name".to_owned(), json!(text(&user, "name"))),
     ]);
-    if let Some(address) = addresses.first() {
+    if let Some(address) = emails.first() {
         claims.insert("email".to_owned(), json!(text(address, "email")));
-        claims.insert("email_verified".to_owned(), json!(is(address, "verified")));
+        claims.insert("email_verified".to_owned(), json!(has_flag(address, "verified")));
     }
     if let Some(organisations) = organisations.first() {
         let names = list(organisations)?

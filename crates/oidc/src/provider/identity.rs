@@ -8,13 +8,14 @@ use super::{Claims, Error, Preset, Settings, invalid, quoted, settings::CONSUMER
 
 /// Longest subject, in bytes (OpenID Connect Core 1.0, section 2).
 const SUBJECT_BYTES_MAX: usize = 255;
-/// Longest name of an object whose members are read. Each member repeats it.
+/// Longest name of a nested object that is flattened, in bytes. The name is repeated for each of
+/// its members.
 const PATH_BYTES_MAX: usize = 128;
 
 /// The verified claims of a user, as lists of texts.
 #[derive(Debug, Clone)]
 pub struct Identity {
-    /// The provider's lasting id of the user.
+    /// The provider's stable id of the user.
     pub subject: String,
     /// The email address, if the provider has verified it.
     pub mail: Option<String>,
@@ -50,7 +51,7 @@ impl Identity {
             "email_verified"
         });
         let is_verified =
-            verification.map(|values| *values == ["true"] || is_entra && *values == ["1"]);
+            verification.map(|values| *values == ["true"] || (is_entra && *values == ["1"]));
         let address = Some(text(claims, "email")).filter(|email| !email.is_empty());
         let mail = if is_verified == Some(true) {
             address
@@ -85,7 +86,7 @@ impl Identity {
     /// groups.
     pub fn withholds(&self, claim: &str) -> bool {
         self.values(&format!("_claim_names.{claim}")).is_some()
-            || claim == "groups" && self.has("hasgroups", "true")
+            || (claim == "groups" && self.has("hasgroups", "true"))
     }
 
     /// The value of a claim that has exactly one; otherwise empty.
@@ -191,8 +192,8 @@ impl Identity {
     }
 }
 
-/// Adds the texts, numbers and booleans within a value. `null` is no value, and an empty list is
-/// one.
+/// Adds the strings, numbers and booleans within a value. `null` adds no claim, while an empty list
+/// adds a claim without values.
 fn flatten(name: &str, value: &Value, flat: &mut BTreeMap<String, Vec<String>>) {
     let scalar = |value: &Value| match value {
         Value::String(text) => Some(text.clone()),

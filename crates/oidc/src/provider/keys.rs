@@ -12,9 +12,10 @@ use sha2::{Digest as _, Sha256};
 use super::{Claims, Error, invalid, object, quoted, text};
 use crate::jwt::Jwt;
 
-/// Most keys with which one token is tried. A token without a `kid` fits each.
+/// Maximum number of keys that are tried for one token. A token without a `kid` matches every key.
 const KEYS_MAX: usize = 32;
-/// Without `none` and HMAC, whose key would be the client secret or a public key.
+/// The accepted algorithms. Excludes `none`, and HMAC, whose key would be the client secret or a
+/// public key.
 pub(crate) const ALGORITHMS: [&str; 10] = [
     "RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256", "ES384", "EdDSA", "Ed25519",
 ];
@@ -78,16 +79,16 @@ impl KeySet {
                 quoted(algorithm)
             ));
         }
-        let mut named = self
+        let mut candidates = self
             .0
             .iter()
             .filter(|key| key.id.is_empty() || jwt.key_id().is_none_or(|id| id == key.id));
-        if named.clone().count() > KEYS_MAX {
+        if candidates.clone().count() > KEYS_MAX {
             return invalid(format!(
                 "the token matches more than {KEYS_MAX} keys; it needs a kid that tells them apart"
             ));
         }
-        if !named
+        if !candidates
             .any(|key| jwt.passes(|message, signature| key.verifies(algorithm, message, signature)))
         {
             return Err(Error::UnknownKey);
@@ -105,7 +106,7 @@ impl Key {
                 .ok()
                 .filter(|bytes| !bytes.is_empty())
         };
-        // Some libraries write a zero for the sign.
+        // Some libraries prepend a zero byte for the sign.
         let number = |name| {
             Some(
                 bytes(name)?
@@ -121,7 +122,7 @@ impl Key {
             Some([vec![4], zeros(&x)?, x, zeros(&y)?, y].concat())
         };
         let material = match (text(key, "kty"), text(key, "crv")) {
-            // The last is the use of the keys in a bundle of SPIFFE.
+            // SPIFFE bundles have the use `jwt-svid`.
             _ if !["", "sig", "jwt-svid"].contains(&text(key, "use")) => return None,
             ("RSA", _) => Material::Rsa(RsaPublicKeyComponents {
                 n: number("n")?,
@@ -192,7 +193,7 @@ impl Key {
         )
     }
 
-    /// The token names the algorithm, but only one that fits the key counts.
+    /// Verifies a signature. The token names the algorithm, which must match the key.
     pub(crate) fn verifies(&self, algorithm: &str, message: &[u8], signed: &[u8]) -> bool {
         let by_rsa = |key: &RsaPublicKeyComponents<Vec<u8>>, padding| {
             key.verify(padding, message, signed).is_ok()

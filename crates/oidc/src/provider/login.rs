@@ -79,7 +79,7 @@ impl Login {
             ("code_challenge", &challenge),
             ("code_challenge_method", "S256"),
         ]);
-        if self.is_fresh && asks_again(settings) {
+        if self.is_fresh && supports_reauthentication(settings) {
             // With `max_age`, the provider must send `auth_time`. Vault refuses 0.
             query.extend_pairs([("prompt", "login"), ("max_age", "60")]);
         } else if self.is_fresh {
@@ -222,28 +222,29 @@ impl Login {
         if auth_time.parse().is_ok_and(is_recent) {
             return true;
         }
-        // Some providers do not tell: Google, GitHub, Glewlwyd (which sends 0), and those with the
-        // `no_auth_time` quirk. For them, it is enough that we asked for re-authentication.
+        // Some providers do not report the time: Google, GitHub, Glewlwyd (which sends 0), and
+        // those with the `no_auth_time` quirk. For them, it is enough that we asked for
+        // re-authentication.
         let may_be_missing = auth_time.is_empty() && settings.has(Quirk::NoAuthTime);
-        let is_unknown = !asks_again(settings) || auth_time == "0" || may_be_missing;
+        let is_unknown = !supports_reauthentication(settings) || auth_time == "0" || may_be_missing;
         self.is_fresh && is_unknown
     }
 }
 
 impl Tokens {
-    /// Reads the answer of the token endpoint. GitHub reports errors with the status 200.
+    /// Parses the response of the token endpoint. GitHub reports errors with the status 200.
     pub fn parse(status: u16, json: &[u8]) -> Result<Self, Error> {
-        let answer = serde_json::from_slice(json).unwrap_or_default();
-        let secret = |name| Zeroizing::new(text(&answer, name).to_owned());
-        match (status, text(&answer, "error")) {
+        let response = serde_json::from_slice(json).unwrap_or_default();
+        let secret = |name| Zeroizing::new(text(&response, name).to_owned());
+        match (status, text(&response, "error")) {
             (_, "invalid_grant" | "bad_verification_code" | "invalid_code") => {
-                Err(Error::CodeRefused(description(&answer)))
+                Err(Error::CodeRefused(description(&response)))
             }
             (401, _)
             | (_, "invalid_client" | "unauthorized_client" | "incorrect_client_credentials") => {
                 invalid(format!(
                     "the identity provider rejected the client id or its secret{}; the secret may have expired",
-                    description(&answer)
+                    description(&response)
                 ))
             }
             (200, "") => Ok(Self {
@@ -256,7 +257,7 @@ impl Tokens {
             (_, error) => invalid(format!(
                 "the identity provider's token endpoint returned {}{}",
                 quoted(error),
-                description(&answer)
+                description(&response)
             )),
         }
     }
@@ -267,17 +268,17 @@ impl Tokens {
         (!metadata.userinfo.is_empty()).then(|| self.request(metadata.userinfo.clone()))
     }
 
-    /// Adds the answer of the userinfo endpoint to the claims of the ID token, which win.
+    /// Adds the claims of the userinfo response to those of the ID token, which take precedence.
     pub fn add_userinfo(claims: &mut Claims, json: &[u8]) -> Result<(), Error> {
-        let mut more = object(json, "the userinfo response, which must not be signed,")?;
-        if more.get("sub") != claims.get("sub") {
+        let mut userinfo = object(json, "the userinfo response, which must not be signed,")?;
+        if userinfo.get("sub") != claims.get("sub") {
             return invalid("the subject of the userinfo response does not match the ID token");
         }
         // An address and its verification must come from the same source.
         if !claims.contains_key("email") {
             claims.remove("email_verified");
-        } else if more.get("email") != claims.get("email") {
-            more.remove("email_verified");
+        } else if userinfo.get("email") != claims.get("email") {
+            userinfo.remove("email_verified");
         }
         // Some providers let users add claims to their profile. Only the ID token says how they
         // have logged in.
@@ -285,8 +286,8 @@ impl Tokens {
             name.split_once('.')
                 .is_some_and(|(outer, _)| claims.contains_key(outer))
         };
-        more.retain(|name, _| !["amr", "auth_time"].contains(&name.as_str()) && !is_nested(name));
-        for (name, value) in more {
+        userinfo.retain(|name, _| !["amr", "auth_time"].contains(&name.as_str()) && !is_nested(name));
+        for (name, value) in userinfo {
             claims.entry(name).or_insert(value);
         }
         Ok(())
@@ -300,8 +301,8 @@ impl Tokens {
     }
 }
 
-/// Google and GitHub cannot be asked for a new login.
-fn asks_again(settings: &Settings) -> bool {
+/// Whether the provider can be asked to re-authenticate the user. Google and GitHub cannot.
+fn supports_reauthentication(settings: &Settings) -> bool {
     !matches!(settings.preset, Preset::Google | Preset::Github)
 }
 

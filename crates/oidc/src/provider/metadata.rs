@@ -6,7 +6,7 @@ use super::{
     Error, Preset, Quirk, Request, Settings, invalid, object, quoted, settings::is_protected, text,
 };
 
-/// The endpoints of a provider. Those that it lacks are empty.
+/// The endpoints of a provider. Those that it does not have are empty.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Metadata {
     pub(super) authorization: String,
@@ -43,7 +43,7 @@ impl Metadata {
         let endpoint = |name, is_needed| match text(&document, name) {
             "" if is_needed => invalid(format!("the discovery document has no {name}")),
             "" => Ok(String::new()),
-            // A provider elsewhere must not direct requests to a plain port of this machine.
+            // A remote provider must not direct requests to a plain HTTP port on this host.
             url if is_protected(url)
                 && (url.starts_with("https:") || issuer.starts_with("http:")) =>
             {
@@ -68,6 +68,7 @@ impl Metadata {
             }
         };
         let is_plain = matches!(settings.preset, Preset::Oidc | Preset::Gitlab);
+        let prefers_basic = is_plain && supports("client_secret_basic");
         Ok(Self {
             authorization: for_logins("authorization_endpoint", true)?,
             token: for_logins("token_endpoint", true)?,
@@ -78,8 +79,7 @@ impl Metadata {
                 String::new()
             },
             keys: endpoint("jwks_uri", true)?,
-            posts_secret: supports("client_secret_post")
-                && !(is_plain && supports("client_secret_basic")),
+            posts_secret: supports("client_secret_post") && !prefers_basic,
             names_issuer: document.get("authorization_response_iss_parameter_supported")
                 == Some(&Value::Bool(true)),
         })

@@ -195,7 +195,7 @@ pub struct Settings {
     pub issuer: String,
     /// Client id at the provider; empty if it is for workloads only.
     pub client_id: String,
-    /// Scopes beside those for name and email address.
+    /// Scopes in addition to those for name and email address.
     pub scopes: Vec<String>,
     /// `CLAIM=VALUE`. A user needs one of the values of each claim.
     pub admits: Vec<String>,
@@ -264,8 +264,8 @@ impl Settings {
         self.quirks.contains(&quirk)
     }
 
-    /// Replaces a preset that contradicts the issuer. Entra ID keeps a plain preset, because its
-    /// links have other subjects.
+    /// Replaces a preset that contradicts the issuer. An Entra ID issuer keeps a plain preset,
+    /// because the Entra preset uses a different subject claim, which would break existing links.
     pub fn correct_preset(&mut self) {
         let known = Preset::for_issuer(&self.issuer);
         if known == Some(Preset::Google) && self.preset != Preset::Google {
@@ -419,11 +419,11 @@ pub(super) fn is_protected(url: &str) -> bool {
             .trim_matches(['[', ']'])
             .parse()
             .is_ok_and(|ip: IpAddr| ip.is_loopback());
-    let is_plain = url
+    let has_safe_chars = url
         .bytes()
         .all(|byte| byte.is_ascii_graphic() && !b"#\\\"<>".contains(&byte));
-    is_plain
+    has_safe_chars
         && !host.is_empty()
         && !authority.contains('@')
-        && (scheme == "https" || scheme == "http" && is_local)
+        && (scheme == "https" || (scheme == "http" && is_local))
 }

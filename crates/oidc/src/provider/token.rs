@@ -10,8 +10,9 @@ use crate::{
 
 /// Time by which the clocks of a provider and a server may differ, in seconds.
 pub(super) const CLOCK_SKEW_S: f64 = 60.0;
-/// Longest time until a workload's token expires, in seconds. It can be replayed, so a lasting one
-/// would be a secret. Entra ID gives managed identities a little more than a day.
+/// Longest time until a workload's token expires, in seconds. It can be replayed, so a long-lived
+/// token would be no better than a static secret. Entra ID gives managed identities a little more
+/// than a day.
 const WORKLOAD_LIFETIME_MAX_S: f64 = 25.0 * 60.0 * 60.0;
 
 /// Verifies type, signature, issuer and times of a token, and returns its claims. A token need not

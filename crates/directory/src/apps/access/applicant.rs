@@ -34,18 +34,18 @@ impl<V: StateView> Memberships for V {
     }
 }
 
-/// A user or a machine that wants access.
+/// A user or an M2M app that requests access.
 #[derive(Debug, Clone)]
 pub struct Applicant {
     /// The account.
     pub account: DirectoryObject,
-    /// Whether a stranger may hold the account. The server of an open directory knows of more than
-    /// are marked.
+    /// Whether an unauthenticated client may control the account. In an open directory, the server
+    /// also sets this for accounts that are not marked as such.
     pub is_stranger: bool,
     groups: Vec<Reach>,
-    /// Names of the groups, each with the end of the membership.
+    /// Names of the groups, each with the expiry of the membership.
     names: Vec<(String, Time)>,
-    /// Values of `grants` of the groups, likewise.
+    /// Values of `grants` of the groups, each with the expiry of the membership.
     grants: Vec<(String, Time)>,
     /// Values of `shared_role` of the groups.
     shared_roles: Vec<String>,
@@ -116,7 +116,7 @@ impl Applicant {
         ends.fold(Time::NEVER, Time::min)
     }
 
-    /// The account's groups among these, which are in ascending order.
+    /// The account's memberships in `groups`, which must be sorted.
     pub(crate) fn among(&self, groups: &[ObjectId]) -> impl Iterator<Item = &Reach> + Clone {
         self.groups
             .iter()
@@ -133,8 +133,8 @@ impl Applicant {
         path
     }
 
-    /// The scopes or roles that the groups grant at a service, each with its end. One may occur
-    /// twice.
+    /// The scopes or roles that the groups grant at a service, each with its expiry. May contain
+    /// duplicates.
     pub(super) fn grants_at(
         &self,
         service: &DirectoryObject,

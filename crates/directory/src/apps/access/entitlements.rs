@@ -4,8 +4,8 @@
 //! A group has at most one *shared role*: `/NAME` of the whole site, or `CLIENT/NAME`. Unlike a
 //! value of `grants`, it is for every client whose `role_filter` has it.
 //!
-//! A value may begin with a condition in brackets. That of a scope is a role, and any other is a
-//! scope.
+//! A value may begin with a condition in brackets. For a scope, the condition is a role. For any
+//! other value, it is a scope.
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ pub struct Entitlements {
     /// The client's default scopes and the requested optional ones, as far as the account's roles
     /// allow them.
     pub scopes: BTreeSet<String>,
-    /// The shared roles that the client learns.
+    /// The shared roles that are disclosed to the client.
     pub roles: BTreeSet<Role>,
     /// The claim `aud`.
     pub audiences: BTreeSet<String>,
@@ -45,13 +45,13 @@ pub struct Role {
 }
 
 impl Entitlements {
-    /// Decides them for an account that the client has admitted. `asked` has the scopes of the
-    /// request.
-    pub fn new(applicant: &Applicant, client: &DirectoryObject, asked: &[String]) -> Self {
+    /// Computes the entitlements of an account that has access to the client. `requested` has the
+    /// scopes of the request.
+    pub fn new(applicant: &Applicant, client: &DirectoryObject, requested: &[String]) -> Self {
         let held = applicant.shared_roles();
         let has_role = |role: &str| held.iter().any(|held| held == role);
         let optional = applicable_values(client.texts(OPTIONAL_SCOPE), has_role)
-            .filter(|scope| asked.iter().any(|asked| asked == scope));
+            .filter(|scope| requested.iter().any(|requested| requested == scope));
         let scopes: BTreeSet<_> = applicable_values(client.texts(DEFAULT_SCOPE), has_role)
             .chain(optional)
             .map(str::to_owned)
@@ -59,11 +59,11 @@ impl Entitlements {
 
         let has_scope = |scope: &str| scopes.contains(scope);
         let filter: Vec<_> = applicable_values(client.texts(ROLE_FILTER), has_scope).collect();
-        let is_learnt = |role: &&str| filter.contains(&ALL_ROLES) || filter.contains(role);
+        let passes_filter = |role: &&str| filter.contains(&ALL_ROLES) || filter.contains(role);
         let roles: BTreeSet<_> = held
             .iter()
             .map(String::as_str)
-            .filter(is_learnt)
+            .filter(passes_filter)
             .chain(applicable_values(client.texts(FIXED_ROLE), has_scope))
             .filter_map(Role::parse)
             .collect();
@@ -82,7 +82,7 @@ impl Entitlements {
         }
     }
 
-    /// Decides them for a request with all optional scopes.
+    /// Computes the entitlements for a request with all optional scopes.
     pub(super) fn widest(applicant: &Applicant, client: &DirectoryObject) -> Self {
         let optional = applicable_values(client.texts(OPTIONAL_SCOPE), |_| true);
         Self::new(

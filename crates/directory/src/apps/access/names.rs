@@ -52,8 +52,8 @@ pub fn check_name<O: ObjectView>(
     }
 }
 
-/// Whether the username keeps an account out. `may_adopt` means that the app's SCIM target would
-/// take over an account of that name.
+/// Whether an account is denied access because its username is unconfirmed. `may_adopt` means that
+/// the app's SCIM target would take over an account of that name.
 pub(super) fn is_denied<O: ObjectView>(
     view: &O,
     app: &DirectoryObject,

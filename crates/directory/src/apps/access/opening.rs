@@ -42,10 +42,10 @@ pub enum OpenTo<G = ObjectId> {
 }
 
 impl<G> OpenTo<G> {
-    /// Combines the `open_to` of a service with the groups that list it. Without a value, it is
-    /// open until a group does.
+    /// Combines the `open_to` of a service with the groups that list it. Without a value, the
+    /// service is open to everybody until a group lists it.
     pub fn new(stated: &str, groups: Vec<G>) -> Self {
-        if stated == EVERYBODY || stated.is_empty() && groups.is_empty() {
+        if stated == EVERYBODY || (stated.is_empty() && groups.is_empty()) {
             Self::Everybody
         } else {
             Self::Groups(groups)
@@ -115,16 +115,16 @@ pub(crate) fn keep_apps_closed<V: StateView>(
     let Some(change) = record.attributes.get(&OPENS_APP) else {
         return Ok(events);
     };
-    // A restored group has listed its services before. One that is open to everybody was opened
-    // after that.
+    // A restored group listed its services before its deletion. If one of them is now open to
+    // everybody, it was opened later and must stay open.
     if view.level()? < FeatureLevel::STATED_ACCESS || record.done == ObjectChangeKind::Restored {
         return Ok(events);
     }
     let [before, after] = [&change.before, &change.after]
         .map(|apps| apps.iter().filter_map(referenced).collect::<BTreeSet<_>>());
     for &id in before.symmetric_difference(&after) {
-        // The value of `open_to` with which the service must be closed.
-        let open = if after.contains(&id) {
+        // Close the service only if its `open_to` has this value.
+        let open_value = if after.contains(&id) {
             EVERYBODY
         } else if opening_groups(view, &id)? == [record.id] {
             ""
@@ -132,13 +132,13 @@ pub(crate) fn keep_apps_closed<V: StateView>(
             continue;
         };
         if let Some(mut app) = view.object(&id)? {
-            if let Some(closed) = close(&mut app, open) {
+            if let Some(closed) = close(&mut app, open_value) {
                 record.closed_apps.push(closed);
                 set_version(&mut app, revision, record.stamp.clone());
                 events.push(StateChangeEvent::ObjectStored(app));
             }
         } else if let Some(mut tombstone) = view.tombstone(&id)?
-            && close(&mut tombstone.object, open).is_some()
+            && close(&mut tombstone.object, open_value).is_some()
         {
             events.push(StateChangeEvent::TombstoneRemoved { id });
             events.push(StateChangeEvent::TombstoneStored(Box::new(tombstone)));
@@ -147,8 +147,9 @@ pub(crate) fn keep_apps_closed<V: StateView>(
     Ok(events)
 }
 
-fn close(app: &mut DirectoryObject, open: &str) -> Option<ClosedApp> {
-    if app.kind != ObjectKind::Service || app.text(OPEN_TO) != open {
+/// Sets `open_to=groups` if `app` is a service whose `open_to` is `open_value`.
+fn close(app: &mut DirectoryObject, open_value: &str) -> Option<ClosedApp> {
+    if app.kind != ObjectKind::Service || app.text(OPEN_TO) != open_value {
         return None;
     }
     let set = vec![AttributeValue::Text(GROUPS.to_owned())];
@@ -159,8 +160,8 @@ fn close(app: &mut DirectoryObject, open: &str) -> Option<ClosedApp> {
     })
 }
 
-/// Refuses to delete the only group of an app or an API. That would lock everybody out, or below
-/// feature level 14 let everybody in.
+/// Rejects the deletion of the only group of an app or an API. That would lock everybody out, or
+/// below feature level 14 let everybody in.
 pub(crate) fn check_apps_of_deleted<V: StateView>(
     view: &V,
     deleted: &DirectoryObject,

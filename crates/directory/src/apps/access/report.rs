@@ -1,5 +1,5 @@
-//! Reports about access: who has it at one moment, who has gained or lost it in a period, and who
-//! would by a change.
+//! Access reports: who has access at a given moment, who gained or lost it during a period, and who
+//! would gain or lose it through a planned change.
 //!
 //! **Invariant:** a report has no rule of its own. It asks [`decide`](super::decide) over another
 //! view.
@@ -49,12 +49,12 @@ pub struct Query {
     pub account: Option<ObjectSelector>,
     /// The only app, API or group; `None` for all apps, APIs and roles.
     pub resource: Option<ObjectSelector>,
-    /// Whether refusals are listed. Those of a group, and of one account at one service, always
-    /// are.
+    /// Whether denials are listed. Reports about a group, or about one account at one service,
+    /// always list them.
     pub with_refused: bool,
     /// Lists only accounts that have a role, or can get one.
     pub only_privileged: bool,
-    /// Whether changes include the extensions of an access that has an end.
+    /// Whether changes include extensions of time-limited access.
     pub with_renewals: bool,
     /// Lists only apps that their user has not opened on this day or later.
     pub unused_since: Option<Time>,
@@ -216,13 +216,13 @@ impl<'a, V: StateView> Report<'a, V> {
             entries.extend(self.catalog.reachable_role(account)?);
         }
         entries.retain(|entry| with_refused || entry.decision.is_ok());
-        let is_opened = |entry: &Entry| {
+        let is_user_at_app = |entry: &Entry| {
             entry.resource.kind == ResourceKind::App && entry.holder.kind == ObjectKind::User
         };
         if self.query.is_present
             && let Some(checklist) = self.period.first.timeline.present.checklist(account)?
         {
-            for entry in entries.iter_mut().filter(|entry| is_opened(entry)) {
+            for entry in entries.iter_mut().filter(|entry| is_user_at_app(entry)) {
                 entry.last_opened = entry
                     .resource
                     .id
@@ -230,13 +230,13 @@ impl<'a, V: StateView> Report<'a, V> {
             }
         }
         if let Some(since) = self.query.unused_since {
-            entries.retain(|entry| is_opened(entry) && entry.last_opened < Some(since.day()));
+            entries.retain(|entry| is_user_at_app(entry) && entry.last_opened < Some(since.day()));
         }
         Ok(entries)
     }
 
-    /// Finds the last deleted group of the period without whose attributes or members the report
-    /// would be a guess.
+    /// Finds the most recently deleted group that the report depends on and whose attributes or
+    /// members are no longer known.
     fn unknown_group(&self, resource: &[DirectoryObject]) -> Result<Option<Obstacle>, V::Error> {
         let timeline = self.period.first.timeline;
         let mut groups: Vec<_> = timeline
@@ -281,7 +281,7 @@ impl<'a, V: StateView> Report<'a, V> {
         Ok(None)
     }
 
-    /// Whether the members of a group may differ from other accounts in this report.
+    /// Whether membership in `group` can affect this report.
     fn depends_on(&self, group: &DirectoryObject, resource: &[DirectoryObject]) -> bool {
         let is_about = |name: &str| {
             resource.is_empty()
@@ -364,7 +364,7 @@ impl<'a, V: StateView> Period<'a, V> {
         ))
     }
 
-    /// All to whom a service was open at some time.
+    /// Everyone that a service was open to at any time in the period.
     fn open_to(&self, id: &ObjectId) -> Result<OpenTo, V::Error> {
         let mut groups = Vec::new();
         for moment in self.moments(id) {
@@ -374,7 +374,7 @@ impl<'a, V: StateView> Period<'a, V> {
             {
                 match open_to(&moment, &service)? {
                     OpenTo::Everybody => return Ok(OpenTo::Everybody),
-                    OpenTo::Groups(further) => groups.extend(further),
+                    OpenTo::Groups(assigned) => groups.extend(assigned),
                 }
             }
         }

@@ -35,7 +35,7 @@ pub struct Index {
     /// are left out.
     edits: Vec<(ObjectId, Revision)>,
     memberships: Events,
-    /// Groups that have had a value.
+    /// For each attribute value, the groups that had it before a change.
     former_values: BTreeMap<SearchKey, BTreeSet<ObjectId>>,
     services: BTreeSet<ObjectId>,
     deletions: BTreeMap<ObjectId, Deletion>,
@@ -55,7 +55,7 @@ pub(super) struct Deletion {
     pub(super) lacks_permissions: bool,
     /// The members that the last deletion has recorded.
     last_members: Option<Vec<GroupMemberChange>>,
-    /// Whether neither the state nor the history has all that were members of this group.
+    /// Whether some former members of this group are in neither the state nor the history.
     pub(super) lacks_members: bool,
     revisions: Vec<Revision>,
 }
@@ -138,7 +138,7 @@ impl Index {
 /// The states of the directory from one revision to the present.
 pub struct Timeline<'a, V> {
     pub(super) present: &'a V,
-    /// Whether strangers may hold accounts that have no mark.
+    /// Whether unauthenticated clients may control accounts that are not marked as such.
     pub(super) is_open: bool,
     start: Revision,
     index: Index,
@@ -148,7 +148,7 @@ pub struct Timeline<'a, V> {
 /// The facts about the present that a [`StateView`] does not give.
 #[derive(Debug, Clone)]
 pub struct Setup {
-    /// Includes the ids of all apps and APIs.
+    /// The ids of at least all apps and APIs.
     pub services: BTreeSet<ObjectId>,
     /// Whether clients without a login may create accounts.
     pub is_open: bool,
@@ -177,7 +177,7 @@ impl<'a, V: StateView> Timeline<'a, V> {
         })
     }
 
-    /// The state after a revision, which is not before the start, as it counts at this time.
+    /// The state after `revision`, evaluated at `time`. The revision must not be before the start.
     pub fn at(&self, revision: Revision, time: Time) -> Moment<'_, V> {
         assert!(
             revision >= self.start,
@@ -214,7 +214,7 @@ impl<'a, V: StateView> Timeline<'a, V> {
         &self.index.deletions
     }
 
-    /// Includes all that have been apps or APIs since the start.
+    /// A superset of the services that have been apps or APIs since the start.
     pub(super) fn services(&self) -> &BTreeSet<ObjectId> {
         &self.index.services
     }

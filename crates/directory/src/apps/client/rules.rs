@@ -1,7 +1,7 @@
 //! Rules that keep clients apart from each other and from providers, and their URLs on TLS.
 //!
-//! They refuse only what a change adds. So a service that broke them below feature level 14 can
-//! still be changed.
+//! They reject only violations that a change adds, so a service that broke them below feature level
+//! 14 can still be edited.
 
 use core::net::IpAddr;
 
@@ -36,7 +36,7 @@ pub(crate) fn check_change<O: ObjectView>(
         return Ok(());
     }
     let is_both = |service| is_provider(service) && is_oauth_client(service);
-    if is_both(after) && !before.is_none_or(is_both) {
+    if is_both(after) && before.is_some_and(|before| !is_both(before)) {
         return reject(Rejection::SchemaViolation {
             attribute: view.schema().name(PROVIDER_ISSUER),
             violation: SchemaViolation::ProviderAndClient,
@@ -47,7 +47,7 @@ pub(crate) fn check_change<O: ObjectView>(
     }
     let former: Vec<_> = before.into_iter().flat_map(client_ids).collect();
     for (attribute, id) in client_ids(after).filter(|id| !former.contains(id)) {
-        // Each of the two attributes is unique by itself.
+        // Each attribute is already unique by itself, so check only the other one.
         let other = if attribute == LOGIN_NAME {
             CLIENT_ALIAS
         } else {
@@ -134,7 +134,7 @@ fn client_ids(service: &DirectoryObject) -> impl Iterator<Item = (AttributeNumbe
         .chain(name)
 }
 
-/// Refuses the removal of a flow that leaves no list, and so would bring back the default flows.
+/// Rejects the removal of the last listed flow, which would bring back the default flows.
 pub(crate) fn check_removed_flows(
     after: &DirectoryObject,
     edits: &[AttributeEdit],

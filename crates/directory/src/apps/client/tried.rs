@@ -1,8 +1,8 @@
-//! Addresses that a migrated app has sent, and that a pattern of its earlier identity server would
-//! have accepted.
+//! Unregistered URLs that a migrated app has sent, and that match a pattern from its previous
+//! identity server.
 //!
-//! **Invariant:** a pattern admits nothing. It only decides which refused addresses are listed for
-//! admins.
+//! **Invariant:** a pattern never makes a URL valid. It only decides which rejected URLs are listed
+//! for admins.
 
 use crate::{
     engine::{
@@ -85,8 +85,8 @@ impl AddressKind {
 }
 
 impl TriedAddress {
-    /// Maximum number of listed addresses of each kind. Anybody can fill the list, so a full one
-    /// costs no command.
+    /// Maximum number of listed addresses of each kind. Anybody can add to the list, so no command
+    /// is proposed once it is full.
     pub const LISTED_MAX: usize = 16;
 
     /// Whether the address is new, matches a pattern, and has room in the app's list.
@@ -103,7 +103,7 @@ impl TriedAddress {
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Lists an address at its app, and drops those that were accepted.
+    /// Adds a URL to its app's list of tried URLs, and drops those that have been registered since.
     pub(crate) fn list_address(self, tried: &TriedAddress) -> RuleResult<V> {
         let app = find(self.view, &ObjectSelector::AccountId(tried.app))?;
         if !tried.is_due(&app) {
@@ -127,17 +127,17 @@ fn matches(pattern: &str, address: &str) -> bool {
     let (authority, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
     let is_web = ["http", "https"].contains(&scheme);
     if pattern.starts_with('/') {
-        return is_web && begins(pattern, path);
+        return is_web && matches_wildcard(pattern, path);
     }
     let host = authority
         .rsplit_once(':')
         .map_or(authority, |(host, _)| host);
     let is_loopback = scheme == "http" && ["localhost", "127.0.0.1", "[::1]"].contains(&host);
-    (is_web || pattern.contains(':')) && begins(pattern, address)
-        || is_loopback && begins(pattern, &format!("http://{host}{path}"))
+    let matches_as_sent = (is_web || pattern.contains(':')) && matches_wildcard(pattern, address);
+    matches_as_sent || (is_loopback && matches_wildcard(pattern, &format!("http://{host}{path}")))
 }
 
-fn begins(pattern: &str, text: &str) -> bool {
+fn matches_wildcard(pattern: &str, text: &str) -> bool {
     let Some(prefix) = pattern
         .strip_suffix('*')
         .filter(|prefix| !prefix.contains('?'))
@@ -145,11 +145,11 @@ fn begins(pattern: &str, text: &str) -> bool {
         return pattern == text;
     };
     let text = text.split('?').next().unwrap_or_default();
-    let climbs = text
+    let has_parent_segment = text
         .to_ascii_lowercase()
         .replace("%2e", ".")
         .contains("/..");
-    !climbs && (text.starts_with(prefix) || prefix.strip_suffix('/') == Some(text))
+    !has_parent_segment && (text.starts_with(prefix) || prefix.strip_suffix('/') == Some(text))
 }
 
 #[cfg(test)]

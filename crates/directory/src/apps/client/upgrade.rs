@@ -51,14 +51,15 @@ pub fn narrowings<V: StateView>(view: &V) -> Result<Vec<Narrowing>, V::Error> {
         };
         after = last.id;
         for app in objects.into_iter().filter(is_app) {
-            // Machine tokens are not stored. But only they need the app's own groups.
-            let acts_alone =
+            // M2M tokens are not stored, so infer their use: only they need the app to be in
+            // groups.
+            let uses_m2m =
                 !view.groups_of(&app.id)?.is_empty() || !app.values(WORKLOAD).is_empty();
             let (kept, lost): (Vec<_>, Vec<_>) = flows(&app, level)
                 .filter(|flow| flow.check(&app, FeatureLevel::SAFE_DEFAULTS).is_err())
                 .partition(|flow| match flow {
                     Flow::DeviceCode => with_devices.contains(&app.id),
-                    Flow::ClientCredentials => acts_alone,
+                    Flow::ClientCredentials => uses_m2m,
                     // Only an app that was set up as an API and calls another can exchange tokens.
                     Flow::TokenExchange | Flow::AuthorizationCode | Flow::RefreshToken => true,
                 });

@@ -1,11 +1,12 @@
-//! The end of sessions and grants, and the back-channel logouts for it.
+//! Revocation and expiry of sessions and grants, and the resulting back-channel logouts.
 //!
-//! An app keeps a session of its own, which outlasts its grant. So an ended grant stays stored as
-//! the record that the app must be told, until another grant can stand for it. No session is
-//! removed without a notice to each app that has a grant of it, in any state.
+//! An app keeps a session of its own, which outlasts its grant. So an ended grant stays stored as a
+//! record that the app must be notified, until another grant serves that purpose. Removing a
+//! session sends a back-channel logout to each app that has a grant from it, in any state.
 //!
-//! A session that is only idle stays until the end of its lifetime. It opens nothing, but the user
-//! may be at work in an app that never asks, and a notice would log them out there.
+//! An idle session stays stored until its lifetime expires. It gives no access, but the user may be
+//! working in an app that never contacts the server, and a back-channel logout would sign them out
+//! there.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,8 +76,8 @@ pub(crate) struct Logins<'a, V> {
     account: ObjectId,
     before: BTreeMap<TokenId, AccountToken>,
     tokens: BTreeMap<TokenId, AccountToken>,
-    /// Removed sessions and grants whose apps get a notice.
-    announced: Vec<AccountToken>,
+    /// Removed sessions and grants whose apps get a back-channel logout.
+    to_notify: Vec<AccountToken>,
     /// Whether the grants of some apps were not read. Then no session may be removed.
     is_partial: bool,
 }
@@ -91,7 +92,7 @@ impl<'a, V: StateView> Logins<'a, V> {
     }
 
     /// Reads what [`add`](Self::add) needs beside the account's sessions. That is the grants of one
-    /// app, unless a session ends or begins anew.
+    /// app, unless a session is removed or continued.
     pub(crate) fn for_new(
         view: &'a V,
         now: Time,
@@ -123,13 +124,13 @@ impl<'a, V: StateView> Logins<'a, V> {
             account,
             before: tokens.clone(),
             tokens,
-            announced: Vec::new(),
+            to_notify: Vec::new(),
             is_partial: false,
         }
     }
 
-    /// Adds a session or a grant. At the limit, it replaces the least recently used of its kind: a
-    /// refusal would let forgotten browsers lock the user out.
+    /// Adds a session or a grant. At the limit, it replaces the least recently used of its kind:
+    /// rejecting it would let forgotten browsers lock the user out.
     pub(crate) fn add(&mut self, new: AccountToken) {
         self.expire(new.epoch);
         let kind = |token: &AccountToken| {
@@ -156,23 +157,23 @@ impl<'a, V: StateView> Logins<'a, V> {
         self.tokens.insert(new.id, new);
     }
 
-    /// Ends the sessions and grants whose time or epoch is over.
+    /// Ends the sessions and grants that have expired or belong to an earlier epoch.
     pub(crate) fn expire(&mut self, epoch: Revision) {
         if !self.is_partial {
             self.end_finished_sessions(epoch);
         }
-        let is_over = |token: &AccountToken| token.is_expired(self.now) || token.epoch != epoch;
+        let has_expired = |token: &AccountToken| token.is_expired(self.now) || token.epoch != epoch;
         let has_no_session = |grant: &OauthAppGrant| {
-            !grant.outlives_session() && self.tokens.get(&grant.session).is_none_or(is_over)
+            !grant.outlives_session() && self.tokens.get(&grant.session).is_none_or(has_expired)
         };
         for id in
-            self.ids(|token| is_over(token) || token.grant.as_ref().is_some_and(has_no_session))
+            self.ids(|token| has_expired(token) || token.grant.as_ref().is_some_and(has_no_session))
         {
             self.end_grant(&id, GrantState::Expired);
         }
     }
 
-    /// Ends a session or a grant, and tells the apps.
+    /// Revokes a session or a grant, and notifies the apps.
     pub(crate) fn revoke(&mut self, id: &TokenId) -> Result<(), V::Error> {
         let Some(token) = self.tokens.get(id) else {
             return Ok(());
@@ -180,14 +181,14 @@ impl<'a, V: StateView> Logins<'a, V> {
         match token.grant.as_ref().map(|grant| grant.app) {
             None => self.end_session(id, GrantState::Revoked),
             Some(app) if takes_backchannel_logouts(self.view, &app)? => {
-                self.announced.extend(self.tokens.remove(id));
+                self.to_notify.extend(self.tokens.remove(id));
             }
             Some(_) => self.end_grant(id, GrantState::Revoked),
         }
         Ok(())
     }
 
-    /// Ends a grant without telling its app. Does nothing for a session.
+    /// Ends a grant without notifying its app. Does nothing for a session.
     pub(super) fn end_grant(&mut self, id: &TokenId, state: GrantState) {
         if let Some(grant) = self
             .tokens
@@ -198,9 +199,9 @@ impl<'a, V: StateView> Logins<'a, V> {
         }
     }
 
-    /// Removes a session and tells its apps. The grants that do not outlive it enter `state`.
+    /// Removes a session and notifies its apps. The grants that do not outlive it enter `state`.
     fn end_session(&mut self, id: &TokenId, state: GrantState) {
-        self.announced.extend(self.tokens.remove(id));
+        self.to_notify.extend(self.tokens.remove(id));
         for grant in self
             .tokens
             .values_mut()
@@ -217,15 +218,15 @@ impl<'a, V: StateView> Logins<'a, V> {
         let with_apps: BTreeSet<_> = self.grants().map(|(_, grant)| grant.session).collect();
         let is_finished = |token: &AccountToken| {
             token.is_finished(epoch, self.now)
-                || token.is_expired(self.now) && !with_apps.contains(&token.id)
+                || (token.is_expired(self.now) && !with_apps.contains(&token.id))
         };
         for id in self.ids(|token| token.purpose == TokenPurpose::Session && is_finished(token)) {
             self.end_session(&id, GrantState::Expired);
         }
     }
 
-    /// Ends what time, new keys or a change of the directory have made invalid. `orphans` have
-    /// lost their identity provider.
+    /// Ends the sessions and grants that expiry, new keys or a directory change have invalidated.
+    /// `orphans` are those that have lost their identity provider.
     fn end_stale(mut self, orphans: &BTreeSet<TokenId>) -> Result<Vec<StateChangeEvent>, V::Error> {
         if self.tokens.is_empty() {
             return Ok(Vec::new());
@@ -248,16 +249,16 @@ impl<'a, V: StateView> Logins<'a, V> {
         self.into_events()
     }
 
-    /// Returns the grants whose user has lost the access. A notice would end all that an app has in
-    /// a session, so a refused grant beside a valid one is ended without it.
+    /// Returns the grants whose user has lost access. If the app has a valid grant in the same
+    /// session, a denied grant is revoked silently instead: a back-channel logout would end both.
     fn grants_without_access(&mut self, user: &Applicant) -> Result<BTreeSet<TokenId>, V::Error> {
-        let ends_every_loss = self.view.level()? >= FeatureLevel::STATED_ACCESS;
+        let revokes_on_any_loss = self.view.level()? >= FeatureLevel::STATED_ACCESS;
         let mut lost = BTreeSet::new();
         let mut valid = BTreeSet::new();
-        let mut refused = Vec::new();
+        let mut denied = Vec::new();
         for (token, grant) in self.grants() {
-            if !ends_every_loss {
-                lost.extend(self.is_outside(user, &grant.app)?.then_some(token.id));
+            if !revokes_on_any_loss {
+                lost.extend(self.is_out_of_scope(user, &grant.app)?.then_some(token.id));
                 continue;
             }
             let login = (grant.app, grant.session);
@@ -265,11 +266,11 @@ impl<'a, V: StateView> Logins<'a, V> {
                 Ok(_) => {
                     valid.insert(login);
                 }
-                Err(InvalidGrant::Refused(_)) => refused.push((token.id, login)),
+                Err(InvalidGrant::Refused(_)) => denied.push((token.id, login)),
                 Err(invalid) => lost.extend(invalid.is_loss().then_some(token.id)),
             }
         }
-        for (id, login) in refused {
+        for (id, login) in denied {
             if valid.contains(&login) {
                 self.end_grant(&id, GrantState::Revoked);
             } else {
@@ -279,22 +280,22 @@ impl<'a, V: StateView> Logins<'a, V> {
         Ok(lost)
     }
 
-    /// The only loss for which servers of feature level 13 end a grant: the app would not have the
-    /// local user as a user.
-    fn is_outside(&self, user: &Applicant, app: &ObjectId) -> Result<bool, V::Error> {
+    /// Whether the user would not be provisioned to the app. This is the only loss of access for
+    /// which servers of feature level 13 revoke a grant.
+    fn is_out_of_scope(&self, user: &Applicant, app: &ObjectId) -> Result<bool, V::Error> {
         if let Some(app) = self.view.object(app)? {
             return Ok(
                 access::decide(self.view, user, Target::Provisioning(&app), self.now)?.is_err(),
             );
         }
         let groups = access::opening_groups(self.view, app)?;
-        Ok(user.is_stranger || !groups.is_empty() && user.among(&groups).next().is_none())
+        Ok(user.is_stranger || (!groups.is_empty() && user.among(&groups).next().is_none()))
     }
 
     /// The back-channel logouts, and the events that store the changes.
     pub(crate) fn into_events(mut self) -> Result<Vec<StateChangeEvent>, V::Error> {
         self.prune();
-        let mut events = backchannel_logouts(self.view, self.now, &self.account, &self.announced)?;
+        let mut events = backchannel_logouts(self.view, self.now, &self.account, &self.to_notify)?;
         if self.view.level()? >= FeatureLevel::BOUNDED_WORK {
             let [before, after] = [&self.before, &self.tokens].map(|tokens| {
                 tokens
@@ -325,9 +326,9 @@ impl<'a, V: StateView> Logins<'a, V> {
         Ok(events)
     }
 
-    /// Removes the ended grants that no notice needs. Each app keeps one for each stored session.
-    /// If it has no other, it keeps the last one until that expires, so that disabling the account
-    /// names the app.
+    /// Removes the ended grants that no back-channel logout needs. Each app keeps one for each
+    /// stored session. If an app has no other grant, it keeps the last one until that expires, so
+    /// that disabling the account still notifies the app.
     fn prune(&mut self) {
         let mut grants: Vec<_> = self.grants().collect();
         let has_session = |grant: &OauthAppGrant| self.tokens.contains_key(&grant.session);
@@ -338,15 +339,17 @@ impl<'a, V: StateView> Logins<'a, V> {
                 token.last_use(),
             )
         });
-        let (mut apps, mut logins, mut surplus) = (BTreeSet::new(), BTreeSet::new(), Vec::new());
+        let mut apps = BTreeSet::new();
+        let mut logins = BTreeSet::new();
+        let mut redundant = Vec::new();
         for (token, grant) in grants.into_iter().rev() {
-            let stands_for_app = apps.insert(grant.app) && !token.is_expired(self.now);
-            let stands_for_login = logins.insert((grant.app, grant.session)) && has_session(grant);
-            if grant.state.is_final() && !stands_for_app && !stands_for_login {
-                surplus.push(token.id);
+            let represents_app = apps.insert(grant.app) && !token.is_expired(self.now);
+            let represents_login = logins.insert((grant.app, grant.session)) && has_session(grant);
+            if grant.state.is_final() && !represents_app && !represents_login {
+                redundant.push(token.id);
             }
         }
-        for id in surplus {
+        for id in redundant {
             self.tokens.remove(&id);
         }
     }

@@ -48,7 +48,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         next: &TokenSecretDigest,
     ) -> RuleResult<V> {
         let now = self.stamp.time;
-        let has_states = self.view.level()? >= FeatureLevel::GRANT_STATES;
+        let has_grant_states = self.view.level()? >= FeatureLevel::GRANT_STATES;
         let (mut token, mut grant) = self.valid_grant(id)?;
         if grant.state == GrantState::Approved {
             return reject(Rejection::TokenEnded { token: *id });
@@ -66,14 +66,14 @@ impl<V: StateView> OperationExecution<'_, V> {
             token.digest = *next;
             token.used = Some(token.rounded_use_time(now));
             grant.previous = Some(*presented);
-            if has_states {
+            if has_grant_states {
                 grant.enter(GrantState::Rotated, now);
             }
             events.push(stored(token, grant));
             events
-        } else if is_repeated && (!has_states || token.allows_retry(GrantState::Rotated, now)) {
+        } else if is_repeated && (!has_grant_states || token.allows_retry(GrantState::Rotated, now)) {
             Vec::new()
-        } else if has_states {
+        } else if has_grant_states {
             let account = token.account;
             revocation_events(self.view, now, &account, &[token])?
         } else {

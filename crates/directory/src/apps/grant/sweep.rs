@@ -1,8 +1,8 @@
-//! The accounts whose logins a change may have ended. The leader visits them, because one command
-//! must not.
+//! Finds the accounts whose logins a change may have invalidated. The leader visits them
+//! afterwards, because that is too much work for one command.
 //!
-//! **Invariant:** whatever [`check_grant`](super::check_grant) reads, [`concerned_by`] covers its
-//! changes.
+//! **Invariant:** [`concerned_by`] covers changes to everything that
+//! [`check_grant`](super::check_grant) reads.
 
 use crate::{
     engine::{event::ObjectChangeKind, view::ObjectView},
@@ -21,7 +21,7 @@ use crate::{
 /// Progress of the leader's search, from which the next leader continues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SweepCursor {
-    /// The accounts and groups that the changes up to this revision concern were visited.
+    /// All accounts and groups affected by changes up to this revision have been visited.
     pub revision: Revision,
     /// Number of passes over all accounts that these changes still need, including the running one.
     pub passes: u32,
@@ -53,13 +53,13 @@ impl Concerned {
     }
 }
 
-/// Returns those whom the change at `revision` concerns. The view may be a later one.
+/// Returns the accounts that the change at `revision` affects. The view may be of a later revision.
 pub fn concerned_by<O: ObjectView>(
     view: &O,
     revision: Revision,
     record: &HistoryRecord,
 ) -> Result<Vec<Concerned>, O::Error> {
-    let is_general = match record {
+    let affects_everybody = match record {
         HistoryRecord::Object(record) => match record.kind {
             ObjectKind::Group => return concerned_by_group(view, record),
             ObjectKind::User | ObjectKind::Service if record.done == ObjectChangeKind::Created => {
@@ -86,13 +86,13 @@ pub fn concerned_by<O: ObjectView>(
             | DirectoryWideChange::Revoked(_) => false,
         },
     };
-    Ok(is_general
+    Ok(affects_everybody
         .then_some(Concerned::Everybody)
         .into_iter()
         .collect())
 }
 
-/// A new member can lose a login too, if the group needs a second factor.
+/// Includes added members, who lose their logins if the group requires MFA.
 fn concerned_by_group<O: ObjectView>(
     view: &O,
     record: &ChangeRecord,
@@ -110,12 +110,12 @@ fn concerned_by_group<O: ObjectView>(
     let lists_new_app =
         apps.is_some_and(|apps| apps.after.iter().any(|app| !apps.before.contains(app)));
     let is_deleted = record.done == ObjectChangeKind::Deleted;
-    let is_erased = record.is_redacted() || is_deleted && view.tombstone(&record.id)?.is_none();
+    let is_erased = record.is_redacted() || (is_deleted && view.tombstone(&record.id)?.is_none());
     // The timed memberships of a deleted group end without a record, so its list of members may be
     // incomplete by now.
     let gave_access =
         apps.is_some() || record.attributes.contains_key(&GRANTS) || !record.groups.is_empty();
-    if lists_new_app || is_erased || is_deleted && gave_access {
+    if lists_new_app || is_erased || (is_deleted && gave_access) {
         concerned.push(Concerned::Everybody);
     }
     if is_deleted {

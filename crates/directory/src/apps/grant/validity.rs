@@ -36,7 +36,7 @@ pub struct ValidGrant {
 /// Reason why a grant is invalid.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidGrant {
-    /// The grant is in a final state, or the token is none.
+    /// The grant is in a final state, or the token is not a grant.
     #[error("it was revoked or is no longer valid")]
     Ended,
     /// The grant was not used in time, or its session has timed out.
@@ -51,7 +51,7 @@ pub enum InvalidGrant {
     /// The app does not exist.
     #[error("its app was deleted")]
     AppDeleted,
-    /// The claim `sub` would be another one (OpenID Connect Core, section 12.2).
+    /// The claim `sub` has changed since the login (OpenID Connect Core, section 12.2).
     #[error("the subject has changed since the login")]
     OtherSubject,
     /// The user has no access to the app, or to the API that the login asked for.
@@ -113,15 +113,15 @@ pub fn check_grant<O: ObjectView>(
         return Ok(Err(InvalidGrant::Ended));
     }
     let session = view.token(&grant.session)?;
-    let mut time_out = token.end();
+    let mut expiry = token.end();
     if !grant.outlives_session() && !is_unchecked {
-        time_out = time_out.min(session.as_ref().map_or(now, AccountToken::end));
+        expiry = expiry.min(session.as_ref().map_or(now, AccountToken::end));
     }
-    if time_out <= now {
+    if expiry <= now {
         return Ok(Err(InvalidGrant::TimedOut));
     }
     Ok(Ok(ValidGrant {
-        certain_until: time_out.min(admitted_until).min(user.first_end()),
+        certain_until: expiry.min(admitted_until).min(user.first_end()),
         app,
         admission,
         flow,

@@ -50,11 +50,11 @@ pub fn check_factor_change(
     }
 }
 
-/// Whether an account's tokens include a passkey or an authenticator app that a thief of the
-/// password cannot have added.
+/// Whether an account's tokens include a passkey or an authenticator app that cannot have been
+/// added with only a stolen password.
 pub fn has_confirmed_factor(tokens: &[AccountToken]) -> bool {
     tokens.iter().any(|token| {
-        token.second_factor().is_some_and(is_lasting)
+        token.second_factor().is_some_and(is_reusable)
             && token
                 .credential
                 .as_ref()
@@ -79,9 +79,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         let tokens = view.tokens_of(&account.id)?;
         let is_known =
             |new: &NewSecondFactor| tokens.iter().any(|known| known.digest == new.digest);
-        let first = factors.iter().find(|factor| is_lasting(factor.kind));
-        // A form that is sent twice adds nothing, and recovery codes alone are no second factor.
-        if factors.iter().any(is_known) || first.is_none() && !has_second_factor(&account) {
+        let first_reusable = factors.iter().find(|factor| is_reusable(factor.kind));
+        // A form that is sent twice adds nothing, and recovery codes alone do not count as MFA.
+        if factors.iter().any(is_known) || (first_reusable.is_none() && !has_second_factor(&account)) {
             return Ok(Execution::unchanged(account));
         }
         let is_replaced =
@@ -90,7 +90,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let is_first = !has_second_factor(&account);
         let replaces_app = tokens
             .iter()
-            .any(|token| replaced(token) && token.second_factor().is_some_and(is_lasting));
+            .any(|token| replaced(token) && token.second_factor().is_some_and(is_reusable));
         let mut events = if is_first {
             Remedy::MfaAdded.apply(view, self.stamp.time, &account.id, Some(*session))?
         } else if replaces_app {
@@ -99,18 +99,18 @@ impl<V: StateView> OperationExecution<'_, V> {
             Vec::new()
         };
         // The session in which the first factor is added has just proved that factor.
-        let own = tokens.iter().find(|token| token.id == *session);
-        if is_first && let Some((own, first)) = own.zip(first) {
+        let own_session = tokens.iter().find(|token| token.id == *session);
+        if is_first && let Some((own_session, first_reusable)) = own_session.zip(first_reusable) {
             events.push(StateChangeEvent::TokenStored(Box::new(AccountToken {
-                login: if own.login.is_by_provider() {
-                    LoginMethod::ProviderAnd(first.kind)
+                login: if own_session.login.is_by_provider() {
+                    LoginMethod::ProviderAnd(first_reusable.kind)
                 } else {
-                    LoginMethod::PasswordAnd(first.kind)
+                    LoginMethod::PasswordAnd(first_reusable.kind)
                 },
-                ..own.clone()
+                ..own_session.clone()
             })));
         }
-        // Further factors need a login with an earlier one, so they inherit its confirmation.
+        // Additional factors need a login with an earlier one, so they inherit its confirmation.
         let is_confirmed = has_confirmed_factor(&tokens);
         let added = factors.iter().map(|new| AccountToken {
             credential: Some(FactorCredential {
@@ -158,7 +158,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 None => Ok(Execution::unchanged(account)),
             };
         }
-        // Without a password and a provider, a passkey is the only way in.
+        // Without a password and a provider, a passkey is the only sign-in method.
         if self.principal.account() == Some(account.id)
             && account.password_version.is_none()
             && !lasting_kinds(&kept).contains(&SecondFactorKind::Passkey)
@@ -243,7 +243,7 @@ pub(crate) fn check_own_change<V: StateView>(
 }
 
 /// Whether a factor of this kind serves many logins. Recovery codes do not.
-fn is_lasting(kind: SecondFactorKind) -> bool {
+fn is_reusable(kind: SecondFactorKind) -> bool {
     kind != SecondFactorKind::RecoveryCode
 }
 
@@ -251,7 +251,7 @@ pub(super) fn lasting_kinds<'a>(
     tokens: impl IntoIterator<Item = &'a AccountToken>,
 ) -> BTreeSet<SecondFactorKind> {
     let kinds = tokens.into_iter().filter_map(AccountToken::second_factor);
-    kinds.filter(|kind| is_lasting(*kind)).collect()
+    kinds.filter(|kind| is_reusable(*kind)).collect()
 }
 
 /// Second factors that one command adds to an account and removes from it.
@@ -295,9 +295,9 @@ impl SecondFactorChanges {
 
 /// Describes added or removed factors for the history. One entry stands for all recovery codes.
 pub(super) fn history(factors: &[AccountToken], created: bool) -> Vec<TokenEffect> {
-    let lasts = |token: &&AccountToken| token.second_factor().is_some_and(is_lasting);
-    let recovery_code = factors.iter().find(|token| !lasts(token));
-    let listed = factors.iter().filter(lasts).chain(recovery_code);
+    let is_reusable_token = |token: &&AccountToken| token.second_factor().is_some_and(is_reusable);
+    let recovery_code = factors.iter().find(|token| !is_reusable_token(token));
+    let listed = factors.iter().filter(is_reusable_token).chain(recovery_code);
     listed
         .map(|factor| TokenEffect::new(factor, created))
         .collect()

@@ -38,8 +38,8 @@ pub(crate) fn has_passkey(account: &DirectoryObject) -> bool {
         .any(|kind| kind == SecondFactorKind::Passkey.as_str())
 }
 
-/// Whether a user has no way to log in yet. The random password of an account for a new admin is
-/// none.
+/// Whether a user has no way to log in yet. The random password of an account for a new admin does
+/// not count.
 pub fn is_newcomer<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
@@ -48,11 +48,11 @@ pub fn is_newcomer<O: ObjectView>(
         && !has_second_factor(account)
         && !has_link(account)
         && (account.password_version.is_none()
-            || has_invited_names(account) && objects.last_login(&account.id)?.is_none()))
+            || (has_invited_names(account) && objects.last_login(&account.id)?.is_none())))
 }
 
-/// Whether a session may do what others confirm with their password: its account has none, and it
-/// began recently with a passkey or at a provider.
+/// Whether a session can replace a password confirmation: its account has no password, and it began
+/// recently with a passkey or via an identity provider.
 pub(crate) fn replaces_password<O: ObjectView>(
     objects: &O,
     session: &AccountToken,

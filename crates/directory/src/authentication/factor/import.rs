@@ -93,7 +93,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                     .iter()
                     .map(|factor| factor_token(factor, *id, &self.stamp))
                     .collect();
-                list_credentials(&mut user, &added, credentials);
+                set_credential_attributes(&mut user, &added, credentials);
                 check_limits(&user, &added)?;
                 let mut created = create(self.view, user, edits, verifier.clone(), &[])?;
                 created.events.extend(added.into_iter().map(stored));
@@ -121,19 +121,19 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let mut tokens = view.tokens_of(&id)?;
         tokens.retain(|token| token.second_factor().is_some());
-        // An unchanged factor stays as it is, so that no used code works again.
-        let stays = |token: &AccountToken| {
+        // Keep the stored token of an unchanged factor, so that used codes cannot be replayed.
+        let is_kept = |token: &AccountToken| {
             token.created.actor == ChangeAuthor::Account(id)
                 || credentials
                     .factors
                     .iter()
                     .any(|factor| factor.digest == token.digest)
         };
-        let (mut kept, mut removed): (Vec<_>, Vec<_>) = tokens.into_iter().partition(stays);
-        let has_app = lasting_kinds(&kept).contains(&SecondFactorKind::Totp);
+        let (mut kept, mut removed): (Vec<_>, Vec<_>) = tokens.into_iter().partition(is_kept);
+        let has_totp = lasting_kinds(&kept).contains(&SecondFactorKind::Totp);
         let is_new = |new: &&NewSecondFactor| {
             kept.iter().all(|factor| factor.digest != new.digest)
-                && !(has_app && new.kind == SecondFactorKind::Totp)
+                && (!has_totp || new.kind != SecondFactorKind::Totp)
         };
         let added: Vec<_> = credentials
             .factors
@@ -147,7 +147,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             removed.append(&mut kept);
         }
         let mut after = before.clone();
-        list_credentials(&mut after, &kept, credentials);
+        set_credential_attributes(&mut after, &kept, credentials);
         if after == before && added.is_empty() && removed.is_empty() {
             return Ok(Execution::unchanged(before));
         }
@@ -179,7 +179,7 @@ impl<V: StateView> OperationExecution<'_, V> {
 }
 
 /// Sets the attributes `second_factors` and `provider_link` of a user who has these factors.
-fn list_credentials(
+fn set_credential_attributes(
     user: &mut DirectoryObject,
     factors: &[AccountToken],
     imported: &ImportedCredentials,

@@ -21,12 +21,12 @@ use crate::{
 const LOCK_MAX_MS: u64 = 10 * 24 * 60 * 60 * 1_000;
 
 impl<V: StateView> OperationExecution<'_, V> {
-    /// Begins a session, unless the code or signature of the login was used before. `principal` has
-    /// the verified password, or names the provider of the link, or the passkey if the user used
-    /// nothing else.
+    /// Begins a session, unless the login's code or signature was used before. `principal` is the
+    /// verified password, the provider of the link, or the passkey if the user used nothing else.
     pub(crate) fn log_in(self, login: &SecondFactorLogin) -> RuleResult<V> {
         let view = self.view;
-        let (now, id) = (self.stamp.time, login.proof.token);
+        let now = self.stamp.time;
+        let id = login.proof.token;
         let account = find(view, &ObjectSelector::AccountId(login.account))?;
         let factor = view.token(&id)?;
         let factor =
@@ -72,7 +72,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
         }
         events.push(use_factor(self.revision, now, factor, login)?);
-        // A remembered device cannot extend its own time.
+        // A login with a remembered device cannot extend how long the device is remembered.
         let device = match &login.device {
             Some(device) if method.used_factor() => Some((device, LoginMethod::Password)),
             _ => None,
@@ -101,13 +101,13 @@ impl<V: StateView> OperationExecution<'_, V> {
         credential.wrong_codes = credential.wrong_codes.saturating_add(1);
         // Six digits are too easy to guess without a limit, so codes have one even if passwords
         // have none.
-        let tries = match view.setting(DirectorySetting::LockoutFailures)? {
+        let failure_limit = match view.setting(DirectorySetting::LockoutFailures)? {
             0 => DirectorySetting::LockoutFailures.default_value(),
-            tries => tries,
+            failure_limit => failure_limit,
         };
         let wrong = u64::from(credential.wrong_codes);
-        if wrong.is_multiple_of(tries) {
-            let doublings = u32::try_from(wrong / tries - 1).unwrap_or(u32::MAX);
+        if wrong.is_multiple_of(failure_limit) {
+            let doublings = u32::try_from(wrong / failure_limit - 1).unwrap_or(u32::MAX);
             let first_ms = view.setting(DirectorySetting::Lockout)?;
             let lock_ms = first_ms
                 .saturating_mul(2_u64.saturating_pow(doublings))
@@ -161,7 +161,7 @@ fn use_factor<E>(
             if has_stalled && !credential.is_synced {
                 return Err(refused(factor.id));
             }
-            // Every challenge that was issued before this usernames a lower revision.
+            // Every challenge that was issued before this login has a lower revision.
             credential.next_step = revision.0;
             credential.sign_count = proof.sign_count;
         }

@@ -44,7 +44,7 @@ impl LoginRequirement {
             None => false,
         };
         let is_required = is_for_everybody
-            || !groups.is_empty() && is_member_of_any(objects, account, groups)?
+            || (!groups.is_empty() && is_member_of_any(objects, account, groups)?)
             || self.applies_by_role(objects, account)?;
         let is_user = |object: DirectoryObject| object.kind == ObjectKind::User;
         Ok(is_required && objects.object(account)?.is_some_and(is_user))
@@ -59,7 +59,8 @@ impl LoginRequirement {
         if objects.setting(setting)? == 0 || !has_role(objects, account)? {
             return Ok(false);
         }
-        // Without single sign-on, nobody could meet the default.
+        // Without single sign-on, nobody could meet the requirement, so it applies only if it was
+        // set explicitly.
         Ok(objects.has_sso()? || objects.stored_setting(setting)?.is_some())
     }
 

@@ -1,4 +1,4 @@
-//! What a token rests on: MFA, an admin, a password alone, or an identity provider.
+//! How a token was authorized: by MFA, an admin, only a password, or an identity provider.
 
 use super::{AccountToken, TokenPurpose};
 use crate::{
@@ -17,12 +17,12 @@ use crate::{
 };
 
 impl AccountToken {
-    /// Whether this is an API token that a password alone has created. It carries no role.
+    /// Whether this is an API token that was created without MFA. Such a token has no roles.
     pub fn is_password_only(&self) -> bool {
         self.is_trusted == Some(false)
     }
 
-    /// Whether this token is denied, because its user needs MFA and created it without.
+    /// Whether this token is denied, because its user needs MFA and created it without MFA.
     pub fn lacks_required_mfa<O: ObjectView>(&self, objects: &O) -> Result<bool, O::Error> {
         Ok(self.is_password_only()
             && LoginRequirement::SecondFactor.applies_to(objects, &self.account)?)
@@ -67,13 +67,13 @@ impl AccountToken {
         };
         let mut token = self.clone();
         if is_api_token(self.purpose, &user) && self.is_trusted.is_none() {
-            // Once a user has a method, the password alone creates no token.
-            let is_older_method = |other: &Self| {
+            // Once a user has an MFA method, a password alone cannot create a token.
+            let is_older_mfa_method = |other: &Self| {
                 other.second_factor().is_some() && other.created.time <= self.created.time
             };
             token.is_trusted = Some(
                 self.created.actor != ChangeAuthor::Account(user.id)
-                    || view.tokens_at(&user.id, None)?.iter().any(is_older_method),
+                    || view.tokens_at(&user.id, None)?.iter().any(is_older_mfa_method),
             );
         }
         if self.login.is_by_provider() && self.provider.is_none() {

@@ -76,7 +76,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             let StateChangeEvent::TokenStored(token) = event else {
                 return None;
             };
-            change(token, true)
+            history_effect(token, true)
         });
         Ok(self.recorded(account, created.collect(), events))
     }
@@ -91,7 +91,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             return Ok(Execution::unchanged(account));
         }
         let events = revocation_events(self.view, self.stamp.time, &account.id, tokens)?;
-        let changes = tokens.iter().filter_map(|token| change(token, false));
+        let changes = tokens.iter().filter_map(|token| history_effect(token, false));
         Ok(self.recorded(account, changes.collect(), events))
     }
 
@@ -103,9 +103,11 @@ impl<V: StateView> OperationExecution<'_, V> {
             .token(id)?
             .filter(|token| token.should_store_use(now));
         // A use must not revive a session or a grant that has timed out.
-        let is_final = self.view.level()? >= FeatureLevel::GRANT_STATES;
-        let token =
-            token.filter(|token| !(is_final && token.purpose.is_login() && token.is_expired(now)));
+        let is_expiry_final = self.view.level()? >= FeatureLevel::GRANT_STATES;
+        let would_revive = |token: &AccountToken| {
+            is_expiry_final && token.purpose.is_login() && token.is_expired(now)
+        };
+        let token = token.filter(|token| !would_revive(token));
         let Some(token) = token else {
             return Ok(self.directory_result(None, Vec::new()));
         };
@@ -219,18 +221,18 @@ impl<V: StateView> OperationExecution<'_, V> {
         if view.level()? >= FeatureLevel::SAFE_DEFAULTS {
             record_origin(view, self.principal, account, &mut token)?;
         }
-        let has_states = view.level()? >= FeatureLevel::GRANT_STATES;
-        let tokens = if has_states {
+        let has_grant_states = view.level()? >= FeatureLevel::GRANT_STATES;
+        let tokens = if has_grant_states {
             view.tokens_at(&account.id, None)?
         } else {
             view.tokens_of(&account.id)?
         };
         let (sessions, others) = tokens
             .into_iter()
-            .partition(|token| has_states && token.purpose.is_login());
-        let replaced = replaced_tokens::<V::Error>(stamp, others, new, has_states)?;
+            .partition(|token| has_grant_states && token.purpose.is_login());
+        let replaced = replaced_tokens::<V::Error>(stamp, others, new, has_grant_states)?;
         let mut events: Vec<_> = replaced.into_iter().map(removed).collect();
-        if has_states && new.purpose.is_login() {
+        if has_grant_states && new.purpose.is_login() {
             let mut logins = Logins::for_new(view, now, &token, sessions)?;
             logins.add(token);
             events.extend(logins.into_events()?);
@@ -253,13 +255,13 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-/// The expired ones among an account's tokens, and those that a new one replaces. With
-/// `has_states`, sessions and grants are left to [`Logins`].
+/// The ids of an account's tokens that have expired or that `new` replaces. With
+/// `has_grant_states`, sessions and grants are left to [`Logins`].
 fn replaced_tokens<E>(
     stamp: &ChangeMetadata,
     tokens: Vec<AccountToken>,
     new: &NewTokenSpec,
-    has_states: bool,
+    has_grant_states: bool,
 ) -> Result<Vec<TokenId>, ExecutionError<E>> {
     let now = stamp.time;
     let (mut expired, mut others): (Vec<_>, Vec<_>) =
@@ -278,18 +280,18 @@ fn replaced_tokens<E>(
         | TokenPurpose::ProviderSecret => {
             check_limit(DirectoryLimit::Tokens, others.len() + 1)?;
         }
-        // Anybody can begin the login of a device. The address with the most of them loses one, so
-        // that it cannot cancel those of others.
-        TokenPurpose::DeviceLogin if has_states && others.len() >= DirectoryLimit::Tokens.max() => {
+        // Anybody can begin a device login. Evict one from the IP address that has the most, so
+        // that one client cannot cancel the logins of others.
+        TokenPurpose::DeviceLogin if has_grant_states && others.len() >= DirectoryLimit::Tokens.max() => {
             let hosts: Vec<_> = others
                 .iter()
                 .map(|token| token.created.client.host())
                 .collect();
-            let share = |host: &Option<_>| hosts.iter().filter(|other| *other == host).count();
+            let count_from = |host: &Option<_>| hosts.iter().filter(|other| *other == host).count();
             let logins = others.iter().zip(&hosts);
-            let surplus =
-                logins.min_by_key(|(token, host)| (Reverse(share(host)), token.created.time));
-            ended.extend(surplus.map(|(token, _)| token.id));
+            let evicted =
+                logins.min_by_key(|(token, host)| (Reverse(count_from(host)), token.created.time));
+            ended.extend(evicted.map(|(token, _)| token.id));
         }
         // If the account has the maximum number of tokens, a new session or login to an app
         // replaces the oldest one. Refusing the login would let old sessions in other browsers lock
@@ -345,9 +347,9 @@ fn has_session(token: &AccountToken, valid: &[AccountToken]) -> bool {
 /// Second factors are never selected: they have their own operations.
 pub(crate) fn find_tokens<V: StateView>(
     view: &V,
-    named: &TokenSelector,
+    selector: &TokenSelector,
 ) -> Result<(DirectoryObject, Vec<AccountToken>), ExecutionError<V::Error>> {
-    match named {
+    match selector {
         TokenSelector::AllOfAccount(account) => {
             let account = find(view, account)?;
             let mut tokens = view.tokens_of(&account.id)?;
@@ -379,11 +381,11 @@ pub(crate) fn find_tokens<V: StateView>(
 }
 
 /// Whether a client revokes the grant, session or link with which it has authenticated. That needs
-/// no permissions, and works after a time-out too, so that the session's apps are told.
+/// no permissions, and works after a time-out too, so that the session's apps are notified.
 pub(crate) fn revokes_itself(
     level: FeatureLevel,
     principal: &Principal,
-    named: &TokenSelector,
+    selector: &TokenSelector,
     selected: &[AccountToken],
 ) -> bool {
     let Principal::Token { id, account } = principal else {
@@ -392,18 +394,18 @@ pub(crate) fn revokes_itself(
     match selected {
         [token] if token.purpose == TokenPurpose::Grant => token.id == *id,
         [token] if token.purpose == TokenPurpose::PasswordLink => {
-            level >= FeatureLevel::SAFE_DEFAULTS && *named == TokenSelector::Id(*id)
+            level >= FeatureLevel::SAFE_DEFAULTS && *selector == TokenSelector::Id(*id)
         }
         [token, ..] if token.purpose == TokenPurpose::Session => {
             level >= FeatureLevel::GRANT_STATES
-                && *named == TokenSelector::Id(*id)
+                && *selector == TokenSelector::Id(*id)
                 && token.account == *account
         }
         _ => false,
     }
 }
 
-/// Events that remove the selected tokens of an account, and tell apps about the logins that end.
+/// Events that remove the selected tokens of an account, and notify apps of the logins that end.
 pub(crate) fn end_tokens<V: StateView>(
     view: &V,
     now: Time,
@@ -415,7 +417,7 @@ pub(crate) fn end_tokens<V: StateView>(
     revocation_events(view, now, account, &ended)
 }
 
-/// Events that revoke these tokens of an account, and tell apps about the logins that end.
+/// Events that revoke these tokens of an account, and notify apps of the logins that end.
 pub(crate) fn revocation_events<V: StateView>(
     view: &V,
     now: Time,
@@ -448,7 +450,7 @@ fn removed(id: TokenId) -> StateChangeEvent {
 /// The history record for the creation or revocation of a token. `None` for sessions, logins to
 /// apps, and password reset links that unauthenticated clients requested: any client can read how
 /// often an account changed, so recording these would reveal the account's activity.
-fn change(token: &AccountToken, created: bool) -> Option<TokenEffect> {
+fn history_effect(token: &AccountToken, created: bool) -> Option<TokenEffect> {
     let is_change = match token.purpose {
         TokenPurpose::Program
         | TokenPurpose::ClientSecret

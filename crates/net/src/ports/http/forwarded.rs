@@ -132,10 +132,10 @@ fn forwarded(headers: &HeaderMap) -> Vec<Option<ForwardedHeaderElement>> {
 
 fn elements(line: &str) -> Option<Vec<ForwardedHeaderElement>> {
     let mut elements: Vec<ForwardedHeaderElement> = Vec::new();
-    let (mut rest, mut begins) = (line.trim(), true);
+    let (mut rest, mut starts_element) = (line.trim(), true);
     while !rest.is_empty() {
         if let Some(next) = rest.strip_prefix(',') {
-            (rest, begins) = (next.trim_start(), true);
+            (rest, starts_element) = (next.trim_start(), true);
             continue;
         }
         let (name, after) = rest.split_once('=')?;
@@ -146,9 +146,9 @@ fn elements(line: &str) -> Option<Vec<ForwardedHeaderElement>> {
                 (plain(after[..end].trim_end())?.to_owned(), &after[end..])
             }
         };
-        if begins {
+        if starts_element {
             elements.push(ForwardedHeaderElement::default());
-            begins = false;
+            starts_element = false;
         }
         let element = elements.last_mut()?;
         match plain(name)?.to_ascii_lowercase().as_str() {

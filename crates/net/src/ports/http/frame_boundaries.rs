@@ -43,9 +43,9 @@ impl<const HEADER: usize> FrameBoundaryTracker<HEADER> {
             self.known += more;
             bytes = &bytes[more..];
             if self.known == HEADER {
-                let (payload, goes_on) = read(self.header);
+                let (payload, should_continue) = read(self.header);
                 (self.known, self.skip) = (0, payload);
-                if !goes_on {
+                if !should_continue {
                     break;
                 }
             }

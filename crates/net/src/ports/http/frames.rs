@@ -55,7 +55,7 @@ pub(super) struct ThrottledStream<I> {
     at_once: usize,
     /// Number of requests that were passed to the HTTP library since this connection last had
     /// nothing to read, or last waited for other connections.
-    given: usize,
+    requests_passed: usize,
     /// Task that waits until other connections have been served. Set while requests of this
     /// connection are held back.
     turn: Option<JoinHandle<()>>,
@@ -81,8 +81,8 @@ impl Http2FrameHeader {
     }
 
     /// Returns true if the HTTP/2 frame is part of a request or of a response.
-    fn carries(self) -> bool {
-        self.kind == HEADERS || self.kind == DATA && self.payload > 0
+    fn has_content(self) -> bool {
+        self.kind == HEADERS || (self.kind == DATA && self.payload > 0)
     }
 }
 
@@ -102,7 +102,7 @@ impl<I> ThrottledStream<I> {
             io,
             from,
             at_once,
-            given: 0,
+            requests_passed: 0,
             turn: None,
             read: FrameBoundaryTracker::after(frames_after),
             written: FrameBoundaryTracker::after(0),
@@ -134,7 +134,7 @@ impl<I> ThrottledStream<I> {
         } = self;
         written.over(bytes, |header| {
             let frame = Http2FrameHeader::from_bytes(header);
-            if frame.carries() {
+            if frame.has_content() {
                 *idle = 0;
             }
             if frame.kind == DATA {
@@ -164,24 +164,26 @@ impl<I: AsyncRead + Unpin> AsyncRead for ThrottledStream<I> {
             drop(ready!(Pin::new(turn).poll(context)));
             // The number of requests that were passed to the HTTP library starts at one, because
             // the library already has the header of the first held-back request.
-            (this.turn, this.given) = (None, 1);
+            (this.turn, this.requests_passed) = (None, 1);
         }
         let before = buffer.filled().len();
         let polled = Pin::new(&mut this.io).poll_read(context, buffer);
         if polled.is_pending() {
-            this.given = 0;
+            this.requests_passed = 0;
         }
         let rest = this.read.over(&buffer.filled()[before..], |header| {
             let frame = Http2FrameHeader::from_bytes(header);
-            this.idle = if frame.carries() {
+            this.idle = if frame.has_content() {
                 this.idle.saturating_sub(1)
             } else {
                 this.idle + 1
             };
-            this.given += usize::from(frame.kind == HEADERS);
-            (frame.payload, this.given <= this.at_once)
+            if frame.kind == HEADERS {
+                this.requests_passed += 1;
+            }
+            (frame.payload, this.requests_passed <= this.at_once)
         });
-        if this.given > this.at_once {
+        if this.requests_passed > this.at_once {
             this.io.unread(rest);
             let end = buffer.filled().len() - rest.len();
             buffer.set_filled(end);

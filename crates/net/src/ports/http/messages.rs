@@ -36,7 +36,7 @@ impl Remote {
                 body,
                 remote: self.clone(),
                 refusal,
-                walk: FrameBoundaryTracker::after(0),
+                frames: FrameBoundaryTracker::after(0),
                 long: None,
             }),
             Holder::Server(_) | Holder::Admin(_) => body,
@@ -48,16 +48,16 @@ struct LimitedBody {
     body: Body,
     remote: Remote,
     refusal: fn() -> Error,
-    walk: FrameBoundaryTracker<HEADER_BYTES>,
+    frames: FrameBoundaryTracker<HEADER_BYTES>,
     /// Permit for the long gRPC message that this request is still sending, if there is one.
     long: Option<ClientRequestPermit>,
 }
 
 impl LimitedBody {
     /// Returns true if a long gRPC message is still incomplete after these bytes.
-    fn is_in_long(&mut self, bytes: &[u8]) -> bool {
+    fn has_incomplete_long_message(&mut self, bytes: &[u8]) -> bool {
         let mut last = None;
-        self.walk.over(bytes, |[_, length @ ..]| {
+        self.frames.over(bytes, |[_, length @ ..]| {
             let length = u32::from_be_bytes(length) as usize;
             last = Some(length);
             (length, true)
@@ -66,7 +66,7 @@ impl LimitedBody {
             Some(length) => length > SHORT_BYTES_MAX,
             None => self.long.is_some(),
         };
-        is_long && self.walk.rest() > 0
+        is_long && self.frames.rest() > 0
     }
 }
 
@@ -82,7 +82,7 @@ impl HttpBody for LimitedBody {
         if let Some(Ok(frame)) = &polled
             && let Some(bytes) = frame.data_ref()
         {
-            if !self.is_in_long(bytes) {
+            if !self.has_incomplete_long_message(bytes) {
                 self.long = None;
             } else if self.long.is_none() {
                 self.long = self.remote.begin_message();

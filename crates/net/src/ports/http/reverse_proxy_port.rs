@@ -27,7 +27,7 @@ use tower::ServiceExt as _;
 use tracing::{debug, warn};
 
 use super::{
-    BUFFER_BYTES_MAX, IDLE, InFlightRequestCountGuard, LEAVES_WITHIN,
+    BUFFER_BYTES_MAX, IDLE, InFlightRequestCountGuard, CLOSING_TIMEOUT,
     forwarded::{client_address, is_without_tls},
     unread_responses::{UnreadResponseLimits, in_pieces, until_taken},
 };
@@ -49,8 +49,8 @@ const NAME: &str = "http";
 /// Number of idle connections that reverse proxies may keep open, in addition to the connections
 /// with a running request.
 const SPARE_CONNECTIONS: usize = 64;
-/// Maximum number of connections from addresses that are no trusted proxies.
-const STRANGERS_MAX: usize = 16;
+/// Maximum number of connections from addresses that are not trusted proxies.
+const UNTRUSTED_CONNECTIONS_MAX: usize = 16;
 /// The paths that anybody may request. Kubernetes and load balancers probe from their own
 /// addresses.
 const HEALTH_CHECKS: [&str; 2] = ["/healthz", "/readyz"];
@@ -117,7 +117,7 @@ pub async fn serve_reverse_proxies(
         lines: LineLimit::default(),
         room: Arc::new(Semaphore::new(connections_max)),
         crowded: Notify::new(),
-        strangers: ConnectionSlotPool::new(STRANGERS_MAX),
+        untrusted_slots: ConnectionSlotPool::new(UNTRUSTED_CONNECTIONS_MAX),
         phase: phase.clone(),
     });
     loop {
@@ -144,15 +144,15 @@ pub async fn serve_reverse_proxies(
             continue;
         }
         let lost = Arc::new(Notify::new());
-        match port.strangers.take_for_request(address, Arc::clone(&lost)) {
-            Ok(place) => {
-                let served = Arc::clone(&port).stranger(accepted, address, lost);
+        match port.untrusted_slots.take_for_request(address, Arc::clone(&lost)) {
+            Ok(slot) => {
+                let served = Arc::clone(&port).serve_untrusted(accepted, address, lost);
                 drop(runtime.spawn(async move {
                     served.await;
-                    drop(place);
+                    drop(slot);
                 }));
             }
-            Err(_) => port.refuse_stranger(address),
+            Err(_) => port.refuse_untrusted(address),
         }
     }
     drop(listener);
@@ -173,8 +173,9 @@ struct PortState {
     room: Arc<Semaphore>,
     /// Notifies one idle connection that it must close, to make room for a new connection.
     crowded: Notify,
-    /// Slots are shared fairly between addresses, so that no stranger can block a health check.
-    strangers: ConnectionSlotPool,
+    /// Slots for addresses that are not trusted proxies. They are shared fairly, so that no client
+    /// can block a health check.
+    untrusted_slots: ConnectionSlotPool,
     phase: watch::Receiver<ShutdownPhase>,
 }
 
@@ -211,10 +212,10 @@ impl PortState {
             lost: Arc::default(),
             untaken: Arc::default(),
         });
-        let under_way = watch::Sender::new(0);
-        let (requests, mut phase) = (under_way.subscribe(), self.phase.clone());
+        let in_flight = watch::Sender::new(0);
+        let (requests, mut phase) = (in_flight.subscribe(), self.phase.clone());
         let service = service_fn(|request| {
-            let running = InFlightRequestCountGuard::begin(&under_way);
+            let running = InFlightRequestCountGuard::begin(&in_flight);
             Arc::clone(&self).answer(request, Arc::clone(&connection), running)
         });
         let mut builder = http1::Builder::new();
@@ -226,24 +227,24 @@ impl PortState {
             // the connection.
             .header_read_timeout(IDLE);
         let mut serving = pin!(builder.serve_connection(TokioIo::new(io), service));
-        let patience = tokio::select! {
+        let grace_period = tokio::select! {
             ended = serving.as_mut() => return self.ended(proxy, ended),
-            () = ShutdownPhase::Closing.reached(&mut phase) => LEAVES_WITHIN,
-            () = self.crowded_while_idle(requests) => LEAVES_WITHIN,
+            () = ShutdownPhase::Closing.reached(&mut phase) => CLOSING_TIMEOUT,
+            () = self.crowded_while_idle(requests) => CLOSING_TIMEOUT,
             () = connection.lost.notified() => LEAVING_TIMEOUT,
             () = connection.untaken.given_up() => Duration::ZERO,
         };
         serving.as_mut().graceful_shutdown();
         tokio::select! {
-            ended = timeout(patience, serving) => debug!("closed a connection from the proxy \
+            ended = timeout(grace_period, serving) => debug!("closed a connection from the proxy \
                 {proxy}: {ended:?}"),
             () = connection.untaken.given_up() => debug!("a client of the proxy {proxy} is not \
                 reading its response"),
         }
     }
 
-    /// Answers one request from an address that is no trusted proxy.
-    async fn stranger(
+    /// Answers one request from an address that is not a trusted proxy.
+    async fn serve_untrusted(
         self: Arc<Self>,
         accepted: AcceptedSocket,
         from: SocketAddr,
@@ -256,7 +257,7 @@ impl PortState {
                 if HEALTH_CHECKS.contains(&request.uri().path()) {
                     return port.router.clone().oneshot(request).await;
                 }
-                port.refuse_stranger(from);
+                port.refuse_untrusted(from);
                 Ok((StatusCode::FORBIDDEN, NOT_A_PROXY).into_response())
             }
         });
@@ -269,7 +270,7 @@ impl PortState {
         }
     }
 
-    fn refuse_stranger(&self, address: SocketAddr) {
+    fn refuse_untrusted(&self, address: SocketAddr) {
         let why = "it is not one of the reverse proxies listed in the setting http_proxies";
         self.refuse(address, why);
     }
@@ -325,8 +326,8 @@ impl PortState {
             proxy
         });
         let lost = Arc::clone(&connection.lost);
-        let place = match self.places.take_for_request(address, lost) {
-            Ok(place) => place,
+        let slot = match self.places.take_for_request(address, lost) {
+            Ok(slot) => slot,
             Err(full) => {
                 self.refuse(address, &full.to_string());
                 let text =
@@ -341,11 +342,11 @@ impl PortState {
             certificate: None,
             revoked: RevocationList::default(),
             untaken: Arc::clone(&connection.untaken),
-            load: Arc::clone(place.load()),
+            load: Arc::clone(slot.load()),
             flooded: Arc::default(),
         });
         let response = self.router.clone().oneshot(request).await?;
-        Ok(response.map(|body| in_pieces(until_taken(body, (running, place)), Arc::default())))
+        Ok(response.map(|body| in_pieces(until_taken(body, (running, slot)), Arc::default())))
     }
 
     fn refuse(&self, address: SocketAddr, reason: &str) {

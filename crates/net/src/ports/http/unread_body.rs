@@ -20,13 +20,13 @@ use tokio::{sync::oneshot, time::timeout};
 /// accepts.
 const DISCARDED_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// Maximum time by which the rest of a request delays its answer.
-const DISCARDED_WITHIN: Duration = Duration::from_secs(2);
+const DISCARD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The part of a request's body that its handler has not read.
 pub(super) struct UnreadRequestBody(Option<oneshot::Receiver<Incoming>>);
 
-/// Prepares a request so that its body returns when the handler drops it. Calls of gRPC are left
-/// alone, because their streams stay open; so are clients that wait for `100 Continue`.
+/// Wraps a request's body so that it is handed back when the handler drops it. Skips gRPC calls,
+/// whose streams stay open, and clients that wait for `100 Continue`.
 pub(super) fn watch(request: Request<Incoming>) -> (Request<Body>, UnreadRequestBody) {
     let kind = request.headers().get(header::CONTENT_TYPE);
     let is_grpc = kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
@@ -53,7 +53,7 @@ impl UnreadRequestBody {
             }
         };
         // A client that sends more, or more slowly, gets its answer all the same.
-        let _ = timeout(DISCARDED_WITHIN, read).await;
+        let _ = timeout(DISCARD_TIMEOUT, read).await;
     }
 }
 

@@ -35,18 +35,18 @@ use crate::{ports::Remote, tls::Holder};
 
 /// Maximum number of long responses that the server sends on one connection at the same time.
 /// Further ones wait.
-const LONG_OF_ONE: usize = 4;
+const LONG_PER_CONNECTION: usize = 4;
 /// Maximum number of long responses that the server sends to all clients without a certificate at
 /// the same time. One client address may have half of them.
 pub(in crate::ports) const LONG_MAX: usize = 16;
 /// Time within which a client must read a long response. Otherwise its connection is closed.
-const TAKEN_WITHIN: Duration = Duration::from_secs(60);
+const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// Maximum number of request streams on a connection without a client certificate. One stream can
 /// carry any number of requests.
-const STREAMS_OF_ONE: usize = 2;
+const STREAMS_PER_CONNECTION: usize = 2;
 /// Maximum number of endless response streams, such as `WatchCluster`, on a connection without a
 /// client certificate.
-const WATCHES_OF_ONE: usize = 4;
+const WATCHES_PER_CONNECTION: usize = 4;
 /// Size of the chunks in which a response is passed to the HTTP library, in bytes.
 const PIECE_BYTES: usize = 16 * 1024;
 /// Maximum size of the last chunk of a response to a client that is not reading. The HTTP library
@@ -55,7 +55,7 @@ const PIECE_BYTES: usize = 16 * 1024;
 const LAST_PIECE_BYTES: usize = 1024;
 /// Maximum number of response bytes that may wait to be sent while the client still counts as
 /// reading its responses.
-const ON_ITS_WAY_BYTES: usize = 32 * 1024;
+const IN_FLIGHT_BYTES_MAX: usize = 32 * 1024;
 
 /// Limit for the number of long responses to all clients without a certificate. Clones share the
 /// limit.
@@ -80,9 +80,9 @@ pub(in crate::ports) struct UnreadResponseLimits {
 impl Default for UnreadResponseLimits {
     fn default() -> Self {
         Self {
-            long: Arc::new(Semaphore::new(LONG_OF_ONE)),
-            streams: Arc::new(Semaphore::new(STREAMS_OF_ONE)),
-            watches: Arc::new(Semaphore::new(WATCHES_OF_ONE)),
+            long: Arc::new(Semaphore::new(LONG_PER_CONNECTION)),
+            streams: Arc::new(Semaphore::new(STREAMS_PER_CONNECTION)),
+            watches: Arc::new(Semaphore::new(WATCHES_PER_CONNECTION)),
             given_up: Notify::new(),
         }
     }
@@ -108,15 +108,15 @@ impl Remote {
     /// Reserves a slot for an endless stream of responses. Clients with a certificate need no slot.
     /// The error value is the maximum number of such streams on one connection.
     pub fn begin_stream(&self, is_watch: bool) -> Result<Option<OwnedSemaphorePermit>, usize> {
-        let (places, most) = if is_watch {
-            (&self.untaken.watches, WATCHES_OF_ONE)
+        let (slots, max) = if is_watch {
+            (&self.untaken.watches, WATCHES_PER_CONNECTION)
         } else {
-            (&self.untaken.streams, STREAMS_OF_ONE)
+            (&self.untaken.streams, STREAMS_PER_CONNECTION)
         };
         match self.holder {
             Holder::Other => {
-                let place = Arc::clone(places).try_acquire_owned();
-                place.map(Some).map_err(|_| most)
+                let slot = Arc::clone(slots).try_acquire_owned();
+                slot.map(Some).map_err(|_| max)
             }
             Holder::Server(_) | Holder::Admin(_) => Ok(None),
         }
@@ -124,13 +124,13 @@ impl Remote {
 
     /// Creates a response that may be endless. If the client needed a slot for this response and
     /// reads nothing for one to two minutes, its connection is closed.
-    pub fn answer_in_stream(&self, body: Body, place: Option<OwnedSemaphorePermit>) -> Body {
+    pub fn answer_in_stream(&self, body: Body, slot: Option<OwnedSemaphorePermit>) -> Body {
         let parts = Arc::new(AtomicUsize::new(0));
         let (seen, untaken) = (Arc::clone(&parts), Arc::clone(&self.untaken));
         let watched = async move {
             loop {
                 let before = seen.load(Ordering::Relaxed);
-                sleep(TAKEN_WITHIN).await;
+                sleep(READ_TIMEOUT).await;
                 if before % 2 == 1 && before == seen.load(Ordering::Relaxed) {
                     untaken.given_up.notify_one();
                 }
@@ -139,8 +139,8 @@ impl Remote {
         Body::new(ReadTrackingResponseBody {
             body,
             parts,
-            _deadline: place.as_ref().map(|_| ReadDeadline(tokio::spawn(watched))),
-            _place: place,
+            _deadline: slot.as_ref().map(|_| ReadDeadline(tokio::spawn(watched))),
+            _slot: slot,
         })
     }
 
@@ -196,13 +196,13 @@ impl Remote {
     fn deadline(&self) -> ReadDeadline {
         let untaken = Arc::clone(&self.untaken);
         ReadDeadline(tokio::spawn(async move {
-            sleep(TAKEN_WITHIN).await;
+            sleep(READ_TIMEOUT).await;
             untaken.given_up.notify_one();
         }))
     }
 }
 
-/// Closes a client's connection after the time [`TAKEN_WITHIN`], unless this deadline is dropped
+/// Closes a client's connection after the time [`READ_TIMEOUT`], unless this deadline is dropped
 /// before.
 struct ReadDeadline(JoinHandle<()>);
 
@@ -219,7 +219,7 @@ struct ReadTrackingResponseBody {
     /// the latest part.
     parts: Arc<AtomicUsize>,
     _deadline: Option<ReadDeadline>,
-    _place: Option<OwnedSemaphorePermit>,
+    _slot: Option<OwnedSemaphorePermit>,
 }
 
 impl HttpBody for ReadTrackingResponseBody {
@@ -295,14 +295,14 @@ impl WriteProgress {
     ///
     /// Bytes of a cancelled request are never written. So after some cancellations, the client may
     /// seem not to read, which only slows it down a little.
-    fn is_taken(&self) -> bool {
+    fn is_client_reading(&self) -> bool {
         let given = self.given.load(Ordering::Relaxed);
         if given == self.written.load(Ordering::Relaxed) {
             self.all_written.store(given, Ordering::Relaxed);
         }
         // Another thread may have increased the counter `given` after it was read above.
-        let on_its_way = given.saturating_sub(self.all_written.load(Ordering::Relaxed));
-        on_its_way <= ON_ITS_WAY_BYTES
+        let in_flight = given.saturating_sub(self.all_written.load(Ordering::Relaxed));
+        in_flight <= IN_FLIGHT_BYTES_MAX
     }
 }
 
@@ -339,7 +339,7 @@ impl HttpBody for SmallChunksResponseBody {
                 Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
             }
         }
-        let last = if self.sent.is_taken() {
+        let last = if self.sent.is_client_reading() {
             PIECE_BYTES
         } else {
             LAST_PIECE_BYTES

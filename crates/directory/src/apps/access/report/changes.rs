@@ -16,12 +16,12 @@ use crate::{
 /// Maximum number of a group's records that are read to find the author of its rule.
 const SEARCHED_STEPS_MAX: usize = 2_000;
 
-/// The difference between two entries of an account for the same thing.
+/// The difference between two entries of an account for the same resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Change {
-    /// The user or the machine.
+    /// The user or the M2M app.
     pub holder: Holder,
-    /// The thing to which its access has changed.
+    /// The resource to which its access has changed.
     pub resource: Resource,
     /// Whether the access has begun or ended.
     pub direction: Direction,
@@ -87,7 +87,7 @@ impl<V: StateView> Report<'_, V> {
         let timeline = self.period.first.timeline;
         let entries =
             |moment| Catalog::new(moment, self.scope, &self.services)?.entries(account, false);
-        let mut known = self.catalog.entries(account, false)?;
+        let mut previous_entries = self.catalog.entries(account, false)?;
         let mut changes = Vec::new();
         for revision in self.revisions(account)? {
             let record = timeline
@@ -104,10 +104,11 @@ impl<V: StateView> Report<'_, V> {
                 }
                 changes
             };
-            if !differences(&known, None).is_empty() {
-                // The author is not to blame for what time has done since the last record.
-                let between = entries(before)?;
-                changes.extend(compare(&known, &between, Some(&Cause::Time(stamp.time))));
+            if !differences(&previous_entries, None).is_empty() {
+                // Report expiries and other effects of time since the previous record separately,
+                // so that they are not attributed to this record's author.
+                let before_record = entries(before)?;
+                changes.extend(compare(&previous_entries, &before_record, Some(&Cause::Time(stamp.time))));
                 let record = record.into_object();
                 let mut stamp = stamp;
                 if let Some(step) = record.as_ref().filter(|record| record.is_rule_step()) {
@@ -125,13 +126,13 @@ impl<V: StateView> Report<'_, V> {
                         .unwrap_or_default(),
                     reason: record.map(|record| record.reason).unwrap_or_default(),
                 };
-                changes.extend(differences(&between, Some(&cause)));
+                changes.extend(differences(&before_record, Some(&cause)));
             }
-            known = after;
+            previous_entries = after;
         }
         let last = self.period.last;
         changes.extend(compare(
-            &known,
+            &previous_entries,
             &entries(last)?,
             Some(&Cause::Time(last.time)),
         ));
@@ -184,7 +185,8 @@ impl<V: StateView> Report<'_, V> {
     }
 }
 
-/// The differences between two lists of one account's entries. Other paths or ends are none.
+/// The differences between two lists of one account's entries. Changed paths and expiries are
+/// ignored.
 pub(super) fn compare(before: &[Entry], after: &[Entry], cause: Option<&Cause>) -> Vec<Change> {
     let change =
         |entry: &Entry, direction, old: &BTreeSet<String>, new: &BTreeSet<String>| Change {
@@ -194,7 +196,7 @@ pub(super) fn compare(before: &[Entry], after: &[Entry], cause: Option<&Cause>) 
             gained: new.difference(old).cloned().collect(),
             lost: old.difference(new).cloned().collect(),
             paths: entry.paths.clone(),
-            until: end(entry).unwrap_or(Time::NEVER),
+            until: expiry(entry).unwrap_or(Time::NEVER),
             cause: cause.cloned(),
         };
     let permissions_in = |entries: &[Entry], resource| {
@@ -226,8 +228,8 @@ pub(super) fn compare(before: &[Entry], after: &[Entry], cause: Option<&Cause>) 
 fn renewals(before: &[Entry], after: &[Entry], cause: Option<&Cause>) -> Vec<Change> {
     let renewal = |entry: &Entry| {
         let old = before.iter().find(|old| old.resource.is(&entry.resource))?;
-        let until = end(entry)?;
-        (until > end(old)? && permissions(old) == permissions(entry)).then(|| Change {
+        let until = expiry(entry)?;
+        (until > expiry(old)? && permissions(old) == permissions(entry)).then(|| Change {
             holder: entry.holder.clone(),
             resource: entry.resource.clone(),
             direction: Direction::Renewed,
@@ -241,12 +243,12 @@ fn renewals(before: &[Entry], after: &[Entry], cause: Option<&Cause>) -> Vec<Cha
     after.iter().filter_map(renewal).collect()
 }
 
-/// The end of an entry's access; `None` for a refusal.
-fn end(entry: &Entry) -> Option<Time> {
+/// The expiry of an entry's access; `None` if access is denied.
+fn expiry(entry: &Entry) -> Option<Time> {
     Some(entry.decision.as_ref().ok()?.until)
 }
 
-/// The roles and scopes of an entry; `None` for a refusal.
+/// The roles and scopes of an entry; `None` if access is denied.
 fn permissions(entry: &Entry) -> Option<BTreeSet<String>> {
     let admission = entry.decision.as_ref().ok()?;
     Some(

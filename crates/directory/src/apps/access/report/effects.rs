@@ -19,33 +19,33 @@ use crate::{
     },
 };
 
-/// The objects that differ in a draft, by their attributes or by their own groups.
+/// The objects whose attributes or group memberships a draft changes.
 #[derive(Default)]
-struct Touched {
+struct ChangedObjects {
     accounts: BTreeSet<ObjectId>,
     groups: Vec<ObjectId>,
     services: BTreeSet<ObjectId>,
 }
 
-/// Calls `visit` with the changes of each account that a draft may concern, until it breaks. An
-/// account may have none.
+/// Calls `visit` with the changes of each account that a draft may affect, until `visit` breaks.
+/// The list of changes may be empty.
 pub fn effects<V: StateView>(
     draft: &Draft<'_, V>,
     mut setup: Setup,
     now: Time,
     mut visit: impl FnMut(Vec<Change>) -> ControlFlow<()>,
 ) -> Result<(), V::Error> {
-    let touched = Touched::by(draft)?;
-    setup.services.extend(&touched.services);
+    let changed = ChangedObjects::in_draft(draft)?;
+    setup.services.extend(&changed.services);
     // Without an index, every revision is the present.
     let revision = Revision(0);
     let present = Timeline::new(draft.base(), setup.clone(), revision, Index::default())?;
     let future = Timeline::new(draft, setup.clone(), revision, Index::default())?;
     let before = Catalog::new(present.at(revision, now), Scope::All, &setup.services)?;
     let after = Catalog::new(future.at(revision, now), Scope::All, &setup.services)?;
-    for account in touched
-        .reach(before.moment)?
-        .union(&touched.reach(after.moment)?)
+    for account in changed
+        .affected_accounts(before.moment)?
+        .union(&changed.affected_accounts(after.moment)?)
     {
         if visit(compare(
             &before.entries(account, false)?,
@@ -60,11 +60,11 @@ pub fn effects<V: StateView>(
     Ok(())
 }
 
-impl Touched {
-    fn by<V: StateView>(draft: &Draft<'_, V>) -> Result<Self, V::Error> {
-        let mut touched = Self::default();
+impl ChangedObjects {
+    fn in_draft<V: StateView>(draft: &Draft<'_, V>) -> Result<Self, V::Error> {
+        let mut changed = Self::default();
         for membership in draft.changed_memberships() {
-            touched.add(membership.kind, membership.member);
+            changed.add(membership.kind, membership.member);
         }
         for (id, after) in draft.changed_objects() {
             let before = draft.base().object(id)?;
@@ -75,17 +75,17 @@ impl Touched {
             {
                 continue;
             }
-            touched
+            changed
                 .services
-                .extend(opened(before.as_ref()).symmetric_difference(&opened(after.as_ref())));
+                .extend(assigned_apps(before.as_ref()).symmetric_difference(&assigned_apps(after.as_ref())));
             if let Some(object) = before.as_ref().or(after.as_ref()) {
-                touched.add(object.kind, *id);
-                touched
+                changed.add(object.kind, *id);
+                changed
                     .services
                     .extend((object.kind == ObjectKind::Service).then_some(id));
             }
         }
-        Ok(touched)
+        Ok(changed)
     }
 
     fn add(&mut self, kind: ObjectKind, id: ObjectId) {
@@ -96,8 +96,9 @@ impl Touched {
         }
     }
 
-    /// The accounts themselves, the members of the groups, and all to whom the services are open.
-    fn reach<V: StateView>(&self, moment: Moment<'_, V>) -> Result<BTreeSet<ObjectId>, V::Error> {
+    /// The changed accounts, the members of the changed groups, and everyone with access to the
+    /// changed services.
+    fn affected_accounts<V: StateView>(&self, moment: Moment<'_, V>) -> Result<BTreeSet<ObjectId>, V::Error> {
         let period = Period {
             first: moment,
             last: moment,
@@ -113,7 +114,7 @@ impl Touched {
     }
 }
 
-fn opened(group: Option<&DirectoryObject>) -> BTreeSet<ObjectId> {
+fn assigned_apps(group: Option<&DirectoryObject>) -> BTreeSet<ObjectId> {
     group
         .iter()
         .flat_map(|group| group.values(OPENS_APP))

@@ -1,4 +1,4 @@
-//! The access of one account at one moment: [`decide`] for each app, and for each way to an API.
+//! The access of one account at one moment: [`decide`] for each app, and for each path to an API.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -29,14 +29,14 @@ use crate::{
     permissions::{Role, is_held_by_stranger, own_roles},
 };
 
-/// The access of an account to one thing. Names are those of its time.
+/// The access of an account to one resource. Names are as of the reported moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Entry {
-    /// The user or the machine.
+    /// The user or the M2M app.
     pub holder: Holder,
-    /// The thing to which it has access.
+    /// The resource to which it has access.
     pub resource: Resource,
-    /// The access, or the reason against it.
+    /// The access, or the reason why it is denied.
     pub decision: Result<Admission, Refusal>,
     /// The names of the groups in [`Admission::paths`].
     pub paths: Vec<Vec<String>>,
@@ -63,7 +63,7 @@ pub struct Holder {
     pub has_factor: bool,
 }
 
-/// A thing to which accounts have access.
+/// An app, API, role or group to which accounts have access.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Resource {
     /// Its kind. A service that is an app and an API counts as both.
@@ -74,7 +74,7 @@ pub struct Resource {
     pub name: String,
 }
 
-/// The kinds of things in a report.
+/// The kinds of resources in a report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum ResourceKind {
@@ -97,7 +97,7 @@ impl Resource {
         }
     }
 
-    /// Whether both are the same thing, which may have been renamed.
+    /// Whether both are the same resource, which may have been renamed.
     pub(super) fn is(&self, other: &Self) -> bool {
         self.kind == other.kind
             && self.id == other.id
@@ -112,7 +112,7 @@ pub(super) struct Catalog<'a, V> {
     services: BTreeMap<ObjectId, (Rc<DirectoryObject>, OpenTo)>,
 }
 
-/// A way in which a client gets tokens for an account.
+/// A client and the flow by which it gets tokens for an account.
 #[derive(Clone)]
 struct Call<'a> {
     client: &'a DirectoryObject,
@@ -142,15 +142,15 @@ impl<'a, V: StateView> Catalog<'a, V> {
         })
     }
 
-    /// The entries of an account. With `explains`, also those for services that none of its groups
-    /// opens.
+    /// The entries of an account. With `with_unassigned`, includes services that are not assigned
+    /// to any of its groups.
     pub(super) fn entries(
         &self,
         account: &ObjectId,
-        explains: bool,
+        with_unassigned: bool,
     ) -> Result<Vec<Entry>, V::Error> {
         let timeline = self.moment.timeline;
-        // The record of a new end does not say whether its member is a group.
+        // `account` may be a group: the record of a changed expiry does not give the member's kind.
         let Some(account) = self
             .moment
             .read(account)?
@@ -161,13 +161,13 @@ impl<'a, V: StateView> Catalog<'a, V> {
         let mut applicant = Applicant::read(&self.moment, account, self.moment.time)?;
         applicant.is_stranger |=
             timeline.is_open && is_held_by_stranger(timeline.present, &applicant.account)?;
-        let mut entries = self.of_services(&applicant, explains)?;
+        let mut entries = self.service_entries(&applicant, with_unassigned)?;
         match self.scope {
-            Scope::All => entries.extend(self.of_roles(&applicant)?),
+            Scope::All => entries.extend(self.role_entries(&applicant)?),
             Scope::Service(id) => entries.retain(|entry| entry.resource.id == Some(id)),
             Scope::Group(id) => {
                 if let Some(group) = self.moment.shared(&id)? {
-                    entries.extend(self.of_groups(
+                    entries.extend(self.membership_entry(
                         &applicant,
                         Resource::new(ResourceKind::Group, &group),
                         &[id],
@@ -194,7 +194,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
             .transpose()
     }
 
-    fn of_services(&self, applicant: &Applicant, explains: bool) -> Result<Vec<Entry>, V::Error> {
+    fn service_entries(&self, applicant: &Applicant, with_unassigned: bool) -> Result<Vec<Entry>, V::Error> {
         let account = &applicant.account;
         let is_user = account.kind == ObjectKind::User;
         let mut entries = Vec::new();
@@ -205,15 +205,15 @@ impl<'a, V: StateView> Catalog<'a, V> {
         }];
         let mut apis = Vec::new();
         for (service, open_to) in self.services.values() {
-            if !explains
+            if !with_unassigned
                 && *open_to != OpenTo::Everybody
                 && applicant.among(open_to.groups()).next().is_none()
             {
                 continue;
             }
             apis.extend(is_api(service).then_some(service));
-            // A service gets a session only by a password.
-            if !is_app(service) || !is_user && account.password_version.is_none() {
+            // Skip service accounts without a password: they cannot get a session.
+            if !is_app(service) || (!is_user && account.password_version.is_none()) {
                 continue;
             }
             let flow = Flow::for_login(service);
@@ -242,11 +242,11 @@ impl<'a, V: StateView> Catalog<'a, V> {
                 decision,
             )?);
         }
-        let mut reached = self.of_apis(applicant, calls)?;
+        let mut reached = self.api_entries(applicant, calls)?;
         for api in apis {
             if let Some(entry) = reached.remove(&api.id) {
                 entries.push(entry);
-            } else if explains || is_user {
+            } else if with_unassigned || is_user {
                 let refusal = account
                     .bar(self.moment.time)
                     .map_or(Refusal::NotCalled, Refusal::Barred);
@@ -260,16 +260,16 @@ impl<'a, V: StateView> Catalog<'a, V> {
         Ok(entries)
     }
 
-    /// Follows the calls, and the exchanges of their tokens. An API gets one entry for all ways to
+    /// Follows the calls, and the exchanges of their tokens. An API gets one entry for all paths to
     /// it.
-    fn of_apis<'c>(
+    fn api_entries<'c>(
         &'c self,
         applicant: &Applicant,
         mut calls: Vec<Call<'c>>,
     ) -> Result<BTreeMap<ObjectId, Entry>, V::Error> {
         let login = (applicant.account.kind == ObjectKind::User).then_some(STRONGEST_LOGIN);
         let mut entries = BTreeMap::<ObjectId, Entry>::new();
-        let mut tokens = BTreeSet::new();
+        let mut seen_tokens = BTreeSet::new();
         while let Some(Call {
             client,
             flow,
@@ -293,7 +293,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
                 if let Ok(admission) = &mut decision {
                     admission.end_by(source.until);
                     admission.needs_factor |= source.needs_factor;
-                    if tokens.insert((
+                    if seen_tokens.insert((
                         api.id,
                         admission.scopes.clone(),
                         admission.until,
@@ -323,7 +323,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
         Ok(entries)
     }
 
-    fn of_roles(&self, applicant: &Applicant) -> Result<Vec<Entry>, V::Error> {
+    fn role_entries(&self, applicant: &Applicant) -> Result<Vec<Entry>, V::Error> {
         let mut granting = BTreeMap::<Role, Vec<ObjectId>>::new();
         for id in applicant.group_ids().collect::<BTreeSet<_>>() {
             for role in self
@@ -343,13 +343,13 @@ impl<'a, V: StateView> Catalog<'a, V> {
                 id: None,
                 name: role.as_str().to_owned(),
             };
-            entries.extend(self.of_groups(applicant, resource, &groups)?);
+            entries.extend(self.membership_entry(applicant, resource, &groups)?);
         }
         Ok(entries)
     }
 
-    /// The entry for what a membership in one of these groups gives by itself.
-    fn of_groups(
+    /// The entry for a resource that membership in any of `groups` grants by itself.
+    fn membership_entry(
         &self,
         applicant: &Applicant,
         resource: Resource,
@@ -438,18 +438,18 @@ impl<'a, V: StateView> Catalog<'a, V> {
 }
 
 impl Entry {
-    /// Adds another way to the same API.
+    /// Merges in another path to the same API.
     fn merge(&mut self, other: Self) {
         let Ok(own) = &mut self.decision else {
             *self = other;
             return;
         };
-        if let Ok(further) = other.decision {
-            own.scopes.extend(further.scopes);
+        if let Ok(other_admission) = other.decision {
+            own.scopes.extend(other_admission.scopes);
             own.scopes.sort();
             own.scopes.dedup();
-            own.until = own.until.max(further.until);
-            own.needs_factor &= further.needs_factor;
+            own.until = own.until.max(other_admission.until);
+            own.needs_factor &= other_admission.needs_factor;
             self.clients.extend(other.clients);
         }
     }

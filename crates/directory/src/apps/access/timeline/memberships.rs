@@ -1,8 +1,8 @@
 //! Memberships at earlier revisions.
 //!
-//! The next record about a membership says what it was before. But the deletion of a group does not
-//! record its members, and no deletion records the ends of memberships. These come from earlier
-//! records, and from what a restore would add.
+//! The next record about a membership gives its previous state. But the deletion of a group does
+//! not record its members, and no deletion records when memberships expire. Both are taken from
+//! earlier records, and from what a restore would add.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use crate::{
     model::{Revision, Time, id::ObjectId, object::ObjectKind},
 };
 
-/// The end of a membership that does not exist. That of a permanent one is [`Time::NEVER`].
+/// The expiry that stands for a nonexistent membership. A permanent one has [`Time::NEVER`].
 pub(super) const ABSENT: Time = Time(0);
 
 /// The changes of memberships.
@@ -24,7 +24,8 @@ pub(super) struct Events {
     all: Vec<Event>,
     /// Positions in `all`, by group.
     by_group: Vec<u32>,
-    /// The ends before and after a change. Most changes have none, and stay small this way.
+    /// The expiry before and after a change. Stored separately to keep events small, as most have
+    /// no expiry.
     ends: Vec<[Time; 2]>,
     /// The members that are groups.
     groups: BTreeSet<ObjectId>,
@@ -54,7 +55,7 @@ impl Events {
         size_of_val(self.all.as_slice())
     }
 
-    /// Adds those memberships of a record for whose member and group `is_wanted` holds.
+    /// Adds the membership changes of a record whose member and group satisfy `is_wanted`.
     pub(super) fn add(
         &mut self,
         revision: Revision,
@@ -72,7 +73,7 @@ impl Events {
             let timed = Step::Timed(self.ends.len() as u32);
             let untimed = steps.insert((change.member, record.id), timed);
             let [before, after] = untimed
-                .and_then(|step| self.stated(step))
+                .and_then(|step| self.recorded_expiries(step))
                 .unwrap_or([Time::NEVER; 2]);
             self.ends.push([
                 change.before.unwrap_or(before),
@@ -130,7 +131,7 @@ impl Events {
                 && is_gone
                 && members.is_none();
             for last in members.into_iter().flatten() {
-                self.keep(last.member, last.kind, *id);
+                self.add_at_deletion(last.member, last.kind, *id);
             }
         }
         for &revision in earlier.range(..=start) {
@@ -148,20 +149,20 @@ impl Events {
         Ok(())
     }
 
-    fn add_restorable<V: StateView>(&mut self, view: &V, gone: &ObjectId) -> Result<(), V::Error> {
-        for former in view.former_memberships(gone)? {
-            self.keep(former.member, former.kind, former.group);
+    fn add_restorable<V: StateView>(&mut self, view: &V, deleted: &ObjectId) -> Result<(), V::Error> {
+        for former in view.former_memberships(deleted)? {
+            self.add_at_deletion(former.member, former.kind, former.group);
         }
-        if view.suspended_groups()?.contains(gone) {
-            for member in direct_accounts(view, gone)? {
-                self.keep(member, ObjectKind::User, *gone);
+        if view.suspended_groups()?.contains(deleted) {
+            for member in direct_accounts(view, deleted)? {
+                self.add_at_deletion(member, ObjectKind::User, *deleted);
             }
         }
         Ok(())
     }
 
-    /// Adds a membership that existed when one of its sides was deleted.
-    fn keep(&mut self, member: ObjectId, kind: ObjectKind, group: ObjectId) {
+    /// Adds a membership that existed when its member or its group was deleted.
+    fn add_at_deletion(&mut self, member: ObjectId, kind: ObjectKind, group: ObjectId) {
         self.groups
             .extend((kind == ObjectKind::Group).then_some(member));
         self.all.push(Event {
@@ -172,8 +173,8 @@ impl Events {
         });
     }
 
-    /// The ends before and after a step, if its record states them.
-    fn stated(&self, step: Step) -> Option<[Time; 2]> {
+    /// The expiry before and after a step, if its record gives them.
+    fn recorded_expiries(&self, step: Step) -> Option<[Time; 2]> {
         match step {
             Step::Added => Some([ABSENT, Time::NEVER]),
             Step::Removed => Some([Time::NEVER, ABSENT]),
@@ -195,8 +196,8 @@ impl Events {
 }
 
 impl<V: StateView> Timeline<'_, V> {
-    /// The end that a membership had after a revision at which both sides existed. `None` if it was
-    /// as it is now.
+    /// The expiry that a membership had after `revision`, at which both the member and the group
+    /// existed. `None` if it has not changed since.
     pub(super) fn former_end(
         &self,
         member: &ObjectId,
@@ -207,8 +208,8 @@ impl<V: StateView> Timeline<'_, V> {
         let events = equal_range(index.of_member(member), group, |event| event.group);
         let (earlier, later) =
             events.split_at(events.partition_point(|event| event.revision <= revision));
-        let before = |event: &Event| index.stated(event.step).map(|[before, _]| before);
-        let after = |event: &Event| index.stated(event.step).map(|[_, after]| after);
+        let before = |event: &Event| index.recorded_expiries(event.step).map(|[before, _]| before);
+        let after = |event: &Event| index.recorded_expiries(event.step).map(|[_, after]| after);
         let mut deletions = self
             .deletions()
             .get(group)
@@ -217,8 +218,8 @@ impl<V: StateView> Timeline<'_, V> {
         let is_deleted_first = deletions.any(|deleted| {
             revision < *deleted && later.first().is_none_or(|next| *deleted < next.revision)
         });
-        let stated = match (earlier.last(), later.first()) {
-            (Some(last), _) if is_deleted_first && self.was_left_out(last, revision)? => {
+        let recorded_expiry = match (earlier.last(), later.first()) {
+            (Some(last), _) if is_deleted_first && self.was_restored_without_group(last, revision)? => {
                 Some(ABSENT)
             }
             (Some(last), _) if is_deleted_first => after(last),
@@ -232,9 +233,9 @@ impl<V: StateView> Timeline<'_, V> {
             ) if !is_deleted_first => Some(ABSENT),
             (_, Some(next)) => before(next),
         };
-        let end = match stated {
+        let end = match recorded_expiry {
             Some(end) => end,
-            // The membership has existed, and the nearest record that states an end has it.
+            // The membership existed. Take its expiry from the nearest record that gives one.
             None => earlier
                 .iter()
                 .rev()
@@ -246,16 +247,16 @@ impl<V: StateView> Timeline<'_, V> {
         };
         if is_deleted_first
             && let Some(last) = earlier.last()
-            && self.has_ended_while_deleted(last, end, revision)?
+            && self.expired_while_deleted(last, end, revision)?
         {
             return Ok(Some(ABSENT));
         }
         Ok(Some(end))
     }
 
-    /// Whether the member or its deleted group was restored after the membership's end, between an
-    /// event and a revision. No record has the removal of such a membership.
-    fn has_ended_while_deleted(
+    /// Whether the member or its deleted group was restored after the membership had expired,
+    /// between `last` and `until`. No record shows the removal of such a membership.
+    fn expired_while_deleted(
         &self,
         last: &Event,
         end: Time,
@@ -274,9 +275,9 @@ impl<V: StateView> Timeline<'_, V> {
         Ok(false)
     }
 
-    /// Whether an account was restored without its existing group, between an event and a revision.
-    /// A rule has that effect.
-    fn was_left_out(&self, last: &Event, until: Revision) -> Result<bool, V::Error> {
+    /// Whether an account was restored between `last` and `until` without rejoining its group,
+    /// although the group existed. This happens if the group has a membership rule.
+    fn was_restored_without_group(&self, last: &Event, until: Revision) -> Result<bool, V::Error> {
         if self.index.memberships.groups.contains(&last.member) {
             return Ok(false);
         }
@@ -321,7 +322,7 @@ impl<V: StateView> Timeline<'_, V> {
         Ok(versions)
     }
 
-    /// The groups that a record names together with this member. One may occur twice.
+    /// The groups that any record names together with this member. May contain duplicates.
     pub(super) fn recorded_groups(&self, member: &ObjectId) -> impl Iterator<Item = ObjectId> {
         self.index
             .memberships
@@ -342,7 +343,7 @@ impl<V: StateView> Timeline<'_, V> {
             .map(|event| event.revision)
     }
 
-    /// Includes all groups that have contained an object since the start, at any depth.
+    /// A superset of the groups that have contained an object since the start, at any depth.
     pub(in crate::apps::access) fn groups_around(
         &self,
         member: &ObjectId,
@@ -357,7 +358,7 @@ impl<V: StateView> Timeline<'_, V> {
         })
     }
 
-    /// Includes all groups that have been direct members of this one since the start.
+    /// A superset of the groups that have been direct members of this one since the start.
     pub(super) fn subgroups(&self, group: &ObjectId) -> Result<BTreeSet<ObjectId>, V::Error> {
         let index = &self.index.memberships;
         let recorded = index
@@ -367,7 +368,8 @@ impl<V: StateView> Timeline<'_, V> {
         Ok(recorded.chain(self.present.nested_groups(group)?).collect())
     }
 
-    /// Includes all accounts that were in these groups between the start and `end`, at any depth.
+    /// A superset of the accounts that were in these groups between the start and `end`, at any
+    /// depth.
     pub(in crate::apps::access) fn accounts_within(
         &self,
         mut groups: Vec<ObjectId>,
@@ -375,9 +377,9 @@ impl<V: StateView> Timeline<'_, V> {
     ) -> Result<BTreeSet<ObjectId>, V::Error> {
         let index = &self.index.memberships;
         let mut accounts = BTreeSet::new();
-        let mut known = BTreeSet::new();
+        let mut visited = BTreeSet::new();
         while let Some(group) = groups.pop() {
-            if !known.insert(group) {
+            if !visited.insert(group) {
                 continue;
             }
             groups.extend(self.subgroups(&group)?);

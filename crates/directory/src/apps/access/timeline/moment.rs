@@ -25,15 +25,15 @@ use crate::{
     site::settings::DirectorySetting,
 };
 
-/// Number of entries at which a [`Memo`] begins anew.
+/// Number of entries at which a [`Memo`] is cleared.
 const MEMO_MAX: usize = 16_384;
 
 /// The direct groups of an object, each with the end of the membership.
 type Groups = Rc<BTreeMap<ObjectId, Time>>;
 
-/// Objects, memberships, settings and the feature level are those of a revision. All else is as it
-/// is now, and the index has groups alone. An account that was purged later has no attributes, and
-/// such a group only its permissions.
+/// A view in which objects, memberships, settings and the feature level are as of one revision.
+/// Everything else is as it is now, and the search index contains only groups. An account that was
+/// purged later has no attributes, and a purged group has only its permissions.
 pub struct Moment<'a, V> {
     pub(in crate::apps::access) timeline: &'a Timeline<'a, V>,
     pub(in crate::apps::access) revision: Revision,
@@ -48,7 +48,7 @@ impl<V> Clone for Moment<'_, V> {
 
 impl<V> Copy for Moment<'_, V> {}
 
-/// A report reads the same groups for each of their members.
+/// Caches lookups, because a report reads the same groups for each of their members.
 #[derive(Default)]
 pub(super) struct Cache {
     /// By id and the revision of the next change.
@@ -143,7 +143,8 @@ impl<V: StateView> Moment<'_, V> {
             .get((*id, next), || Ok(self.read(id)?.map(Rc::new)))
     }
 
-    /// Like the stored state, it has a membership that has ended until the leader has removed it.
+    /// The direct groups of a member. As in the stored state, an expired membership is included
+    /// until the leader removes it.
     fn groups(&self, member: &ObjectId) -> Result<Groups, V::Error> {
         let timeline = self.timeline;
         timeline.cache.groups.get((*member, self.revision), || {
