@@ -41,7 +41,7 @@ const OPTIONS: &str = "  -h, --help      Print help; after a command, its option
 /// Changes the text of `quorid --help`: commands are listed under headings, and paragraphs fill the
 /// width of the terminal.
 pub(crate) fn arranged(cli: Command) -> Command {
-    let cli = with_paragraphs(cli);
+    let cli = unwrap_paragraphs(cli);
     let header = *cli.get_styles().get_header();
     let mut text = "{about-with-newline}\n{usage-heading} {usage}\n".to_owned();
     for (heading, names) in PARTS {
@@ -66,9 +66,9 @@ pub(crate) fn arranged(cli: Command) -> Command {
 
 /// Joins the lines of each paragraph at the end of a help text, because the line breaks are those
 /// of the source code. Indented lines, such as examples, stay as they are.
-fn with_paragraphs(command: Command) -> Command {
+fn unwrap_paragraphs(command: Command) -> Command {
     let help = command.get_after_help().map(ToString::to_string);
-    let command = command.mut_subcommands(with_paragraphs);
+    let command = command.mut_subcommands(unwrap_paragraphs);
     let Some(help) = help else {
         return command;
     };

@@ -85,20 +85,20 @@ fn usage(error: &clap::Error) -> ExitCode {
             | ErrorKind::DisplayVersion
             | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand
     );
-    if shows_help || !json_is_asked_for() {
+    if shows_help || !is_json_requested() {
         // An error of writing the help text or the message is ignored, because it cannot be
         // reported anywhere.
         if !error.use_stderr() {
             let _ = error.print();
             return ExitCode::SUCCESS;
         }
-        let text = plain(&error.render().ansi().to_string());
+        let text = clarify_number_error(&error.render().ansi().to_string());
         let _ = write!(anstream::stderr(), "{text}");
         return ExitCode::from(CliExitCode::Usage as u8);
     }
     // JSON output has only the first paragraph of the command-line parser's error. The rest, such
     // as the usage, is for people.
-    let text = plain(&error.render().to_string());
+    let text = clarify_number_error(&error.render().to_string());
     let message = text.split("\n\n").next().unwrap_or_default();
     let message = message.trim_start_matches("error: ").trim();
     let mut failure = CommandFailure::usage(message);
@@ -110,11 +110,11 @@ fn usage(error: &clap::Error) -> ExitCode {
 }
 
 /// Replaces the command-line parser's message for an invalid number by a clearer one.
-fn plain(text: &str) -> String {
+fn clarify_number_error(text: &str) -> String {
     text.replace("invalid digit found in string", "it is not a number")
 }
 
-fn json_is_asked_for() -> bool {
+fn is_json_requested() -> bool {
     let words: Vec<_> = env::args_os().collect();
     let by_flag = words.iter().any(|word| word == "--output=json")
         || words

@@ -115,16 +115,16 @@ const OPTIONS: [(&str, &str); 12] = [
 /// to suggest.
 fn rows() -> impl Iterator<Item = (&'static str, &'static str, &'static str)> {
     SUGGESTIONS.lines().filter_map(|row| {
-        let (words, meant) = row.split_once(" = ")?;
-        let (above, words) = words.split_once(": ").unwrap_or(("", words));
-        Some((above, words, meant))
+        let (words, suggestion) = row.split_once(" = ")?;
+        let (parent, words) = words.split_once(": ").unwrap_or(("", words));
+        Some((parent, words, suggestion))
     })
 }
 
 /// Adds suggestions to the error of an invalid command line. `words` are the arguments of the
 /// program.
 pub(crate) fn explain(error: &mut Error, cli: &Command, words: &[String]) {
-    let place = |kind| match error.get(kind) {
+    let position_of = |kind| match error.get(kind) {
         // An option on the command line may be followed by `=` and its value.
         Some(ContextValue::String(wrong)) => {
             let is_wrong = |word: &String| word.split('=').next() == Some(wrong) || word == wrong;
@@ -134,15 +134,15 @@ pub(crate) fn explain(error: &mut Error, cli: &Command, words: &[String]) {
     };
     let kind = error.kind();
     let tips: Vec<_> = if kind == ErrorKind::InvalidSubcommand {
-        let at = place(ContextKind::InvalidSubcommand);
+        let at = position_of(ContextKind::InvalidSubcommand);
         at.map_or_else(Vec::new, |at| commands(cli, &words[..at], &words[at..]))
     } else if kind == ErrorKind::UnknownArgument {
-        let at = place(ContextKind::InvalidArg);
-        at.and_then(|at| too_many(cli, words, at))
+        let at = position_of(ContextKind::InvalidArg);
+        at.and_then(|at| unexpected_argument_tip(cli, words, at))
             .into_iter()
             .collect()
     } else if kind == ErrorKind::MissingRequiredArgument {
-        let missing = taken_for_password(words).or_else(|| first_example(cli, words));
+        let missing = password_option_tip(words).or_else(|| first_example(cli, words));
         missing.into_iter().collect()
     } else {
         Vec::new()
@@ -168,7 +168,7 @@ pub(crate) fn tips(error: &Error) -> Vec<String> {
 
 /// Finds the `quorid` command that the words of a command line name. Returns it with the number of
 /// words up to the end of its name.
-fn named<'a>(cli: &'a Command, words: &[String]) -> (&'a Command, usize) {
+fn find_command<'a>(cli: &'a Command, words: &[String]) -> (&'a Command, usize) {
     let begin = (cli, 0);
     words.iter().zip(1..).fold(begin, |found, (word, count)| {
         let inner = found.0.find_subcommand(word);
@@ -182,18 +182,18 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
     let [word, rest @ ..] = wrong else {
         return Vec::new();
     };
-    let (noun, depth) = named(cli, before);
-    let above = if depth == 0 { "" } else { noun.get_name() };
-    let meant_noun = NOUNS
+    let (noun, depth) = find_command(cli, before);
+    let noun_name = if depth == 0 { "" } else { noun.get_name() };
+    let noun_suggestion = NOUNS
         .iter()
         .find(|(typed, _)| typed.split(' ').any(|typed| typed == word));
     if depth == 0
-        && let Some((_, meant)) = meant_noun
+        && let Some((_, suggestion)) = noun_suggestion
         && let Some(verb) = rest.first()
     {
-        let path = [(*meant).to_owned()];
-        return match named(cli, &path).0.find_subcommand(verb) {
-            Some(_) => vec![format!("quorid {meant} {}", rest.join(" "))],
+        let path = [(*suggestion).to_owned()];
+        return match find_command(cli, &path).0.find_subcommand(verb) {
+            Some(_) => vec![format!("quorid {suggestion} {}", rest.join(" "))],
             None => commands(cli, &path, rest),
         };
     }
@@ -201,47 +201,48 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
     let name = rest.first().filter(|name| name.chars().all(is_plain));
     let name = name.map_or("ana", String::as_str);
     let mut tips = Vec::new();
-    for (parent, known, meant) in rows() {
-        let is_for_noun = parent == above
-            || above == "user" && parent.is_empty() && meant.starts_with("quorid user ");
+    for (parent, known, suggestion) in rows() {
+        let is_for_noun = parent == noun_name
+            || (noun_name == "user" && parent.is_empty() && suggestion.starts_with("quorid user "));
         if is_for_noun && known.split(' ').any(|known| known == word) {
-            tips.push(meant.replace("{}", name));
+            tips.push(suggestion.replace("{}", name));
         }
     }
     if !tips.is_empty() {
         tips
     } else if depth == 0 {
-        elsewhere(cli, word)
+        under_other_commands(cli, word)
     } else {
-        // The same verb of another noun would act on something else.
+        // Suggest only synonyms under this noun: the same verb under another noun would act on a
+        // different kind of object.
         let synonyms = SYNONYMS
             .iter()
             .filter(|verbs| verbs.split(' ').any(|verb| verb == word));
-        let own = synonyms
+        let matching_verb = synonyms
             .flat_map(|verbs| verbs.split(' '))
             .find_map(|verb| noun.find_subcommand(verb));
         let path = noun
             .get_bin_name()
-            .map_or_else(|| format!("quorid {above}"), str::to_owned);
-        own.map(|verb| format!("{path} {}", verb.get_name()))
+            .map_or_else(|| format!("quorid {noun_name}"), str::to_owned);
+        matching_verb.map(|verb| format!("{path} {}", verb.get_name()))
             .into_iter()
             .collect()
     }
 }
 
 /// Suggests the commands that have a subcommand with the name `word`.
-fn elsewhere(cli: &Command, word: &str) -> Vec<String> {
-    let above = cli
+fn under_other_commands(cli: &Command, word: &str) -> Vec<String> {
+    let parents = cli
         .get_subcommands()
         .filter(|subcommand| subcommand.get_name() != "help");
-    let above = above.filter(|parent| parent.find_subcommand(word).is_some());
-    let found = above.map(|parent| format!("quorid {} {word}", parent.get_name()));
+    let parents = parents.filter(|parent| parent.find_subcommand(word).is_some());
+    let found = parents.map(|parent| format!("quorid {} {word}", parent.get_name()));
     found.collect()
 }
 
 /// Finds the first example in the help text of a command.
 fn first_example(cli: &Command, words: &[String]) -> Option<String> {
-    let help = named(cli, words).0.get_after_help()?.to_string();
+    let help = find_command(cli, words).0.get_after_help()?.to_string();
     let mut lines = help.lines();
     let example = lines.find_map(|line| line.strip_prefix("  quorid "))?;
     // In an example of a help text, two spaces separate the command from a remark.
@@ -251,7 +252,7 @@ fn first_example(cli: &Command, words: &[String]) -> Option<String> {
 
 /// Explains why an argument is missing after `--password`: its value is optional, so the parser
 /// took the next word for the password.
-fn taken_for_password(words: &[String]) -> Option<String> {
+fn password_option_tip(words: &[String]) -> Option<String> {
     let is_option = |word: &String| ["--password", "--new-password"].contains(&word.as_str());
     let at = words.iter().position(is_option)?;
     let (option, next) = (&words[at], words.get(at + 1)?);
@@ -262,29 +263,29 @@ fn taken_for_password(words: &[String]) -> Option<String> {
 
 /// Returns a hint for an unexpected command-line argument. It may be an option typed before its
 /// subcommand, a value without its option, or the second word of a text that needs quotes.
-fn too_many(cli: &Command, words: &[String], at: usize) -> Option<String> {
-    let (command, count) = named(cli, &words[..at]);
+fn unexpected_argument_tip(cli: &Command, words: &[String], at: usize) -> Option<String> {
+    let (command, count) = find_command(cli, &words[..at]);
     let word = &words[at];
     if let Some(option) = word.strip_prefix("--") {
-        let later = named(command, &words[at..]).0;
+        let subcommand = find_command(command, &words[at..]).0;
         let option = option.split('=').next();
         let has = |long| {
-            later
+            subcommand
                 .get_arguments()
                 .any(|argument| argument.get_long() == long)
         };
         if option == Some("email") && has(Some("set")) {
             return Some("--set email=ADDRESS".to_owned());
         }
-        let meant = OPTIONS.iter().find(|(typed, _)| option == Some(*typed));
-        if let Some((_, meant)) = meant
-            && has(Some(*meant))
+        let suggestion = OPTIONS.iter().find(|(typed, _)| option == Some(*typed));
+        if let Some((_, suggestion)) = suggestion
+            && has(Some(*suggestion))
         {
-            return Some(format!("--{meant}"));
+            return Some(format!("--{suggestion}"));
         }
-        let is_there = has(option);
-        return (is_there && count == 0)
-            .then(|| format!("options of `{}` go after its name", later.get_name()));
+        let has_option = has(option);
+        return (has_option && count == 0)
+            .then(|| format!("options of `{}` go after its name", subcommand.get_name()));
     }
     let has = |option| {
         command
@@ -304,13 +305,13 @@ fn too_many(cli: &Command, words: &[String], at: usize) -> Option<String> {
     if !(is_value || ["real_name", "group_name", "new_group_name"].contains(&last)) {
         return None;
     }
-    let together = words[before?..]
+    let value = words[before?..]
         .iter()
         .take_while(|word| !word.starts_with('-'));
-    let together: Vec<_> = together.map(String::as_str).collect();
-    let together = together.join(" ");
+    let value: Vec<_> = value.map(String::as_str).collect();
+    let value = value.join(" ");
     Some(format!(
-        "put quotes around a value with spaces: \"{together}\""
+        "put quotes around a value with spaces: \"{value}\""
     ))
 }
 
@@ -334,7 +335,7 @@ mod tests {
 
     #[test]
     fn what_people_type_leads_to_the_command_that_they_mean() {
-        for (line, meant) in [
+        for (line, suggestion) in [
             (&["add", "ben"][..], "quorid user create ben\n"),
             (&["users", "create", "ben"], "quorid user create ben\n"),
             (&["user", "add", "ben"], "quorid user create ben\n"),
@@ -385,7 +386,7 @@ mod tests {
         ] {
             let text = refusal(line);
             assert!(
-                text.contains("tip: ") && text.contains(meant),
+                text.contains("tip: ") && text.contains(suggestion),
                 "{line:?}: {text}"
             );
         }
@@ -435,7 +436,7 @@ mod tests {
     fn each_word_is_no_command_itself_and_leads_to_an_existing_one() {
         let mut cli = QuoridCommandLine::command();
         cli.build();
-        for (above, words, meant) in rows() {
+        for (above, words, suggestion) in rows() {
             let parent = match above {
                 "" => &cli,
                 above => cli.find_subcommand(above).expect("a command"),
@@ -443,7 +444,7 @@ mod tests {
             for word in words.split(' ') {
                 assert!(parent.find_subcommand(word).is_none(), "{above} {word}");
             }
-            let line = meant.replace("{}", "ana").replace("REVISION", "7");
+            let line = suggestion.replace("{}", "ana").replace("REVISION", "7");
             let Some(line) = line.strip_prefix("quorid ") else {
                 continue;
             };

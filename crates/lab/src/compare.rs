@@ -1,7 +1,6 @@
 //! Benchmark that compares two kinds of requests: how much more one costs than the other.
 //!
-//! Both kinds run in turns on the same cluster within the same minutes, so other load on the
-//! machine affects both equally.
+//! The two kinds alternate on the same cluster, so other load on the host affects both equally.
 
 mod request;
 mod test_data;
@@ -133,18 +132,18 @@ impl ComparisonBenchmarkResult {
     /// Difference between the median latencies of two kinds of requests in ms: the second kind
     /// minus the first.
     pub fn extra_ms(&self) -> f64 {
-        let [plain, other] = &self.sides;
+        let [baseline, other] = &self.sides;
         let median = |side: &LoadTestResult| side.latency.value_at_quantile(0.5) as f64 / 1_000.0;
-        median(other) - median(plain)
+        median(other) - median(baseline)
     }
 
     /// Whether the second kind of requests costs no more than the limit allows, relative to the
     /// first.
     pub fn is_within(&self, bound: BenchmarkRelativeCostLimit) -> bool {
         match bound {
-            BenchmarkRelativeCostLimit::Ratio(most) => self.ratio() <= most,
-            BenchmarkRelativeCostLimit::Extra(most) => {
-                self.extra_ms() <= most.as_secs_f64() * 1_000.0
+            BenchmarkRelativeCostLimit::Ratio(max) => self.ratio() <= max,
+            BenchmarkRelativeCostLimit::Extra(max) => {
+                self.extra_ms() <= max.as_secs_f64() * 1_000.0
             }
         }
     }
@@ -159,8 +158,8 @@ pub async fn run(
 ) -> LabResult<ComparisonBenchmarkResult> {
     connections.open().await?;
     let sessions = connections.sessions(options.clients);
-    let set_up = ComparisonBenchmarkData::make(options, &sessions, &progress).await?;
-    let measuring = if options.pair == ComparisonKind::Groups {
+    let test_data = ComparisonBenchmarkData::make(options, &sessions, &progress).await?;
+    let measured_sessions = if options.pair == ComparisonKind::Groups {
         sessions.get(..1).unwrap_or_default()
     } else {
         &sessions
@@ -169,22 +168,22 @@ pub async fn run(
     let mut ratios = Vec::new();
     for round in 0..options.rounds {
         progress(format!("round {} of {}", round + 1, options.rounds));
-        set_up.reset(&sessions).await?;
-        let mut took = [Duration::ZERO; 2];
+        test_data.reset(&sessions).await?;
+        let mut durations = [Duration::ZERO; 2];
         // Alternate in each round which of the two compared kinds of requests runs first.
         let first = round as usize % 2;
         for side in [first, 1 - first] {
-            let done = send_all(measuring, set_up.requests(side, round)).await?;
-            took[side] = done.elapsed;
+            let done = send_all(measured_sessions, test_data.requests(side, round)).await?;
+            durations[side] = done.elapsed;
             sides[side].add(done)?;
         }
-        ratios.push(took[1].as_secs_f64() / took[0].as_secs_f64().max(0.000_001));
+        ratios.push(durations[1].as_secs_f64() / durations[0].as_secs_f64().max(0.000_001));
     }
     ratios.sort_by(f64::total_cmp);
     Ok(ComparisonBenchmarkResult {
         sides,
         ratios,
-        setting: set_up.setting,
+        setting: test_data.setting,
     })
 }
 
@@ -194,7 +193,7 @@ async fn send_all(
     sessions: &[(Client, Handle)],
     requests: Vec<BenchmarkedRequest>,
 ) -> LabResult<LoadTestResult> {
-    let began = Instant::now();
+    let started = Instant::now();
     let requests = Arc::new(requests);
     let next = Arc::new(AtomicUsize::new(0));
     let mut tasks = JoinSet::new();
@@ -202,12 +201,12 @@ async fn send_all(
         let work = work(session.clone(), Arc::clone(&requests), Arc::clone(&next));
         tasks.spawn_on(work, thread);
     }
-    let mut all = LoadTestResult::new()?;
+    let mut total = LoadTestResult::new()?;
     while let Some(done) = tasks.join_next().await {
-        all.add(done??)?;
+        total.add(done??)?;
     }
-    all.elapsed = began.elapsed();
-    Ok(all)
+    total.elapsed = started.elapsed();
+    Ok(total)
 }
 
 async fn work(

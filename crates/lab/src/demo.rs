@@ -1,4 +1,4 @@
-//! `quorid demo`: a cluster on this machine, for trying Quorid and for demonstrations.
+//! `quorid demo`: a local cluster, for trying out and demonstrating Quorid.
 
 mod app;
 mod commands;
@@ -26,7 +26,7 @@ use super::{
 };
 
 /// Time limit for any event that a demonstration waits for.
-const PATIENCE: Duration = Duration::from_secs(60);
+const EVENT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Example command lines for the help text of `quorid demo`.
 pub const EXAMPLES: &str = "\

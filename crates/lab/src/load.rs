@@ -32,7 +32,7 @@ use crate::error::{LabError, LabResult};
 const LATENCY_MAX_US: u64 = 300_000_000;
 /// Pause of a test client after an error, so that it does not overload a failed cluster.
 const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(10);
-const USUAL_DURATION: Duration = Duration::from_secs(10);
+const DEFAULT_DURATION: Duration = Duration::from_secs(10);
 
 /// Latency quantiles that reports of load tests contain, by name.
 pub const QUANTILES: [(&str, f64); 5] = [
@@ -112,7 +112,7 @@ struct LoadTestPlan {
     accounts: AccountSeries,
     /// Usernames of existing accounts, from which lookups choose.
     known: Vec<String>,
-    pace: LoadTestProgress,
+    progress: LoadTestProgress,
     /// Measurements of all clients. A histogram for each would take gigabytes with thousands of
     /// clients.
     measured: Mutex<LoadTestResult>,
@@ -129,7 +129,7 @@ struct LoadTestProgress {
 }
 
 impl LoadTestProgress {
-    fn success(&self, now_us: u64) {
+    fn record_success(&self, now_us: u64) {
         self.succeeded.fetch_add(1, Ordering::Relaxed);
         let last = self.last_success_us.fetch_max(now_us, Ordering::Relaxed);
         self.longest_gap_us
@@ -226,7 +226,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
             return Err(LabError::NoAccounts);
         }
         if options.count.is_none() {
-            options.duration.get_or_insert(USUAL_DURATION);
+            options.duration.get_or_insert(DEFAULT_DURATION);
         }
         Ok(Self {
             sessions,
@@ -234,7 +234,7 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
                 accounts: AccountSeries::new(&options.prefix),
                 known,
                 options,
-                pace: LoadTestProgress::default(),
+                progress: LoadTestProgress::default(),
                 measured: Mutex::new(LoadTestResult::new()?),
             }),
             _threads: threads,
@@ -257,33 +257,33 @@ impl<S: LoadTestClient> PreparedLoadTest<S> {
                     None => break,
                 },
                 _ = tick.tick() => {
-                    let count = self.plan.pace.succeeded.load(Ordering::Relaxed);
+                    let count = self.plan.progress.succeeded.load(Ordering::Relaxed);
                     let rate = count as f64 / began.elapsed().as_secs_f64().max(0.001);
                     progress(format!("{count} done, {rate:.0}/s"));
                 }
             }
         }
-        let mut all = std::mem::replace(&mut *self.plan.measured.lock(), LoadTestResult::new()?);
-        all.elapsed = began.elapsed();
-        let gap_us = self.plan.pace.longest_gap_us.load(Ordering::Relaxed);
-        all.longest_gap = Duration::from_micros(gap_us);
-        Ok(all)
+        let mut result = std::mem::replace(&mut *self.plan.measured.lock(), LoadTestResult::new()?);
+        result.elapsed = began.elapsed();
+        let gap_us = self.plan.progress.longest_gap_us.load(Ordering::Relaxed);
+        result.longest_gap = Duration::from_micros(gap_us);
+        Ok(result)
     }
 }
 
 async fn work(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began: Instant) {
     // Usernames of accounts that this client has created. Mixed lookups choose from them, too.
-    let mut made: Vec<String> = Vec::new();
+    let mut created_names: Vec<String> = Vec::new();
     let options = &plan.options;
     while options
         .duration
         .is_none_or(|duration| began.elapsed() < duration)
     {
-        let number = plan.pace.started.fetch_add(1, Ordering::Relaxed);
+        let number = plan.progress.started.fetch_add(1, Ordering::Relaxed);
         if options.count.is_some_and(|count| number >= count) {
             break;
         }
-        let lookup = plan.next_lookup(&made);
+        let lookup = plan.next_lookup(&created_names);
         let start = Instant::now();
         let result = match lookup {
             Some(name) => session.lookup(name).await,
@@ -291,7 +291,7 @@ async fn work(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began: Inst
                 let account = plan.accounts.account(number);
                 let created = session.create(&account).await;
                 if created.is_ok() && options.kind == LoadTestRequestKind::Mixed {
-                    made.push(account.login_name);
+                    created_names.push(account.login_name);
                 }
                 created
             }
@@ -300,7 +300,7 @@ async fn work(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began: Inst
             Ok(()) => {
                 let latency_us = micros(start.elapsed());
                 plan.measured.lock().latency.saturating_record(latency_us);
-                plan.pace.success(micros(began.elapsed()));
+                plan.progress.record_success(micros(began.elapsed()));
             }
             Err(failed) => {
                 plan.measured.lock().failed(failed);
@@ -312,21 +312,21 @@ async fn work(session: impl LoadTestClient, plan: Arc<LoadTestPlan>, began: Inst
 
 impl LoadTestPlan {
     /// Username of the account to look up next. `None` if the next request creates an account.
-    fn next_lookup(&self, made: &[String]) -> Option<String> {
+    fn next_lookup(&self, created_names: &[String]) -> Option<String> {
         let mut random = rand::rng();
-        let reads = match self.options.kind {
+        let is_lookup = match self.options.kind {
             LoadTestRequestKind::Create => false,
             LoadTestRequestKind::Lookup => true,
             LoadTestRequestKind::Mixed => random.random_range(0..100) < self.options.reads_percent,
         };
-        let choices = self.known.len() + made.len();
-        if !reads || choices == 0 {
+        let choices = self.known.len() + created_names.len();
+        if !is_lookup || choices == 0 {
             return None;
         }
         let choice = random.random_range(0..choices);
         self.known
             .get(choice)
-            .or_else(|| made.get(choice - self.known.len()))
+            .or_else(|| created_names.get(choice - self.known.len()))
             .cloned()
     }
 }
@@ -355,12 +355,12 @@ mod tests {
 
     #[test]
     fn longest_gap_is_the_longest_time_without_any_success() {
-        let pace = LoadTestProgress::default();
+        let progress = LoadTestProgress::default();
         for now_us in [100, 400, 350, 900, 950] {
-            pace.success(now_us);
+            progress.record_success(now_us);
         }
-        assert_eq!(pace.longest_gap_us.load(Ordering::Relaxed), 500);
-        assert_eq!(pace.succeeded.load(Ordering::Relaxed), 5);
+        assert_eq!(progress.longest_gap_us.load(Ordering::Relaxed), 500);
+        assert_eq!(progress.succeeded.load(Ordering::Relaxed), 5);
     }
 
     #[test]

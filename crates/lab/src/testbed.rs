@@ -72,46 +72,46 @@ const START_TIMEOUT: Duration = Duration::from_secs(90);
 const STOP_TIMEOUT: Duration = Duration::from_secs(45);
 /// Number of attempts to start a new cluster. An attempt fails if another program takes a port
 /// after the testbed has released it and before the server listens on it.
-const START_TRIES: usize = 5;
+const START_ATTEMPTS: usize = 5;
 
 /// A test cluster whose servers can be started, killed, paused and cut off from the network.
 pub struct Testbed {
-    machines: Placement,
+    placement: Placement,
     admin: Client,
 }
 
 /// Where the servers of a test cluster run: on the local machine, or on other hosts or in
 /// containers.
 enum Placement {
-    Here(LocalTestbedServers),
+    Local(LocalTestbedServers),
     Stage(RemoteTestbedServers),
 }
 
 impl Placement {
-    fn places(&self) -> &[TestbedServerDescription] {
+    fn nodes(&self) -> &[TestbedServerDescription] {
         match self {
-            Self::Here(here) => &here.layout.places,
-            Self::Stage(stage) => &stage.places,
+            Self::Local(local) => &local.layout.nodes,
+            Self::Stage(stage) => &stage.nodes,
         }
     }
 
     fn authority(&self) -> PathBuf {
         match self {
-            Self::Here(here) => here.layout.authority(),
+            Self::Local(local) => local.layout.authority(),
             Self::Stage(stage) => stage.authority.clone(),
         }
     }
 
     fn admin(&self) -> CertPaths {
         match self {
-            Self::Here(here) => here.layout.admin(),
+            Self::Local(local) => local.layout.admin(),
             Self::Stage(stage) => stage.admin.clone(),
         }
     }
 
     fn is_running(&self, server: usize) -> bool {
         match self {
-            Self::Here(here) => here.is_running(server),
+            Self::Local(local) => local.is_running(server),
             Self::Stage(stage) => stage.running[server],
         }
     }
@@ -138,18 +138,18 @@ impl Testbed {
         Self::new(Placement::Stage(stage))
     }
 
-    fn new(machines: Placement) -> TestbedResult<Self> {
-        let admin = clients::config(&machines, Some(machines.admin()))?;
+    fn new(placement: Placement) -> TestbedResult<Self> {
+        let admin = clients::config(&placement, Some(placement.admin()))?;
         Ok(Self {
             admin: Client::new(admin)?,
-            machines,
+            placement,
         })
     }
 
     /// Whether the given directory already contained a cluster, from an earlier run.
     pub fn existed(&self) -> bool {
-        match &self.machines {
-            Placement::Here(here) => here.layout.existed,
+        match &self.placement {
+            Placement::Local(local) => local.layout.existed,
             Placement::Stage(_) => false,
         }
     }
@@ -157,8 +157,8 @@ impl Testbed {
     /// Where the test servers run: `process` for the local machine, or a value such as `host` from
     /// the file that lists remote servers.
     pub fn what(&self) -> &str {
-        match &self.machines {
-            Placement::Here(_) => "process",
+        match &self.placement {
+            Placement::Local(_) => "process",
             Placement::Stage(stage) => &stage.what,
         }
     }
@@ -166,53 +166,53 @@ impl Testbed {
     /// Whether servers can be cut off from each other. That needs servers on hosts or in
     /// containers.
     pub fn has_network(&self) -> bool {
-        matches!(self.machines, Placement::Stage(_))
+        matches!(self.placement, Placement::Stage(_))
     }
 
     /// Number of servers in the cluster, running or not.
     pub fn len(&self) -> usize {
-        self.machines.places().len()
+        self.placement.nodes().len()
     }
 
     /// Whether the cluster has no servers, which is always false.
     pub fn is_empty(&self) -> bool {
-        self.machines.places().is_empty()
+        self.placement.nodes().is_empty()
     }
 
     /// Indices of the servers that the testbed has started and not stopped.
     pub fn running(&self) -> impl Iterator<Item = usize> + '_ {
-        (0..self.len()).filter(|server| self.machines.is_running(*server))
+        (0..self.len()).filter(|server| self.placement.is_running(*server))
     }
 
     /// Indices of the running servers that clients can reach.
     pub fn reachable(&self) -> impl Iterator<Item = usize> + '_ {
-        self.running().filter(|server| match &self.machines {
-            Placement::Here(_) => true,
+        self.running().filter(|server| match &self.placement {
+            Placement::Local(_) => true,
             Placement::Stage(stage) => stage.is_reachable(*server),
         })
     }
 
     /// Name of the server with this index, such as `s1`.
     pub fn name(&self, server: usize) -> &str {
-        &self.place(server).server.name
+        &self.node(server).server.name
     }
 
     /// Address of a server for clients, `host:port`.
     pub fn client_address(&self, server: usize) -> &str {
-        &self.place(server).server.client_address
+        &self.node(server).server.client_address
     }
 
     /// Address of a server for LDAP, if the testbed has chosen its port.
     pub fn ldap_address(&self, server: usize) -> Option<&str> {
-        self.place(server).ldap.as_deref()
+        self.node(server).ldap.as_deref()
     }
 
     /// Base DN of the LDAP entries, if the servers run on this machine and offer LDAP.
     pub fn ldap_base(&self) -> Option<String> {
-        let Placement::Here(here) = &self.machines else {
+        let Placement::Local(local) = &self.placement else {
             return None;
         };
-        let config = here.layout.read_config(self.name(0)).ok()?;
+        let config = local.layout.read_config(self.name(0)).ok()?;
         Some(config.get("ldap")?.get("base")?.as_str()?.to_owned())
     }
 
@@ -226,66 +226,66 @@ impl Testbed {
     /// Directory with the servers' logs. If the servers run on this machine, it also contains
     /// configuration, certificates and data.
     pub fn directory(&self) -> &Path {
-        match &self.machines {
-            Placement::Here(here) => here.layout.path(),
+        match &self.placement {
+            Placement::Local(local) => local.layout.path(),
             Placement::Stage(stage) => stage.directory.path(),
         }
     }
 
     /// Keeps the servers' directory when the testbed is dropped, even if it is a temporary one.
     pub fn keep_directory(&mut self) {
-        match &mut self.machines {
-            Placement::Here(here) => here.layout.keep(),
+        match &mut self.placement {
+            Placement::Local(local) => local.layout.keep(),
             Placement::Stage(stage) => stage.directory.disable_cleanup(true),
         }
     }
 
     /// Path of the certificate of the cluster's CA.
     pub fn authority(&self) -> PathBuf {
-        self.machines.authority()
+        self.placement.authority()
     }
 
     /// Paths of the admin's certificate and key.
     pub fn admin_files(&self) -> CertPaths {
-        self.machines.admin()
+        self.placement.admin()
     }
 
     /// Command that runs `quorid` as a client on the network of servers on other hosts or in
     /// containers. `None` if this program can connect itself.
     pub fn command(&self) -> Option<&[String]> {
-        match &self.machines {
-            Placement::Here(_) => None,
+        match &self.placement {
+            Placement::Local(_) => None,
             Placement::Stage(stage) => stage.command.as_deref(),
         }
     }
 
     /// Path of a server's log file, in JSON lines.
     pub fn log(&self, server: usize) -> &Path {
-        &self.place(server).log
+        &self.node(server).log
     }
 
     /// Data directory of a server, if it is visible on this machine.
     pub fn data_dir(&self, server: usize) -> Option<PathBuf> {
-        self.place(server).data_dir.clone()
+        self.node(server).data_dir.clone()
     }
 
     /// Process id of a server that runs on this machine.
     pub fn process_id(&self, server: usize) -> Option<u32> {
-        match &self.machines {
-            Placement::Here(here) => here.process_id(server),
+        match &self.placement {
+            Placement::Local(local) => local.process_id(server),
             Placement::Stage(_) => None,
         }
     }
 
     /// Starts all servers that do not run, and waits until the cluster answers requests.
     pub async fn start_all(&mut self) -> TestbedResult {
-        for _ in 1..START_TRIES {
-            let first = match &self.machines {
-                Placement::Here(here) => here.holds_ports(),
+        for _ in 1..START_ATTEMPTS {
+            let is_first_start = match &self.placement {
+                Placement::Local(local) => local.holds_ports(),
                 Placement::Stage(_) => false,
             };
             match self.try_start_all().await {
-                Err(TestbedError::Ended { .. }) if first => self.give_other_ports()?,
+                Err(TestbedError::Ended { .. }) if is_first_start => self.reassign_ports()?,
                 result => return result,
             }
         }
@@ -294,7 +294,7 @@ impl Testbed {
 
     async fn try_start_all(&mut self) -> TestbedResult {
         for server in 0..self.len() {
-            if !self.machines.is_running(server) {
+            if !self.placement.is_running(server) {
                 self.start(server).await?;
             }
         }
@@ -302,9 +302,9 @@ impl Testbed {
         Ok(())
     }
 
-    fn give_other_ports(&mut self) -> TestbedResult {
-        if let Placement::Here(here) = &mut self.machines {
-            here.give_other_ports()?;
+    fn reassign_ports(&mut self) -> TestbedResult {
+        if let Placement::Local(local) = &mut self.placement {
+            local.reassign_ports()?;
         }
         self.admin = self.admin()?;
         Ok(())
@@ -313,9 +313,9 @@ impl Testbed {
     /// Sets the `quorid` program that a server on this machine runs from its next start on, such as
     /// another version.
     pub fn set_program(&mut self, server: usize, program: impl Into<PathBuf>) -> TestbedResult {
-        match &mut self.machines {
-            Placement::Here(here) => {
-                here.programs[server] = program.into();
+        match &mut self.placement {
+            Placement::Local(local) => {
+                local.programs[server] = program.into();
                 Ok(())
             }
             Placement::Stage(_) => Err(TestbedError::ProgramOfStage),
@@ -324,19 +324,19 @@ impl Testbed {
 
     /// Starts a server process without waiting until the server is ready.
     pub async fn start(&mut self, server: usize) -> TestbedResult {
-        self.refuse_running(server)?;
-        match &mut self.machines {
-            Placement::Here(here) => here.start(server),
+        self.check_stopped(server)?;
+        match &mut self.placement {
+            Placement::Local(local) => local.start(server),
             Placement::Stage(stage) => stage.start(server).await,
         }
     }
 
     /// Kills a server with SIGKILL and waits until its process has ended.
     pub async fn kill9(&mut self, server: usize) -> TestbedResult {
-        self.refuse_stopped(server)?;
-        match &mut self.machines {
-            Placement::Here(here) => {
-                here.kill9(server);
+        self.check_running(server)?;
+        match &mut self.placement {
+            Placement::Local(local) => {
+                local.kill9(server);
                 Ok(())
             }
             Placement::Stage(stage) => stage.end("kill", server).await,
@@ -346,19 +346,19 @@ impl Testbed {
     /// Kills all running servers with SIGKILL at the same time and waits until their processes have
     /// ended.
     pub async fn kill9_all(&mut self) -> TestbedResult {
-        match &mut self.machines {
-            Placement::Here(here) => here.kill9_all(),
+        match &mut self.placement {
+            Placement::Local(local) => local.kill9_all(),
             Placement::Stage(stage) => stage.kill9_all().await,
         }
     }
 
     /// Stops a server with SIGTERM and waits until its process has ended.
     pub async fn stop(&mut self, server: usize) -> TestbedResult {
-        self.refuse_stopped(server)?;
-        match &mut self.machines {
-            Placement::Here(here) => {
-                here.signal(server, Signal::TERM)?;
-                here.wait_stopped(server, STOP_TIMEOUT).await
+        self.check_running(server)?;
+        match &mut self.placement {
+            Placement::Local(local) => {
+                local.signal(server, Signal::TERM)?;
+                local.wait_stopped(server, STOP_TIMEOUT).await
             }
             Placement::Stage(stage) => stage.end("stop", server).await,
         }
@@ -367,12 +367,12 @@ impl Testbed {
     /// Stops all running servers with SIGTERM and waits until their processes have ended.
     pub async fn stop_all(&mut self) -> TestbedResult {
         let running: Vec<_> = self.running().collect();
-        if let Placement::Here(here) = &mut self.machines {
+        if let Placement::Local(local) = &mut self.placement {
             for server in &running {
-                here.signal(*server, Signal::TERM)?;
+                local.signal(*server, Signal::TERM)?;
             }
             for server in running {
-                here.wait_stopped(server, STOP_TIMEOUT).await?;
+                local.wait_stopped(server, STOP_TIMEOUT).await?;
             }
             return Ok(());
         }
@@ -384,18 +384,18 @@ impl Testbed {
 
     /// Suspends a server with SIGSTOP. The server keeps its connections but does not respond.
     pub async fn pause(&mut self, server: usize) -> TestbedResult {
-        self.refuse_stopped(server)?;
-        match &mut self.machines {
-            Placement::Here(here) => here.signal(server, Signal::STOP),
+        self.check_running(server)?;
+        match &mut self.placement {
+            Placement::Local(local) => local.signal(server, Signal::STOP),
             Placement::Stage(stage) => stage.drive("pause", server).await,
         }
     }
 
     /// Resumes a server that was suspended with SIGSTOP.
     pub async fn resume(&mut self, server: usize) -> TestbedResult {
-        self.refuse_stopped(server)?;
-        match &mut self.machines {
-            Placement::Here(here) => here.signal(server, Signal::CONT),
+        self.check_running(server)?;
+        match &mut self.placement {
+            Placement::Local(local) => local.signal(server, Signal::CONT),
             Placement::Stage(stage) => stage.drive("resume", server).await,
         }
     }
@@ -418,10 +418,10 @@ impl Testbed {
     /// Stops all servers, also those that this testbed has not started, removes their data, and
     /// restores all network connections.
     pub async fn clear(&mut self) -> TestbedResult {
-        match &mut self.machines {
-            Placement::Here(here) => {
-                here.kill9_all()?;
-                (0..here.layout.places.len()).try_for_each(|server| here.wipe(server))
+        match &mut self.placement {
+            Placement::Local(local) => {
+                local.kill9_all()?;
+                (0..local.layout.nodes.len()).try_for_each(|server| local.wipe(server))
             }
             Placement::Stage(stage) => stage.clear().await,
         }
@@ -432,8 +432,8 @@ impl Testbed {
         let mut events = Vec::new();
         for server in 0..self.len() {
             let log = self.log(server);
-            let told = log_events::read(server, log).or_cannot("read", log)?;
-            events.extend(told.into_iter().filter(|event| event.at >= since));
+            let logged = log_events::read(server, log).or_cannot("read", log)?;
+            events.extend(logged.into_iter().filter(|event| event.at >= since));
         }
         events.sort_by_key(|event| event.at);
         Ok(events)
@@ -444,10 +444,10 @@ impl Testbed {
     pub async fn wait_event(
         &self,
         since: SystemTime,
-        patience: Duration,
+        time_limit: Duration,
         wanted: impl Fn(&ParsedServerLogLine) -> bool,
     ) -> TestbedResult<ParsedServerLogLine> {
-        let wait = ConditionWait::begin("an event in the servers' logs", patience);
+        let wait = ConditionWait::begin("an event in the servers' logs", time_limit);
         loop {
             let events = self.events_since(since)?;
             if let Some(event) = events.iter().find(|event| wanted(event)) {
@@ -466,8 +466,8 @@ impl Testbed {
     /// Returns the indices and exit statuses of servers that ended by themselves. These servers no
     /// longer count as running.
     pub fn take_ended(&mut self) -> TestbedResult<Vec<(usize, ExitStatus)>> {
-        match &mut self.machines {
-            Placement::Here(here) => here.take_ended(),
+        match &mut self.placement {
+            Placement::Local(local) => local.take_ended(),
             // Servers on other hosts or in containers are not checked for an exit, because each
             // check would run a slow external program. If such a server has exited, a later wait
             // fails.
@@ -475,35 +475,35 @@ impl Testbed {
         }
     }
 
-    fn refuse_ended(&mut self) -> TestbedResult {
+    fn check_none_exited(&mut self) -> TestbedResult {
         match self.take_ended()?.first() {
             None => Ok(()),
-            Some((server, status)) => Err(TestbedError::ended(self.place(*server), *status)),
+            Some((server, status)) => Err(TestbedError::ended(self.node(*server), *status)),
         }
     }
 
-    fn refuse_running(&self, server: usize) -> TestbedResult {
-        if self.machines.is_running(server) {
+    fn check_stopped(&self, server: usize) -> TestbedResult {
+        if self.placement.is_running(server) {
             return Err(TestbedError::Running(self.name(server).to_owned()));
         }
         Ok(())
     }
 
-    fn refuse_stopped(&self, server: usize) -> TestbedResult {
-        if self.machines.is_running(server) {
+    fn check_running(&self, server: usize) -> TestbedResult {
+        if self.placement.is_running(server) {
             return Ok(());
         }
         Err(TestbedError::NotRunning(self.name(server).to_owned()))
     }
 
     fn stage(&mut self) -> TestbedResult<&mut RemoteTestbedServers> {
-        match &mut self.machines {
-            Placement::Here(_) => Err(TestbedError::NoNetwork),
+        match &mut self.placement {
+            Placement::Local(_) => Err(TestbedError::NoNetwork),
             Placement::Stage(stage) => Ok(stage),
         }
     }
 
-    fn place(&self, server: usize) -> &TestbedServerDescription {
-        &self.machines.places()[server]
+    fn node(&self, server: usize) -> &TestbedServerDescription {
+        &self.placement.nodes()[server]
     }
 }

@@ -1,4 +1,4 @@
-//! `quorid access`: shows who can open what, why, and since when.
+//! `quorid access`: shows who has access to what, why, and since when.
 
 use std::{path::PathBuf, pin::pin, time::SystemTime};
 
@@ -32,7 +32,7 @@ Examples:
 
 Auditors, user managers and admins can run this command. The help desk can only view one account's current access.";
 
-const TIME: &str =
+const EXPECTED_TIME: &str =
     "expected a date such as 2026-03-31, or a time such as 2026-03-31T14:30:00+01:00";
 
 #[derive(Args, Debug)]
@@ -50,7 +50,7 @@ pub(crate) struct AccessArgs {
     #[arg(long, value_name = "DATE", value_parser = end)]
     at: Option<Timestamp>,
     /// List who gained and lost access since this time or day (UTC), and who made each change
-    #[arg(long, value_name = "DATE", value_parser = beginning, conflicts_with = "refused")]
+    #[arg(long, value_name = "DATE", value_parser = parse_start, conflicts_with = "refused")]
     since: Option<Timestamp>,
     /// With --since, also list access extensions
     #[arg(long, requires = "since")]
@@ -63,7 +63,7 @@ pub(crate) struct AccessArgs {
     #[arg(long)]
     privileged: bool,
     /// Show only apps that the user has not opened for this long, such as 90d
-    #[arg(long, value_name = "DURATION", value_parser = ago, conflicts_with_all = ["at", "since", "group"])]
+    #[arg(long, value_name = "DURATION", value_parser = parse_ago, conflicts_with_all = ["at", "since", "group"])]
     unused: Option<Timestamp>,
     /// Write the report to this file as CSV; `-` for standard output
     #[arg(long, value_name = "FILE")]
@@ -82,11 +82,11 @@ pub(crate) async fn run(args: AccessArgs, context: &Context) -> CommandResult {
     let table = Table::read(&context.client, question, usize::MAX).await?;
     context.out.warn_all(gaps(&table.state));
     if let Some(path) = &args.csv {
-        let mut to = CliOutputDestination::open(Some(path), true).await?;
+        let mut destination = CliOutputDestination::open(Some(path), true).await?;
         table
             .records()
-            .try_for_each(|record| to.add(&csv_line(&record)))?;
-        return to.finish().map(drop);
+            .try_for_each(|record| destination.add(&csv_line(&record)))?;
+        return destination.finish().map(drop);
     }
     let (headings, rows) = table.shown();
     if !rows.is_empty() {
@@ -128,11 +128,11 @@ impl AccessArgs {
                 only_privileged: self.privileged,
             });
         }
-        let is_about_all = [&self.account, &self.app, &self.group]
+        let is_unfiltered = [&self.account, &self.app, &self.group]
             .iter()
             .all(|name| name.is_none());
         Question::Entries(ListAccessRequest {
-            with_certificates: self.privileged && is_about_all && self.at.or(self.unused).is_none(),
+            with_certificates: self.privileged && is_unfiltered && self.at.or(self.unused).is_none(),
             query,
             with_refused: self.refused,
             only_privileged: self.privileged,
@@ -169,15 +169,15 @@ fn print_page(
     rows.iter().try_for_each(|row| context.out.json(row))
 }
 
-fn beginning(text: &str) -> Result<Timestamp, &'static str> {
-    text.parse().map_err(|_| TIME)
+fn parse_start(text: &str) -> Result<Timestamp, &'static str> {
+    text.parse().map_err(|_| EXPECTED_TIME)
 }
 
 pub(super) fn end(text: &str) -> Result<Timestamp, &'static str> {
-    beginning(&format!("{text}T23:59:59.999Z")).or_else(|_| beginning(text))
+    parse_start(&format!("{text}T23:59:59.999Z")).or_else(|_| parse_start(text))
 }
 
-fn ago(text: &str) -> Result<Timestamp, &'static str> {
+fn parse_ago(text: &str) -> Result<Timestamp, &'static str> {
     let then = humantime::parse_duration(text)
         .ok()
         .and_then(|duration| SystemTime::now().checked_sub(duration));

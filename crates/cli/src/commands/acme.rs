@@ -22,7 +22,7 @@ use crate::shared::{
     terminal::{CliOutputWriter, ask_yes_no},
 };
 
-const ASK_EVERY: Duration = Duration::from_millis(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// Longer than two attempts usually take. The servers continue without this command.
 const WAIT_MAX: Duration = Duration::from_secs(240);
 /// The command waits for a retry that is due within this time, in ms.
@@ -146,7 +146,7 @@ impl AcmeOptions {
         };
         let is_new_ca = directory != stored.directory;
         let email = self.email.clone().unwrap_or(stored.email.clone());
-        let kept = if is_new_ca {
+        let defaults = if is_new_ca {
             AcmeSettings::default()
         } else {
             stored
@@ -176,9 +176,9 @@ impl AcmeOptions {
             acme: Some(AcmeSettings {
                 directory,
                 email,
-                root: root.unwrap_or(kept.root),
-                eab_id: self.eab_id.clone().unwrap_or(kept.eab_id),
-                profile: self.profile.clone().unwrap_or(kept.profile),
+                root: root.unwrap_or(defaults.root),
+                eab_id: self.eab_id.clone().unwrap_or(defaults.eab_id),
+                profile: self.profile.clone().unwrap_or(defaults.profile),
             }),
             eab_key: eab_key.map_or_else(String::new, |key| key.reveal().to_owned()),
             agree_tos: is_new_ca,
@@ -208,13 +208,13 @@ async fn change(request: ChangeCertificatesRequest, context: &Context) -> Comman
     show(&wait(&context.client, context.out).await?, context.out)
 }
 
-/// Waits until all servers that answer serve a current certificate, or an order has failed.
+/// Waits until all responding servers serve the current certificate, or an order has failed.
 pub(crate) async fn wait(
     client: &Client,
     out: CliOutputWriter,
 ) -> CommandResult<CertificateStatus> {
-    let until = Instant::now() + WAIT_MAX;
-    let mut reported = String::new();
+    let deadline = Instant::now() + WAIT_MAX;
+    let mut last_reported_error = String::new();
     loop {
         let status = client.certificates().await?;
         let Some(acme) = &status.acme else {
@@ -232,7 +232,7 @@ pub(crate) async fn wait(
         }
         let has_failed =
             !acme.error.is_empty() && acme.next_attempt_ms > now_ms() + RETRY_WAIT_MAX_MS;
-        if has_failed || Instant::now() >= until {
+        if has_failed || Instant::now() >= deadline {
             warn_of_ports(&status, out);
             let cause = if acme.error.is_empty() {
                 "the order is still running"
@@ -249,11 +249,11 @@ pub(crate) async fn wait(
                  {next}"
             )));
         }
-        if !acme.error.is_empty() && acme.error != reported {
+        if !acme.error.is_empty() && acme.error != last_reported_error {
             out.note(&format!("{}; retrying", acme.error));
-            reported.clone_from(&acme.error);
+            last_reported_error.clone_from(&acme.error);
         }
-        sleep(ASK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 

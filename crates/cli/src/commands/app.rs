@@ -1,8 +1,8 @@
 //! `quorid app`: registers applications that log users in by single sign-on, and prints their
 //! settings.
 //!
-//! An app is a service account with redirect URIs. The same commands manage APIs, which have an
-//! address, and machines, which only call APIs. The client id of each is its username, or an alias.
+//! An app is a service account with redirect URIs. The same commands manage APIs, which have a URL,
+//! and M2M apps, which only call APIs. The client ID of each is its username or an alias.
 
 mod add;
 mod apply;

@@ -38,9 +38,9 @@ are added with `quorid import` or via SCIM. If the first line is managed_by = \"
 it, and --prune deletes any that you later remove from the file. If the file sets whole = \"entries\" or
 \"directory\", removing a line revokes whatever that line granted.";
 
-const FOREIGN: &str = "was exported from another cluster, so anything not listed in the file is \
+const FOREIGN_FILE_WARNING: &str = "was exported from another cluster, so anything not listed in the file is \
     kept; to remove unlisted items, delete the file's exported_from line";
-const EQUAL: &str = "the directory matches the file";
+const NO_DIFFERENCES: &str = "the directory matches the file";
 const NEVER_COMPARED: &str =
     "not compared: passwords, tokens, and the users in groups that have no `members` list";
 const PARTLY_COMPARED: &str = "not compared: expiring memberships, passwords, tokens, and anything \
@@ -95,7 +95,7 @@ pub(crate) async fn run_with(
         let name = format!("`{}`", path.display());
         let mut part = document::read(path)?;
         if part.is_foreign(&context.client).await? {
-            context.out.warn(&format!("{name} {FOREIGN}"));
+            context.out.warn(&format!("{name} {FOREIGN_FILE_WARNING}"));
             is_foreign = true;
             // A check removes nothing, and must still find drift after a restore changes the ID.
             if !args.check {
@@ -139,7 +139,7 @@ pub(crate) async fn run_with(
     }
     if plan.differences().next().is_none() {
         context.out.note(if plan.leftovers().is_empty() {
-            EQUAL
+            NO_DIFFERENCES
         } else {
             "there is nothing to apply"
         });
@@ -185,7 +185,7 @@ async fn check(
     let differences: Vec<_> = plan.differences().chain(plan.leftovers()).collect();
     for difference in &differences {
         let change = authors::last_change(difference, &context.client).await?;
-        show_found(difference, change.as_ref(), context)?;
+        show_difference(difference, change.as_ref(), context)?;
     }
     context.out.flush()?;
     context.out.note(if document.whole.is_some() {
@@ -194,7 +194,7 @@ async fn check(
         PARTLY_COMPARED
     });
     if differences.is_empty() {
-        context.out.note(EQUAL);
+        context.out.note(NO_DIFFERENCES);
         return Ok(());
     }
     let why = format!(
@@ -212,8 +212,8 @@ async fn check(
     Err(CommandFailure::check_failed(Cause::Differs, why).hint(hint))
 }
 
-/// Prints a difference with the change that has made it.
-fn show_found(
+/// Prints a difference together with the change that caused it.
+fn show_difference(
     difference: &Difference,
     change: Option<&Change>,
     context: &Context,

@@ -105,7 +105,8 @@ pub(crate) struct CreateBackupArgs {
     /// appears only once the backup is complete and verified
     #[arg(value_name = "FILE", required = true)]
     file: Option<PathBuf>,
-    // Without this, clap would blame the word after a mistyped subcommand.
+    // Accept extra arguments, or clap would report the word after a mistyped subcommand as the
+    // error.
     #[arg(hide = true)]
     surplus: Vec<String>,
     /// Encrypt the backup to this age public key; can be repeated [default: the cluster's backup
@@ -205,18 +206,18 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
     let (mut writer, keys) = BackupWriter::new(to, &recipients).map_err(failed)?;
     let progress = ProgressBar::new_spinner();
     let mut rows = 0;
-    let mut ended = false;
+    let mut is_complete = false;
     while let Some(part) = backup.next().await? {
         writer.write(&part).map_err(failed)?;
         match part.part {
             Some(Part::Rows(more)) => rows += more.keys.len(),
-            Some(Part::Tail(_)) => ended = true,
+            Some(Part::Tail(_)) => is_complete = true,
             Some(Part::Head(_)) | None => {}
         }
         progress.set_message(format!("{rows} rows"));
         progress.tick();
     }
-    if !ended {
+    if !is_complete {
         let message = format!(
             "server {} stopped sending the backup before it was \
             complete",
@@ -225,7 +226,7 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
         return Err(CommandFailure::unavailable(Cause::Unavailable, message).hint("again"));
     }
     let mut to = writer.finish().map_err(failed)?;
-    let checked = match &mut to {
+    let summary = match &mut to {
         CliOutputDestination::Stdout(_) | CliOutputDestination::Special(..) => None,
         CliOutputDestination::File(file) => {
             progress.set_message("verifying the backup");
@@ -233,26 +234,26 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
             let bytes = written.metadata().map_err(failed)?.len();
             // Verifying the backup blocks the thread, so it runs in a separate one and Ctrl-C still
             // ends the command.
-            let checked = spawn_blocking(move || check(written, &keys));
-            let checked = checked
+            let summary = spawn_blocking(move || check(written, &keys));
+            let summary = summary
                 .await
                 .or_failure(CommandFailure::fault, "checking the backup")?;
-            let checked =
-                checked.or_failure(CommandFailure::io, "the written backup is damaged")?;
-            Some((checked, bytes))
+            let summary =
+                summary.or_failure(CommandFailure::io, "the written backup is damaged")?;
+            Some((summary, bytes))
         }
     };
     to.finish()?;
     progress.finish_and_clear();
-    let (Some(path), Some((checked, bytes))) = (&file, checked) else {
+    let (Some(path), Some((summary, bytes))) = (&file, summary) else {
         return Ok(());
     };
     let out = context.out;
     if out.is_json() {
-        let mut shown = to_json(&checked);
-        shown["file"] = json!(path);
-        shown["file_bytes"] = json!(bytes);
-        return out.json(&shown);
+        let mut json = to_json(&summary);
+        json["file"] = json!(path);
+        json["file_bytes"] = json!(bytes);
+        return out.json(&json);
     }
     let keys: String = recipients
         .iter()
@@ -260,7 +261,7 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
         .collect();
     out.line(format!(
         "{}{keys}\n{} written to {} and verified",
-        to_text(&checked),
+        to_text(&summary),
         HumanBytes(bytes),
         escape(&path.display().to_string())
     ))
@@ -305,21 +306,21 @@ async fn cluster_recipients(read: Read, context: &Context) -> CommandResult<Vec<
 
 pub(crate) fn verify(args: &BackupVerifyArgs, out: CliOutputWriter) -> CommandResult {
     let (keys, path) = (args.keys.keys()?, args.file.display().to_string());
-    let checked = if args.file == Path::new("-") {
+    let summary = if args.file == Path::new("-") {
         check(io::stdin().lock(), &keys)
     } else {
         let opened = File::open(&args.file).map_err(BackupFileError::Io);
         opened.and_then(|file| check(file, &keys))
     };
-    let checked = checked
+    let summary = summary
         .map_err(|error| CommandFailure::input(format!("`{path}`: {error}")).hints(error.hint()))?;
-    let whole = if checked.lacks_secret {
+    let intact_part = if summary.lacks_secret {
         "the rest"
     } else {
         "all"
     };
-    let text = format!("{}\n{whole} is intact", to_text(&checked));
-    out.result(&to_json(&checked), text)
+    let text = format!("{}\n{intact_part} is intact", to_text(&summary));
+    out.result(&to_json(&summary), text)
 }
 
 fn to_text(backup: &VerifiedBackupSummary) -> String {

@@ -101,9 +101,9 @@ pub(crate) struct BenchArgs {
 const CLIENTS_PER_CONNECTION: u32 = 16;
 /// Maximum number of requests of each kind in a round, when a benchmark compares two kinds of
 /// requests. All of them are prepared in memory before the measurement starts.
-const COMPARED_MAX: u64 = 1_000_000;
+const ROUND_REQUESTS_MAX: u64 = 1_000_000;
 /// Default number of rounds in which a benchmark compares two kinds of requests.
-const USUAL_ROUNDS: u32 = 11;
+const DEFAULT_ROUNDS: u32 = 11;
 
 impl BenchArgs {
     /// Number of connections that the benchmark opens, which is at most the number of its clients.
@@ -158,12 +158,12 @@ async fn load(
         prefix: args.prefix.clone(),
         reads_percent: args.reads,
     };
-    let reading = LoadTestLookupOptions {
+    let lookups = LoadTestLookupOptions {
         read: args.read.read(context)?,
         names_max: args.names as usize,
         name_error: |error| Cause::from_error(error).to_string(),
     };
-    let load = PreparedLoadTest::prepare(options, reading, &context.client, connections).await?;
+    let load = PreparedLoadTest::prepare(options, lookups, &context.client, connections).await?;
     let progress = report::progress(context.out);
     let measured = load
         .run(|done| {
@@ -198,15 +198,15 @@ async fn compare(
         )));
     }
     let count = args.count.unwrap_or_else(|| pair.usual_requests());
-    if count > COMPARED_MAX {
+    if count > ROUND_REQUESTS_MAX {
         return Err(CommandFailure::usage(format!(
-            "--count {count} exceeds the limit of {COMPARED_MAX} requests per round; lower it, and raise --rounds"
+            "--count {count} exceeds the limit of {ROUND_REQUESTS_MAX} requests per round; lower it, and raise --rounds"
         )));
     }
     let options = ComparisonBenchmarkOptions {
         pair,
         clients: args.clients,
-        rounds: args.rounds.unwrap_or(USUAL_ROUNDS),
+        rounds: args.rounds.unwrap_or(DEFAULT_ROUNDS),
         requests: usize::try_from(count).unwrap_or(usize::MAX),
         accounts: args.names as usize,
         prefix: args.prefix.clone(),

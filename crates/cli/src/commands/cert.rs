@@ -120,7 +120,7 @@ impl CertCliCommand {
     pub(crate) fn run(self, outer: &ConnectionOptions) -> ExitCode {
         match self {
             Self::Ca(c) => offline(outer, c, |args, out| {
-                made(&certs::make_ca(&args.out, args.days)?, out)
+                print_paths(&certs::make_ca(&args.out, args.days)?, out)
             }),
             Self::Server(c) => offline(outer, c, |args, out| {
                 args.leaf.create(out, |options| {
@@ -140,18 +140,18 @@ impl CertCliCommand {
 }
 
 impl SharedLeafCertificateArgs {
-    /// Creates a certificate by `sign`, with the CA that `--ca` names or that this user has.
+    /// Creates a certificate with `sign`, using the CA from `--ca` or from the default directory.
     fn create(
         &self,
         out: CliOutputWriter,
         sign: impl FnOnce(&CertOptions) -> Result<CertPaths, CertError>,
     ) -> CommandResult {
-        let own = own_ca_dir();
+        let default_dir = default_ca_dir();
         let ca_dir = match &self.ca {
-            // All other commands take the CA's certificate for --ca.
+            // Also accept a file, because `--ca` is the CA certificate in all other commands.
             Some(file) if file.is_file() => dir_of(file).to_owned(),
             Some(dir) => dir.clone(),
-            None => own.clone().unwrap_or_else(|| ".".into()),
+            None => default_dir.clone().unwrap_or_else(|| ".".into()),
         };
         let options = CertOptions {
             out_dir: self.out.as_ref().unwrap_or(&ca_dir).clone(),
@@ -160,20 +160,20 @@ impl SharedLeafCertificateArgs {
             force: self.force,
         };
         match sign(&options) {
-            Ok(files) => made(&files, out),
+            Ok(files) => print_paths(&files, out),
             Err(error @ CertError::Authority { .. }) => {
-                Err(CommandFailure::from(error).hint(ca_hint(&options.ca_dir, own.as_deref())))
+                Err(CommandFailure::from(error).hint(ca_hint(&options.ca_dir, default_dir.as_deref())))
             }
             Err(error) => Err(error.into()),
         }
     }
 }
 
-/// The directory in which this user has the certificate of a CA.
-fn own_ca_dir() -> Option<PathBuf> {
-    let of_client = env::var_os("QUORID_CA").map(|file| dir_of(Path::new(&file)).to_owned());
+/// Returns the first default directory that contains a CA certificate.
+fn default_ca_dir() -> Option<PathBuf> {
+    let client_ca_dir = env::var_os("QUORID_CA").map(|file| dir_of(Path::new(&file)).to_owned());
     let usual = settings::usual_dir(&|name| env::var_os(name));
-    let mut dirs = [Some(".".into()), of_client, usual].into_iter().flatten();
+    let mut dirs = [Some(".".into()), client_ca_dir, usual].into_iter().flatten();
     dirs.find(|dir| has_ca(dir))
 }
 
@@ -181,25 +181,25 @@ fn has_ca(dir: &Path) -> bool {
     CertPaths::authority(dir).certificate.exists()
 }
 
-/// Hint for a CA that cannot sign. It advises a new CA only to a user who has none, because the
-/// cluster would refuse its certificates.
-fn ca_hint(tried: &Path, own: Option<&Path>) -> String {
+/// Hint for a CA that cannot sign. Suggests creating a CA only if none is found, because an
+/// existing cluster would reject a new CA's certificates.
+fn ca_hint(tried: &Path, default_dir: Option<&Path>) -> String {
     if has_ca(tried) {
         return "run this on the host that has ca.key, or pass its directory with --ca; on a server, `quorid admin \
             recover --save-ca-key` writes ca.key"
             .to_owned();
     }
-    let Some(own) = own else {
+    let Some(default_dir) = default_dir else {
         let hint = "--ca DIR, with the directory of your cluster's ca.crt and ca.key";
         return format!("{hint}; or, only if you are setting up a new cluster, quorid cert ca");
     };
     format!(
         "the same command without --ca: your CA is in {}",
-        own.display()
+        default_dir.display()
     )
 }
 
-fn made(files: &CertPaths, out: CliOutputWriter) -> CommandResult {
+fn print_paths(files: &CertPaths, out: CliOutputWriter) -> CommandResult {
     let json = json!({ "certificate": files.certificate, "key": files.key });
     let text = format!("{}\n{}", files.certificate.display(), files.key.display());
     out.result(&json, text)
@@ -207,41 +207,41 @@ fn made(files: &CertPaths, out: CliOutputWriter) -> CommandResult {
 
 fn show(certificates: &[CertificateDetails], out: CliOutputWriter) -> CommandResult {
     let now = (now_ms() / 1_000).cast_signed();
-    for (index, facts) in certificates.iter().enumerate() {
-        out.record(index == 0, &to_json(facts, now), || to_text(facts, now))?;
+    for (index, details) in certificates.iter().enumerate() {
+        out.record(index == 0, &to_json(details, now), || to_text(details, now))?;
     }
     Ok(())
 }
 
-fn to_json(facts: &CertificateDetails, now: i64) -> Value {
+fn to_json(details: &CertificateDetails, now: i64) -> Value {
     json!({
-        "name": facts.name,
-        "role": facts.purpose.as_str(),
-        "hosts": facts.hosts,
-        "issuer": facts.issuer,
-        "not_before": time_of_seconds(facts.not_before),
-        "not_after": time_of_seconds(facts.not_after),
-        "expired": facts.not_after < now,
-        "fingerprint_sha256": facts.fingerprint,
+        "name": details.name,
+        "role": details.purpose.as_str(),
+        "hosts": details.hosts,
+        "issuer": details.issuer,
+        "not_before": time_of_seconds(details.not_before),
+        "not_after": time_of_seconds(details.not_after),
+        "expired": details.not_after < now,
+        "fingerprint_sha256": details.fingerprint,
     })
 }
 
-fn to_text(facts: &CertificateDetails, now: i64) -> String {
-    let left = facts.not_after - now;
-    let validity = if left < 0 {
+fn to_text(details: &CertificateDetails, now: i64) -> String {
+    let seconds_left = details.not_after - now;
+    let validity = if seconds_left < 0 {
         "EXPIRED".to_owned()
     } else {
-        format!("{} days left", left / 86_400)
+        format!("{} days left", seconds_left / 86_400)
     };
-    let valid_to = time_of_seconds(facts.not_after);
+    let valid_to = time_of_seconds(details.not_after);
     let mut rows = Fields::default();
-    rows.push("name", &facts.name);
-    rows.push("role", facts.purpose.as_str());
-    rows.push("hosts", &facts.hosts.join(", "));
-    rows.push("issuer", &facts.issuer);
-    rows.push("valid from", &time_of_seconds(facts.not_before));
+    rows.push("name", &details.name);
+    rows.push("role", details.purpose.as_str());
+    rows.push("hosts", &details.hosts.join(", "));
+    rows.push("issuer", &details.issuer);
+    rows.push("valid from", &time_of_seconds(details.not_before));
     rows.push("valid to", &format!("{valid_to} ({validity})"));
-    rows.push("SHA-256", &facts.fingerprint);
+    rows.push("SHA-256", &details.fingerprint);
     rows.to_text()
 }
 
@@ -253,7 +253,7 @@ mod tests {
 
     #[test]
     fn certificate_is_shown_with_role_hosts_and_expiry() {
-        let facts = CertificateDetails {
+        let details = CertificateDetails {
             name: "s1".to_owned(),
             purpose: CertificatePurpose::Server,
             hosts: vec!["10.0.0.1".to_owned(), "s1.server.quorid".to_owned()],
@@ -263,13 +263,13 @@ mod tests {
             fingerprint: "ab:cd".to_owned(),
             public_key: Vec::new(),
         };
-        let text = to_text(&facts, 1_795_000_000 + 86_400);
+        let text = to_text(&details, 1_795_000_000 + 86_400);
         let text = anstream::adapter::strip_str(&text).to_string();
         assert!(text.contains("role        server"), "{text}");
         assert!(text.contains("10.0.0.1, s1.server.quorid"), "{text}");
         assert!(text.contains("(19 days left)"), "{text}");
-        let late = facts.not_after + 1;
-        assert!(to_text(&facts, late).contains("EXPIRED"));
-        assert_eq!(to_json(&facts, late)["expired"], true);
+        let late = details.not_after + 1;
+        assert!(to_text(&details, late).contains("EXPIRED"));
+        assert_eq!(to_json(&details, late)["expired"], true);
     }
 }

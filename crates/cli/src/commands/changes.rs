@@ -80,9 +80,9 @@ pub(crate) struct RevertChangeArgs {
 }
 
 pub(crate) async fn revert(args: RevertChangeArgs, context: &Context) -> CommandResult {
-    let made = context.client.revert_change(args.revision, None).await?;
-    let json = DirectoryChangeJson::new(&made);
-    context.out.result(&json, block(&made))
+    let change = context.client.revert_change(args.revision, None).await?;
+    let json = DirectoryChangeJson::new(&change);
+    context.out.result(&json, to_text_block(&change))
 }
 
 pub(crate) async fn changes(args: ListChangesArgs, context: &Context) -> CommandResult {
@@ -127,37 +127,38 @@ async fn follow(since: Option<u64>, context: &Context) -> CommandResult {
 
 pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
-    let mut left = args.limit.unwrap_or(usize::MAX);
+    let mut remaining = args.limit.unwrap_or(usize::MAX);
     let mut of = match parse_object_name(&args.of) {
         HistoryOf::Account(_) => HistoryOf::Account(context.user_at(&args.of, read).await?),
         group @ HistoryOf::Group(_) => group,
     };
     let mut token = String::new();
-    let (mut first, mut refused) = (true, None);
-    while left > 0 {
-        let size = u32::try_from(left.min(1000)).unwrap_or(1000);
+    let mut is_first = true;
+    let mut account_rejection = None;
+    while remaining > 0 {
+        let size = u32::try_from(remaining.min(1000)).unwrap_or(1000);
         let page = match context.client.list_history(&of, size, &token, read).await {
             // No account has this UUID. It may be that of a group, so the request is repeated for
             // the group.
-            Err(Error::Rejected(no))
-                if matches!(no.reason, Reason::AccountNotFound | Reason::WrongKind)
+            Err(Error::Rejected(rejection))
+                if matches!(rejection.reason, Reason::AccountNotFound | Reason::WrongKind)
                     && let HistoryOf::Account(AccountName::Id(id)) = of =>
             {
                 of = HistoryOf::Group(GroupName::Id(id));
-                refused = Some(no);
+                account_rejection = Some(rejection);
                 continue;
             }
             // If the request for the group fails too, the error for the account is reported,
             // because a UUID is more often that of an account.
-            Err(error) => return Err(refused.map_or_else(|| error.into(), CommandFailure::from)),
+            Err(error) => return Err(account_rejection.map_or_else(|| error.into(), CommandFailure::from)),
             Ok(page) => page,
         };
         for change in &page.changes {
             let json = DirectoryChangeJson::new(change);
-            context.out.record(first, &json, || block(change))?;
-            first = false;
+            context.out.record(is_first, &json, || to_text_block(change))?;
+            is_first = false;
         }
-        left -= page.changes.len().min(left);
+        remaining -= page.changes.len().min(remaining);
         token = page.next_page_token;
         if token.is_empty() {
             if page.older_are_gone {
@@ -172,11 +173,11 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
 /// Parses the name of an account or group on the command line: a username, `group:` with the name
 /// of a group, or a UUID. A UUID is returned as that of an account, although it may be that of a
 /// group.
-pub(crate) fn parse_object_name(of: &str) -> HistoryOf {
-    if let Some(group) = of.strip_prefix("group:") {
+pub(crate) fn parse_object_name(name: &str) -> HistoryOf {
+    if let Some(group) = name.strip_prefix("group:") {
         return HistoryOf::Group(GroupName::meant_by(group));
     }
-    HistoryOf::Account(AccountName::meant_by(of))
+    HistoryOf::Account(AccountName::meant_by(name))
 }
 
 /// JSON output for a change of the directory. The fields have the same names as in the API.
@@ -302,7 +303,7 @@ pub(crate) fn line(change: &Change, context: &Context) -> CommandResult {
 }
 
 /// Describes a change of the directory in several lines of text.
-fn block(change: &Change) -> String {
+fn to_text_block(change: &Change) -> String {
     let head = format!(
         "{STRONG}{}{STRONG:#}  {} by {}",
         time(change.time),
@@ -340,10 +341,10 @@ pub(crate) fn what(change: &Change) -> String {
 /// Describes each attribute, password, group membership and token that one change of the directory
 /// affected. Control characters are escaped, so the texts are safe on a terminal.
 fn details(change: &Change) -> Vec<String> {
-    let of_settings = kind(&change.name) == "settings";
+    let is_settings_change = kind(&change.name) == "settings";
     let attributes = change.attributes.iter().map(|attribute| {
-        if of_settings {
-            values(&in_its_unit(attribute))
+        if is_settings_change {
+            values(&with_units(attribute))
         } else {
             values(attribute)
         }
@@ -385,7 +386,7 @@ fn details(change: &Change) -> Vec<String> {
     details
 }
 
-/// Describes a token or a second factor that a change has created or revoked.
+/// Describes a token or an MFA method that a change created or revoked.
 pub(crate) fn token_detail(token: &TokenChange) -> String {
     let (done, factor_done) = if token.created {
         ("created", "added")
@@ -405,18 +406,18 @@ pub(crate) fn token_detail(token: &TokenChange) -> String {
 
 /// Formats the values of a changed directory setting as `quorid cluster settings` does: `30d`
 /// instead of 2592000000 ms.
-fn in_its_unit(change: &AttributeChange) -> AttributeChange {
+fn with_units(change: &AttributeChange) -> AttributeChange {
     let setting = DirectorySetting::parse(&change.attribute);
     let unit = setting.map(DirectorySetting::unit);
-    let shown = |value: &String| match (value.parse(), &unit) {
+    let display = |value: &String| match (value.parse(), &unit) {
         (Ok(ms), Ok(SettingValueUnit::Milliseconds)) => span(ms),
         (Ok(bits), Ok(SettingValueUnit::Categories)) => VisibleAttributes(bits).to_string(),
         _ => value.clone(),
     };
     AttributeChange {
         attribute: change.attribute.clone(),
-        before: change.before.iter().map(shown).collect(),
-        after: change.after.iter().map(shown).collect(),
+        before: change.before.iter().map(display).collect(),
+        after: change.after.iter().map(display).collect(),
     }
 }
 
@@ -425,14 +426,14 @@ fn in_its_unit(change: &AttributeChange) -> AttributeChange {
 fn values(change: &AttributeChange) -> String {
     let name = change.attribute.replace('_', " ");
     let name = escape(&name);
-    let shown = |values: &[String]| {
+    let display = |values: &[String]| {
         let values: Vec<_> = values.iter().map(|value| escape(value)).collect();
         values.join(", ")
     };
     match (change.before.as_slice(), change.after.as_slice()) {
-        ([], after) => format!("{name}: {}", shown(after)),
-        (before, []) => format!("{name}: {} -> nothing", shown(before)),
-        (before, after) => format!("{name}: {} -> {}", shown(before), shown(after)),
+        ([], after) => format!("{name}: {}", display(after)),
+        (before, []) => format!("{name}: {} -> nothing", display(before)),
+        (before, after) => format!("{name}: {} -> {}", display(before), display(after)),
     }
 }
 
@@ -485,7 +486,7 @@ mod tests {
 
     #[test]
     fn a_change_is_shown_with_earlier_values_and_escaped_control_characters() {
-        let text = anstream::adapter::strip_str(&block(&change())).to_string();
+        let text = anstream::adapter::strip_str(&to_text_block(&change())).to_string();
         assert_eq!(
             text,
             "2026-11-18T11:06:40Z  account ana\\u{1b}[2J changed by operator certificate \"olga\" from \

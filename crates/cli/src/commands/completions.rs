@@ -37,16 +37,16 @@ fn script(shell: Shell, mut cli: Command) -> Vec<u8> {
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut cli, "quorid", &mut script);
     if shell == Shell::Bash {
-        script = with_files(&String::from_utf8_lossy(&script), &cli).into_bytes();
+        script = add_file_completion(&String::from_utf8_lossy(&script), &cli).into_bytes();
     }
     script
 }
 
 /// Extends the completion script for bash, so that it also completes file names before the first
 /// letter is typed. The generated function would offer options instead.
-fn with_files(script: &str, cli: &Command) -> String {
+fn add_file_completion(script: &str, cli: &Command) -> String {
     let mut commands = Vec::new();
-    commands_with_file("", cli, &mut commands);
+    collect_file_commands("", cli, &mut commands);
     let patterns: Vec<_> = commands
         .iter()
         .map(|command| format!("*\"{command} \"*"))
@@ -68,17 +68,17 @@ _quorid_or_files() {{
 }
 
 /// Collects the names of all commands that have a file as positional argument.
-fn commands_with_file(typed: &str, command: &Command, found: &mut Vec<String>) {
-    for inner in command.get_subcommands() {
-        let typed = format!("{typed} {}", inner.get_name());
-        let hints = inner.get_positionals().map(clap::Arg::get_value_hint);
+fn collect_file_commands(command_path: &str, command: &Command, found: &mut Vec<String>) {
+    for subcommand in command.get_subcommands() {
+        let command_path = format!("{command_path} {}", subcommand.get_name());
+        let hints = subcommand.get_positionals().map(clap::Arg::get_value_hint);
         if hints
             .into_iter()
             .any(|hint| matches!(hint, ValueHint::AnyPath | ValueHint::FilePath))
         {
-            found.push(typed.clone());
+            found.push(command_path.clone());
         }
-        commands_with_file(&typed, inner, found);
+        collect_file_commands(&command_path, subcommand, found);
     }
 }
 
@@ -92,7 +92,7 @@ mod tests {
     /// bash completes file names.
     fn offered(words: &str) -> String {
         let script = String::from_utf8(script(Shell::Bash, crate::command())).expect("text");
-        let typed = format!(
+        let command_path = format!(
             "{script}\nCOMP_WORDS=({words})\nCOMP_CWORD=$((${{#COMP_WORDS[@]}} - 1))\n\
              complete -p quorid | grep -q ' -o default .*-F _quorid_or_files' || exit 1\n\
              _quorid_or_files quorid \"${{COMP_WORDS[COMP_CWORD]}}\" \"${{COMP_WORDS[COMP_CWORD - 1]}}\"\n\
@@ -100,7 +100,7 @@ mod tests {
         );
         // The completion script is too long for an argument of `bash -c`.
         let file = tempfile::NamedTempFile::new().expect("a file");
-        std::fs::write(&file, typed).expect("written");
+        std::fs::write(&file, command_path).expect("written");
         let bash = Command::new("bash").arg(file.path()).output();
         let bash = bash.expect("bash");
         assert!(bash.status.success(), "{bash:?}");

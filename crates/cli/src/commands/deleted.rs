@@ -103,7 +103,7 @@ pub(crate) async fn restore(args: RestoreArgs, context: &Context) -> CommandResu
         Some(restore_response::Object::Account(account)) => {
             AccountCliOutput::from(account).show(context)
         }
-        Some(restore_response::Object::Group(group)) => group::shown(group, context),
+        Some(restore_response::Object::Group(group)) => group::show_without_members(group, context),
         None => Err(CommandFailure::fault(
             "the server's response does not say what was restored",
         )),
@@ -135,19 +135,19 @@ pub(crate) async fn free_name(args: ReleaseArgs, context: &Context) -> CommandRe
 /// Sends a request about an account or a group. If a UUID is not that of an account, the request is
 /// sent again for the group with this UUID.
 async fn with_account_or_group<T>(
-    named_as: &str,
+    name: &str,
     client: &Client,
-    ask: impl AsyncFn(&Client, &HistoryOf) -> Result<T, Error>,
+    request: impl AsyncFn(&Client, &HistoryOf) -> Result<T, Error>,
 ) -> Result<T, Error> {
-    let of = parse_object_name(named_as);
-    match ask(client, &of).await {
-        Err(Error::Rejected(no))
-            if no.reason == Reason::WrongKind
+    let of = parse_object_name(name);
+    match request(client, &of).await {
+        Err(Error::Rejected(rejection))
+            if rejection.reason == Reason::WrongKind
                 && let HistoryOf::Account(AccountName::Id(id)) = of =>
         {
-            ask(client, &HistoryOf::Group(GroupName::Id(id))).await
+            request(client, &HistoryOf::Group(GroupName::Id(id))).await
         }
-        answered => answered,
+        result => result,
     }
 }
 
@@ -191,7 +191,7 @@ enum ObjectOutput {
 
 impl From<DeletedObject> for DeletedObjectJson {
     fn from(deleted: DeletedObject) -> Self {
-        let of_account = |account: Account| {
+        let account_parts = |account: Account| {
             let name = account.login_name.clone();
             (
                 "account",
@@ -204,8 +204,8 @@ impl From<DeletedObject> for DeletedObjectJson {
                 let name = group.group_name.clone();
                 ("group", name, ObjectOutput::Group(Box::new(group.into())))
             }
-            Some(deleted_object::Object::Account(account)) => of_account(account),
-            None => of_account(Account::default()),
+            Some(deleted_object::Object::Account(account)) => account_parts(account),
+            None => account_parts(Account::default()),
         };
         Self {
             object_kind,

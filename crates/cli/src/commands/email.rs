@@ -162,14 +162,14 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
 }
 
 fn show(site: SiteSettings, context: &Context) -> CommandResult {
-    let own = site.report.unwrap_or_default().servers_with_own_mail;
-    if !own.is_empty() {
+    let overriding_servers = site.report.unwrap_or_default().servers_with_own_mail;
+    if !overriding_servers.is_empty() {
         context.out.warn(&format!(
             "the [mail] table in the configuration file takes precedence on: {}",
-            own.join(", ")
+            overriding_servers.join(", ")
         ));
     }
-    let json = json!({ "mail": site.mail, "servers_with_own_mail": own });
+    let json = json!({ "mail": site.mail, "servers_with_own_mail": overriding_servers });
     let Some(email) = site.mail else {
         return context
             .out
@@ -221,7 +221,7 @@ async fn test(args: TestEmailArgs, context: &Context) -> CommandResult {
         }
         let (smtp_server, error) = match answer {
             Ok(answer) => (answer.mail_server, answer.error),
-            // All servers refuse a wrong address or a client without the role.
+            // An invalid address or a missing role would be rejected by every server.
             Err(error @ Error::Rejected(_)) => return Err(error.into()),
             Err(error) => (String::new(), error.to_string()),
         };
@@ -232,7 +232,7 @@ async fn test(args: TestEmailArgs, context: &Context) -> CommandResult {
             error,
         };
         context.out.result(&outcome, escape(&outcome.to_text()))?;
-        failed.extend((!outcome.sent).then_some(outcome.server));
+        if !outcome.sent { failed.push(outcome.server); }
     }
     if failed.is_empty() {
         return Ok(());
@@ -244,9 +244,9 @@ async fn test(args: TestEmailArgs, context: &Context) -> CommandResult {
 impl Outcome<'_> {
     fn to_text(&self) -> String {
         match (self.server, self.mail_server.as_str()) {
-            (name, through) if self.sent => format!("{name}: {through} accepted the email"),
+            (name, smtp_server) if self.sent => format!("{name}: {smtp_server} accepted the email"),
             (name, "") => format!("{name}: {}", self.error),
-            (name, through) => format!("{name}: {through}: {}", self.error),
+            (name, smtp_server) => format!("{name}: {smtp_server}: {}", self.error),
         }
     }
 }

@@ -103,12 +103,12 @@ pub(crate) struct ExportAccountsArgs {
 }
 
 impl ExportFileCliOptions {
-    /// Format of the exported file: the one of `--format`, or else that of the file's extension, or
-    /// else `usual`. Fails if the extension is that of a spreadsheet, such as `.xlsx`, because
-    /// exports do not write spreadsheets.
+    /// Returns the format from `--format`, or else from the file extension, or else
+    /// `default_format`. Fails for a spreadsheet extension such as `.xlsx`, because exports do not
+    /// write spreadsheets.
     pub(crate) fn format(
         &self,
-        usual: AccountFileFormat,
+        default_format: AccountFileFormat,
     ) -> Result<AccountFileFormat, CommandFailure> {
         let out = self.out.as_deref();
         if self.format.is_none()
@@ -131,7 +131,7 @@ impl ExportFileCliOptions {
                 )
                 .hint("quorid export --format toml"));
             }
-            None => out.and_then(AccountFileFormat::from_path).unwrap_or(usual),
+            None => out.and_then(AccountFileFormat::from_path).unwrap_or(default_format),
         })
     }
 
@@ -176,16 +176,16 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
     }
     if args.is_toml() {
         let text = export::export(&context.client).await?;
-        let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
-        to.add(text.as_bytes())?;
-        return to.finish().map(drop);
+        let mut destination = CliOutputDestination::open(args.out.as_deref(), true).await?;
+        destination.add(text.as_bytes())?;
+        return destination.finish().map(drop);
     }
-    let usual = if context.out.is_json() {
+    let default_format = if context.out.is_json() {
         AccountFileFormat::Jsonl
     } else {
         AccountFileFormat::Csv
     };
-    let format = args.format(usual)?;
+    let format = args.format(default_format)?;
     let read = args.read.read(context)?;
     let schema = match format {
         AccountFileFormat::Csv | AccountFileFormat::Ldif => schema::load_schema(context).await?,
@@ -193,16 +193,16 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
     };
     if format == AccountFileFormat::Ldif {
         let entries = LdifExporter::new(context, read, schema, &base)?;
-        let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
-        let [accounts, groups] = entries.write(&mut to).await?;
-        if let Some(path) = to.finish()? {
+        let mut destination = CliOutputDestination::open(args.out.as_deref(), true).await?;
+        let [accounts, groups] = entries.write(&mut destination).await?;
+        if let Some(path) = destination.finish()? {
             let path = path.display();
             let text = format!("exported {accounts} accounts and {groups} groups to {path}");
             context.out.note(&text);
         }
         return Ok(());
     }
-    let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
+    let mut destination = CliOutputDestination::open(args.out.as_deref(), true).await?;
     let extras = &Extras::read(
         with,
         format == AccountFileFormat::Csv,
@@ -221,13 +221,13 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
     if format == AccountFileFormat::Csv {
         let mut columns = AccountCliOutput::columns(schema);
         columns.extend(extras.columns());
-        to.add(&csv_line(&columns))?;
+        destination.add(&csv_line(&columns))?;
     }
     while let Some((cells, mut account)) = accounts.try_next().await? {
         let is_exported = |attribute: &Attribute| !is_read_only_attribute(schema, &attribute.name);
         account.attributes.retain(is_exported);
         let record = AccountCliOutput::from(account);
-        to.add(&match format {
+        destination.add(&match format {
             AccountFileFormat::Csv => {
                 let mut values = record.values(schema);
                 values.extend(cells.into_iter().map(Cell::into_text));
@@ -244,7 +244,7 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
             progress.tick();
         }
     }
-    let written = to.finish()?;
+    let written = destination.finish()?;
     progress.finish_and_clear();
     if let Some(path) = written {
         context

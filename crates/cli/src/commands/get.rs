@@ -112,27 +112,27 @@ pub(crate) async fn run(args: ListObjectsArgs, context: &Context) -> CommandResu
 
 /// Prints one field of each account, such as its username.
 async fn fields(
-    found: impl Stream<Item = Result<Account, Error>>,
+    accounts: impl Stream<Item = Result<Account, Error>>,
     context: &Context,
     field: fn(Account) -> String,
     name: &str,
 ) -> CommandResult {
-    let fields = found.map_ok(|account| BTreeMap::from([(name, field(account))]));
+    let fields = accounts.map_ok(|account| BTreeMap::from([(name, field(account))]));
     let text = |field: &BTreeMap<_, String>| escape(&field[name]).into_owned();
     context.out.list(fields, text).await
 }
 
 async fn records(
-    found: impl Stream<Item = Result<Account, Error>>,
+    accounts: impl Stream<Item = Result<Account, Error>>,
     context: &Context,
 ) -> CommandResult {
     let out = context.out;
-    let mut accounts = pin!(found);
-    let mut first = true;
+    let mut accounts = pin!(accounts);
+    let mut is_first = true;
     while let Some(account) = accounts.next().await {
         let record = AccountCliOutput::from(account?);
-        out.record(first, &record, || record.to_text())?;
-        first = false;
+        out.record(is_first, &record, || record.to_text())?;
+        is_first = false;
     }
     out.flush()
 }

@@ -320,7 +320,7 @@ async fn create(args: CreateGroupArgs, context: &Context) -> CommandResult {
     let group = client.create_group_with_members(new, initial).await?;
     context.out.warn_all(warnings.0);
     if context.out.is_json() || args.dry_run {
-        return shown(group, context);
+        return show_without_members(group, context);
     }
     context.out.line(escape(&group.id))
 }
@@ -343,7 +343,7 @@ async fn update(
     let client = context.client(only.dry_run);
     let changed = client.update_group_with_members(change, members).await?;
     context.out.warn_all(warnings.0);
-    shown(changed, context)
+    show_without_members(changed, context)
 }
 
 async fn add(args: AddMembersArgs, context: &Context) -> CommandResult {
@@ -359,7 +359,7 @@ async fn add(args: AddMembersArgs, context: &Context) -> CommandResult {
         reason: args.reason.unwrap_or_default(),
         request_id: None,
     };
-    shown(
+    show_without_members(
         context
             .client(args.members.only.dry_run)
             .add_timed_members(change)
@@ -383,7 +383,7 @@ async fn change(
     };
     let client = context.client(args.only.dry_run);
     match client.change_members(change).await {
-        Ok(group) => shown(group, context),
+        Ok(group) => show_without_members(group, context),
         // This program sends well-formed messages, so the message was too large.
         Err(Error::Rejected(why)) if why.reason == Reason::InvalidMessage => {
             Err(CommandFailure::from(why).hint(
@@ -416,7 +416,7 @@ async fn show(args: ShowGroupArgs, context: &Context) -> CommandResult {
 }
 
 /// Shows a group after a change, without its members, because there may be many.
-pub(crate) fn shown(group: Group, context: &Context) -> CommandResult {
+pub(crate) fn show_without_members(group: Group, context: &Context) -> CommandResult {
     show_with(group, None, context)
 }
 

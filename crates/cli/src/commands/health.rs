@@ -1,4 +1,4 @@
-//! `quorid health`: reports whether the server on this machine is ready.
+//! `quorid health`: reports whether the server on this host is ready.
 
 mod probe;
 
@@ -26,7 +26,7 @@ variables, file) and runs the /readyz check on the server's client port. The exi
 serve clients; otherwise the command prints the reason and exits with code 5.";
 
 /// Time for a ready server to open its HTTPS port, and for keepalived to run its first check.
-const ENTRANCE_TIMEOUT: Duration = Duration::from_secs(15);
+const BROWSER_READY_TIMEOUT: Duration = Duration::from_secs(15);
 
 #[derive(Args, Debug)]
 pub(crate) struct HealthArgs {
@@ -39,15 +39,15 @@ pub(crate) struct HealthArgs {
 
 /// Whether the server with this configuration file is ready to serve clients.
 pub(crate) async fn is_ready(config: &Path) -> bool {
-    ask(config, Probe::Clients).await.is_ok()
+    run_probe(config, Probe::Clients).await.is_ok()
 }
 
 /// Waits until the server is ready for browsers and, if `needs_keepalived`, keepalived has checked
 /// it.
-pub(crate) async fn wait_for_entrance(config: &Path, needs_keepalived: bool) -> CommandResult {
-    let until = Instant::now() + ENTRANCE_TIMEOUT;
+pub(crate) async fn wait_ready_for_browsers(config: &Path, needs_keepalived: bool) -> CommandResult {
+    let deadline = Instant::now() + BROWSER_READY_TIMEOUT;
     loop {
-        let failure = match ask(config, Probe::Browsers(None)).await {
+        let failure = match run_probe(config, Probe::Browsers(None)).await {
             Ok(is_checked) if is_checked || !needs_keepalived => return Ok(()),
             Ok(_) => {
                 let why = "keepalived is not checking the server; keepalived runs a binary only if \
@@ -57,14 +57,14 @@ pub(crate) async fn wait_for_entrance(config: &Path, needs_keepalived: bool) -> 
             }
             Err(failure) => failure,
         };
-        if Instant::now() >= until {
+        if Instant::now() >= deadline {
             return Err(failure);
         }
         sleep(Duration::from_millis(100)).await;
     }
 }
 
-async fn ask(config: &Path, probe: Probe) -> CommandResult<bool> {
+async fn run_probe(config: &Path, probe: Probe) -> CommandResult<bool> {
     let args = ServeArgs {
         config: Some(config.to_owned()),
         ..ServeArgs::default()

@@ -289,20 +289,20 @@ pub(crate) async fn import_lines(
         let lines = ReceiverStream::new(receiver).chain(end.filter_map(|()| ready(None)));
         import.run(lines, others, &mut report).await
     };
-    let ended = tokio::select! {
-        ended = import => ended,
+    let result = tokio::select! {
+        result = import => result,
         () = interrupted() => Err(CommandFailure::interrupted()),
     };
     let mut report = report.into_report();
     report.ignored = columns.ignored_others();
-    let (Some(options), Some(accounts), Ok(())) = (invite, report.imported.take(), &ended) else {
-        return report.finish(&origin.name, ended.err());
+    let (Some(options), Some(accounts), Ok(())) = (invite, report.imported.take(), &result) else {
+        return report.finish(&origin.name, result.err());
     };
     report.stop_clock();
     let invited = invitation::invite(&accounts, options, context).await;
     let imported = report.finish_with(&origin.name, None, invited.as_ref().ok());
-    let failed = |failure: CommandFailure| failure.after("the accounts were imported");
-    let invited = invited.map_err(failed)?.into_result();
+    let add_context = |failure: CommandFailure| failure.after("the accounts were imported");
+    let invited = invited.map_err(add_context)?.into_result();
     imported.and(invited)
 }
 

@@ -1,4 +1,4 @@
-//! `quorid init`: makes a new cluster of one server on this machine, and its first admin.
+//! `quorid init`: creates a single-server cluster on this host, and its first admin.
 
 mod ca;
 mod https;
@@ -182,8 +182,8 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     let url = url.or_else(|| source.as_ref().and_then(Source::url));
     let url = url.as_ref();
     let restored_acme = source.as_ref().and_then(Source::acme);
-    let has_other_way = args.public_name.behind_proxy || args.place.files.public_cert.is_some();
-    let uses_acme = args.https.acme || restored_acme.is_some() && !has_other_way;
+    let has_other_https = args.public_name.behind_proxy || args.place.files.public_cert.is_some();
+    let uses_acme = args.https.acme || (restored_acme.is_some() && !has_other_https);
     let acme = ChangeCertificatesRequest {
         remove_acme: restored_acme.is_some() && !uses_acme,
         ..args.https.request(url, restored_acme)?
@@ -226,27 +226,27 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         .check()
         .or_failure(CommandFailure::usage, "cannot set up this server")?;
 
-    // Certificates state their time of issue in whole seconds.
+    // Certificate issue times are whole seconds, so step back to just before the current second.
     let before_certificate = Time(now_ms() / 1_000 * 1_000 - 1);
     let (certificate, authorities) = certify(&applicant, &ca, &installed, &admin)?;
     let mut shared = args.settings(&place, url, keys.recipients.clone());
-    // As a setting of the site, email is in the backups. That needs single sign-on, which only a
-    // running server sets up.
+    // Prefer storing email as a cluster setting, which backups include. That requires single
+    // sign-on, which can only be set up on a running server.
     let mut site = None;
     if args.public_name.url()?.is_some() && !place.no_start {
         site = email.map(|email| EmailOptions::request(email, installed.take_email_password()));
     } else {
         shared.mail = email;
     }
-    let beginning = format!("initial_servers = [\"{server}\"]");
-    let config = installed.configuration(&server, &beginning, &shared);
+    let bootstrap_line = format!("initial_servers = [\"{server}\"]");
+    let config = installed.configuration(&server, &bootstrap_line, &shared);
     let cluster_id = match &source {
         Some(source) => {
             source
                 .restore(
                     installed.data_dir(),
                     server.clone(),
-                    ca.is_kept.then_some(before_certificate),
+                    ca.is_reused.then_some(before_certificate),
                     &keys,
                 )?
                 .identity
@@ -291,7 +291,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         .block_on(setup.run(&admin, &mut report, out))
         .inspect_err(|_| {
             report.save_key(out);
-            // The cluster may not have its copy.
+            // The cluster may not have stored the CA key yet, so write it to a file.
             if ca.is_only_in_cluster && ca.authority.save_key(&admin.dir).is_ok() {
                 out.warn(&format!(
                     "the CA key was written to {}",
@@ -303,24 +303,24 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         out.warn(OPEN_ACCESS_WARNING);
     }
     if let Some(source) = &source {
-        source.advise(has_email, ca.is_kept, out);
+        source.advise(has_email, ca.is_reused, out);
     }
     // The backup key is shown before the wait, which the user may interrupt.
     report.print(out)?;
-    let mut ordered = Ok(());
+    let mut acme_result = Ok(());
     if let (Some(client), Some(url), true) = (&client, url, uses_acme && !args.recovery.drill) {
         out.flush()?;
         out.note(&format!("waiting for the certificate for {}", url.host()));
-        ordered = runtime
+        acme_result = runtime
             .block_on(acme::wait(client, out))
             .map(|_| out.note(&format!("{url} is ready")));
     }
 
     if !args.unattended {
-        return ordered.map_err(|failure| failure.after("the server is installed"));
+        return acme_result.map_err(|failure| failure.after("the server is installed"));
     }
-    // The server must start anyway, because it keeps trying.
-    if let Err(failure) = ordered {
+    // Only report an ACME failure: the server must still start, and retries the order itself.
+    if let Err(failure) = acme_result {
         out.failure(&failure);
     }
     report
@@ -339,8 +339,8 @@ fn certify(
 ) -> CommandResult<(String, String)> {
     ca.save(admin)?;
     // A CA that was read from files keeps a copy of each server's certificate beside them.
-    let of_files = certs::CertificateAuthority::read(&admin.dir).ok();
-    let authority = of_files.as_ref().unwrap_or(&ca.authority);
+    let ca_from_files = certs::CertificateAuthority::read(&admin.dir).ok();
+    let authority = ca_from_files.as_ref().unwrap_or(&ca.authority);
     authority.issue_admin(ADMIN, &admin.certificate(ADMIN), LEAF_DAYS)?;
     let public_key = certs::key_of(&installed.certificate().key)?;
     let certificate = authority.sign_for(applicant, &public_key, LEAF_DAYS)?;
@@ -351,7 +351,7 @@ fn certify(
     ))
 }
 
-/// What `quorid init` does once the server runs.
+/// The steps of `quorid init` that need a running server.
 struct Setup<'a> {
     args: &'a InitClusterArgs,
     ca: &'a ClusterCa,
@@ -398,7 +398,7 @@ impl Setup<'_> {
         // cluster.
         client.settings().await?;
         self.ca.hand_over(client, &report.keys.recipients).await?;
-        // A backup has single sign-on, email and the first admin.
+        // A restored backup already contains single sign-on, email and the first admin.
         if report.source.is_none() {
             if let Some(sso) = self.args.public_name.sso()? {
                 client.change_sso(sso).await?;

@@ -1,5 +1,5 @@
-//! `quorid join`: uses an invitation to become a server or an admin. The private key is made on
-//! this machine and never leaves it.
+//! `quorid join`: uses an invitation to become a server or an admin. The private key is generated
+//! on this host and never leaves it.
 
 use std::{
     io::{self, IsTerminal as _},
@@ -28,7 +28,7 @@ use tokio::{
 };
 
 use crate::{
-    commands::health::{is_ready, wait_for_entrance},
+    commands::health::{is_ready, wait_ready_for_browsers},
     shared::{
         errors::{Cause, CommandFailure, IntoCommandFailure as _},
         installation::{
@@ -47,15 +47,15 @@ Examples:
 `quorid cluster invite` and `quorid admin invite` print the full `quorid join` command. Keep the invite command
 running until `quorid join` has finished. If `quorid join` is interrupted, run it again.";
 
-/// Interval at which the invited machine asks for the answer to its request.
-const ASK_EVERY: Duration = Duration::from_millis(200);
+/// Interval between polls for the inviter's answer, and for the server's readiness.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Time without a message from `quorid cluster invite` or `quorid admin invite` after which that
 /// command is assumed to have exited. Longer than it needs to find a new leader.
-const MISSING_MAX: Duration = Duration::from_secs(5);
+const INVITER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Time for a member to find its leader and catch up. It keeps trying after the command fails.
-const READY_WITHIN: Duration = Duration::from_secs(60);
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Args, Debug)]
 pub(crate) struct JoinClusterArgs {
@@ -118,14 +118,14 @@ async fn join(
         check_invited(invited)?;
     }
     let config = ClientConfig::new(&invitation.servers).with_tls(invitation.tls());
-    let guest = InvitedMachineClient {
+    let invitee = InviteeClient {
         invitation,
         client: Client::new(config)?,
         run: InvitedRequest::of_new_run(),
     };
     match &invitation.invited {
-        Some(Invited::Server(name)) => join_as_server(&guest, name, args, out).await,
-        Some(Invited::Operator(name)) => join_as_admin(&guest, name, args, out).await,
+        Some(Invited::Server(name)) => join_as_server(&invitee, name, args, out).await,
+        Some(Invited::Operator(name)) => join_as_admin(&invitee, name, args, out).await,
         None => Err(CommandFailure::usage(
             "the token is not a server or admin invitation",
         )),
@@ -133,13 +133,13 @@ async fn join(
 }
 
 async fn join_as_server(
-    guest: &InvitedMachineClient<'_>,
+    invitee: &InviteeClient<'_>,
     name: &str,
     args: &JoinClusterArgs,
     out: CliOutputWriter,
 ) -> Result<(), CommandFailure> {
     let hosts = if args.hosts.is_empty() {
-        vec![guest.own_address()?]
+        vec![invitee.own_address()?]
     } else {
         args.hosts.clone()
     };
@@ -148,7 +148,7 @@ async fn join_as_server(
         hosts: &hosts,
     })?;
     args.place.files.check_certificate(None)?;
-    let invitation = guest.invitation.id_text();
+    let invitation = invitee.invitation.id_text();
     let installed = LocalServerInstallation::begin(&args.place, name, Some(&invitation))?;
     let server = installed.server(&hosts[0]);
     server
@@ -156,12 +156,12 @@ async fn join_as_server(
         .or_failure(CommandFailure::usage, "cannot join as this server")?;
     // An earlier run of `quorid join` may have been interrupted when the server was already a
     // member of the cluster. Then only the final output of that run is missing.
-    let started = if installed.runs() && is_ready(&installed.config()).await {
-        Some(LaunchMethod::Before)
-    } else if installed.config().exists() && guest.finds_member(&server).await? {
+    let started = if installed.is_running() && is_ready(&installed.config()).await {
+        Some(LaunchMethod::AlreadyRunning)
+    } else if installed.config().exists() && invitee.is_member(&server).await? {
         resume(&installed, args.place.no_start).await?
     } else {
-        become_member(guest, &installed, &server, hosts, args.place.no_start, out).await?
+        become_member(invitee, &installed, &server, hosts, args.place.no_start, out).await?
     };
     installed.finish()?;
     let file = installed.config();
@@ -180,7 +180,7 @@ async fn join_as_server(
         ),
         Some(started) => format!(
             "{name} is a member of cluster {}, and serves clients at {}{}",
-            escape(&guest.invitation.cluster_id),
+            escape(&invitee.invitation.cluster_id),
             escape(&server.client_address),
             started.as_process()
         ),
@@ -190,7 +190,7 @@ async fn join_as_server(
 /// Gets a certificate for the invited server, writes the server's files, and starts the server.
 /// Returns None if the user starts it later.
 async fn become_member(
-    guest: &InvitedMachineClient<'_>,
+    invitee: &InviteeClient<'_>,
     installed: &LocalServerInstallation,
     server: &NamedServer,
     hosts: Vec<String>,
@@ -203,9 +203,9 @@ async fn become_member(
         client_address: server.client_address.clone(),
         peer_address: server.peer_address.clone(),
         starts_later,
-        ..guest.run.clone()
+        ..invitee.run.clone()
     };
-    let (answer, shared) = guest.ask(&request).await?.ok_or_else(unanswered)?;
+    let (answer, shared) = invitee.ask(&request).await?.ok_or_else(inactive_invitation)?;
     let config = installed.configuration(server, "join = true", &shared);
     installed.write(&answer.certificate, &answer.authorities, &config)?;
     installed.gaps(&shared).iter().for_each(|gap| out.warn(gap));
@@ -214,17 +214,16 @@ async fn become_member(
         ..request
     };
     if starts_later {
-        // All files of the new server are written, so it does not matter if this message to the
-        // inviting machine is lost.
-        let _ = guest.ask(&settled).await;
+        // All files are written, so it does not matter if this message to the inviter is lost.
+        let _ = invitee.ask(&settled).await;
         return Ok(None);
     }
     let started = installed.start()?;
-    let joined = async |started| {
+    let finish_join = async |started| {
         let has_floating_ip = share_floating_ip(installed, &shared, out);
         wait_ready(installed).await?;
         if (has_floating_ip || shared.has_acme)
-            && let Err(failure) = wait_for_entrance(&installed.config(), has_floating_ip).await
+            && let Err(failure) = wait_ready_for_browsers(&installed.config(), has_floating_ip).await
         {
             out.warn(&format!(
                 "browsers cannot use this server yet: {}",
@@ -233,12 +232,12 @@ async fn become_member(
         }
         Ok(Some(started))
     };
-    let refused = match guest.ask(&settled).await {
-        Ok(Some(_)) => return joined(started).await,
+    let refused = match invitee.ask(&settled).await {
+        Ok(Some(_)) => return finish_join(started).await,
         // The inviting command's answer was lost, for example in a leader failure. The new server
         // is ready, so it has joined the cluster anyway.
-        Ok(None) if is_ready(&installed.config()).await => return joined(started).await,
-        Ok(None) => unanswered(),
+        Ok(None) if is_ready(&installed.config()).await => return finish_join(started).await,
+        Ok(None) => inactive_invitation(),
         Err(failure) => failure,
     };
     // Joining failed. Stop the new server, because the user may give it another address for the
@@ -284,43 +283,42 @@ async fn resume(
 
 /// Waits until the server can serve logins.
 async fn wait_ready(installed: &LocalServerInstallation) -> Result<(), CommandFailure> {
-    let until = Instant::now() + READY_WITHIN;
+    let deadline = Instant::now() + READY_TIMEOUT;
     while !is_ready(&installed.config()).await {
-        if Instant::now() >= until {
+        if Instant::now() >= deadline {
             let why = "the server is a member of the cluster and was started, but is not ready yet";
             return Err(CommandFailure::unavailable(Cause::Unavailable, why)
                 .hint(installed.log_command())
                 .hint("run the same command again to keep waiting"));
         }
-        sleep(ASK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
     }
     Ok(())
 }
 
 async fn join_as_admin(
-    guest: &InvitedMachineClient<'_>,
+    invitee: &InviteeClient<'_>,
     name: &str,
     args: &JoinClusterArgs,
     out: CliOutputWriter,
 ) -> Result<(), CommandFailure> {
-    let place = args.operator.begin()?;
-    let files = place.certificate(name);
+    let folder = args.operator.begin()?;
+    let files = folder.certificate(name);
     let request = InvitedRequest {
         public_key: certs::key_of(&files.key)?,
-        ..guest.run.clone()
+        ..invitee.run.clone()
     };
-    let (answer, _) = guest.ask(&request).await?.ok_or_else(unanswered)?;
+    let (answer, _) = invitee.ask(&request).await?.ok_or_else(inactive_invitation)?;
     write_file(&files.certificate, &answer.certificate, 0o644, true)?;
-    write_file(&place.dir.join("ca.crt"), &answer.authorities, 0o644, true)?;
-    place.write_config(name, &guest.invitation.servers)?;
+    write_file(&folder.dir.join("ca.crt"), &answer.authorities, 0o644, true)?;
+    folder.write_config(name, &invitee.invitation.servers)?;
     let settled = InvitedRequest {
         settled: true,
         ..request
     };
-    // All files of the new admin are written, so it does not matter if this message to the inviting
-    // machine is lost.
-    let _ = guest.ask(&settled).await;
-    let config = place.dir.join("client.toml");
+    // All files are written, so it does not matter if this message to the inviter is lost.
+    let _ = invitee.ask(&settled).await;
+    let config = folder.dir.join("client.toml");
     if out.is_json() {
         out.json(&json!({ "operator": name, "config": config }))
     } else {
@@ -331,16 +329,15 @@ async fn join_as_admin(
     }
 }
 
-/// Client with which an invited machine sends requests to the command that invited it.
-struct InvitedMachineClient<'a> {
+/// Client with which an invitee sends requests to the command that invited it.
+struct InviteeClient<'a> {
     invitation: &'a Invitation,
     client: Client,
-    /// Fields that all requests of the invited machine have in common during one run of
-    /// `quorid join`.
+    /// Fields shared by all requests during one run of `quorid join`.
     run: InvitedRequest,
 }
 
-impl InvitedMachineClient<'_> {
+impl InviteeClient<'_> {
     /// Sends a request to the inviting command and waits for the answer. None if that command is
     /// not running.
     async fn ask(
@@ -348,7 +345,7 @@ impl InvitedMachineClient<'_> {
         request: &InvitedRequest,
     ) -> Result<Option<(InvitedAnswer, SharedSettings)>, CommandFailure> {
         let sealed = self.invitation.seal_request(request);
-        let mut held = Instant::now();
+        let mut inviter_last_seen = Instant::now();
         loop {
             let request = TakeRequest {
                 invitation_id: self.invitation.id(),
@@ -363,15 +360,15 @@ impl InvitedMachineClient<'_> {
                 };
             }
             if taken.held {
-                held = Instant::now();
-            } else if held.elapsed() >= MISSING_MAX {
+                inviter_last_seen = Instant::now();
+            } else if inviter_last_seen.elapsed() >= INVITER_TIMEOUT {
                 return Ok(None);
             }
-            sleep(ASK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    async fn finds_member(&self, server: &NamedServer) -> Result<bool, CommandFailure> {
+    async fn is_member(&self, server: &NamedServer) -> Result<bool, CommandFailure> {
         let cluster = self.client.cluster().await.map_err(connection_failure)?;
         Ok(cluster
             .servers
@@ -379,10 +376,10 @@ impl InvitedMachineClient<'_> {
             .any(|member| member.name == server.name && member.peer_address == server.peer_address))
     }
 
-    /// IP address of this machine on the route to the cluster. A UDP socket finds it without
-    /// sending anything.
+    /// Returns this host's IP address on the route to the cluster. Connecting a UDP socket finds it
+    /// without sending anything.
     fn own_address(&self) -> Result<String, CommandFailure> {
-        let towards = |server: &String| {
+        let local_ip_for = |server: &String| {
             let any = if server.starts_with('[') {
                 "[::]:0"
             } else {
@@ -392,7 +389,7 @@ impl InvitedMachineClient<'_> {
             socket.connect(server).ok()?;
             Some(socket.local_addr().ok()?.ip().to_string())
         };
-        let mut found = self.invitation.servers.iter().filter_map(towards);
+        let mut found = self.invitation.servers.iter().filter_map(local_ip_for);
         found.next().ok_or_else(|| {
             CommandFailure::usage(
                 "cannot find an IP address from which this host can reach the cluster",
@@ -437,7 +434,7 @@ fn connection_failure(error: Error) -> CommandFailure {
     failure
 }
 
-fn unanswered() -> CommandFailure {
+fn inactive_invitation() -> CommandFailure {
     let why = "this invitation is not active: it was already used, it has expired, or the command that printed it \
         has exited";
     CommandFailure::check_failed(Cause::Invitation, why).hint(

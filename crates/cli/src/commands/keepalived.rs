@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::json;
 use tokio::runtime::Runtime;
 
-use crate::commands::health::wait_for_entrance;
+use crate::commands::health::wait_ready_for_browsers;
 use crate::shared::{
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     installation::{SYSTEM_DIR, keepalived::FloatingIp},
@@ -53,7 +53,7 @@ pub(crate) fn run(args: &KeepalivedArgs, out: CliOutputWriter) -> CommandResult 
     }
     floating.install(&config)?;
     let runtime = Runtime::new().or_failure(CommandFailure::io, "cannot start")?;
-    let checked = runtime.block_on(wait_for_entrance(&config, true));
+    let checked = runtime.block_on(wait_ready_for_browsers(&config, true));
     checked.map_err(|failure| failure.after("keepalived is configured"))?;
     out.result(
         &json,

@@ -54,23 +54,23 @@ pub(crate) async fn run(args: LoginsArgs, context: &Context) -> CommandResult {
     show_logins(&context.client.list_logins(&account, read).await?, context)
 }
 
-fn show_logins(listed: &ListLoginsResponse, context: &Context) -> CommandResult {
-    warn_of_missing(&listed.missing_servers, context);
+fn show_logins(response: &ListLoginsResponse, context: &Context) -> CommandResult {
+    warn_about_missing_servers(&response.missing_servers, context);
     let mut table = TextTable::new(&COLUMNS);
-    listed
+    response
         .logins
         .iter()
         .for_each(|entry| table.row(cells(entry)));
-    let logins: Vec<_> = listed.logins.iter().map(to_json).collect();
+    let logins: Vec<_> = response.logins.iter().map(to_json).collect();
     let text = if logins.is_empty() {
-        format!("{} has no recent logins", escape(&listed.login_name))
+        format!("{} has no recent logins", escape(&response.login_name))
     } else {
         table.to_string()
     };
     let json = json!({
-        "login_name": listed.login_name,
+        "login_name": response.login_name,
         "logins": logins,
-        "missing_servers": listed.missing_servers,
+        "missing_servers": response.missing_servers,
     });
     context.out.result(&json, text)
 }
@@ -82,16 +82,16 @@ async fn show_all(only_failed: bool, context: &Context) -> CommandResult {
         .flat_map(|page| page.missing_servers.clone())
         .collect();
     let missing: Vec<_> = missing.into_iter().collect();
-    warn_of_missing(&missing, context);
+    warn_about_missing_servers(&missing, context);
     let mut table = TextTable::new(&[&["account"][..], &COLUMNS].concat());
     let mut logins = Vec::new();
-    for listed in pages.into_iter().flat_map(|page| page.logins) {
-        let entry = listed.entry.unwrap_or_default();
+    for login in pages.into_iter().flat_map(|page| page.logins) {
+        let entry = login.entry.unwrap_or_default();
         let mut json = to_json(&entry);
-        json["account_id"] = json!(listed.account_id);
-        json["login_name"] = json!(listed.login_name);
+        json["account_id"] = json!(login.account_id);
+        json["login_name"] = json!(login.login_name);
         logins.push(json);
-        table.row([listed.login_name].into_iter().chain(cells(&entry)));
+        table.row([login.login_name].into_iter().chain(cells(&entry)));
     }
     context.out.result(
         &json!({"logins": logins, "missing_servers": missing}),
@@ -123,11 +123,11 @@ fn to_json(entry: &LoginEntry) -> Value {
     })
 }
 
-fn show_hours(counted: &CountLoginsResponse, context: &Context) -> CommandResult {
-    warn_of_missing(&counted.missing_servers, context);
+fn show_hours(response: &CountLoginsResponse, context: &Context) -> CommandResult {
+    warn_about_missing_servers(&response.missing_servers, context);
     let mut table = TextTable::new(&["hour", "succeeded", "failed"]);
     let mut hours = Vec::new();
-    for hour in &counted.hours {
+    for hour in &response.hours {
         let start = time(hour.start_time);
         table.row([
             start.as_str(),
@@ -137,11 +137,11 @@ fn show_hours(counted: &CountLoginsResponse, context: &Context) -> CommandResult
         hours
             .push(json!({"start_time": start, "succeeded": hour.succeeded, "failed": hour.failed}));
     }
-    let json = json!({"hours": hours, "missing_servers": counted.missing_servers});
+    let json = json!({"hours": hours, "missing_servers": response.missing_servers});
     context.out.result(&json, table.to_string())
 }
 
-fn warn_of_missing(servers: &[String], context: &Context) {
+fn warn_about_missing_servers(servers: &[String], context: &Context) {
     if !servers.is_empty() {
         let servers = servers.join(", ");
         let warning = format!("logins may be missing: no response from {servers}");

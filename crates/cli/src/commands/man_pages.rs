@@ -46,7 +46,7 @@ fn pages(cli: Command) -> io::Result<Vec<(String, Vec<u8>)>> {
     Ok(pages)
 }
 
-fn add_pages(command: &Command, above: &str, pages: &mut Vec<(String, Vec<u8>)>) -> io::Result<()> {
+fn add_pages(command: &Command, parent_page: &str, pages: &mut Vec<(String, Vec<u8>)>) -> io::Result<()> {
     // A manual page has the short usage line of `--help`, which does not list all options.
     let usage = command.clone().render_usage().to_string();
     let usage = usage.trim_start_matches("Usage:").trim().to_owned();
@@ -54,15 +54,15 @@ fn add_pages(command: &Command, above: &str, pages: &mut Vec<(String, Vec<u8>)>)
         .manual("Quorid")
         .source(format!("quorid {}", env!("CARGO_PKG_VERSION")));
     let file = page.get_filename();
-    pages.push((file.clone(), text(command, &page, above)?));
+    pages.push((file.clone(), text(command, &page, parent_page)?));
     let name = file.trim_end_matches(".1");
-    for inner in command.get_subcommands() {
-        add_pages(inner, name, pages)?;
+    for subcommand in command.get_subcommands() {
+        add_pages(subcommand, name, pages)?;
     }
     Ok(())
 }
 
-fn text(command: &Command, page: &Man, above: &str) -> io::Result<Vec<u8>> {
+fn text(command: &Command, page: &Man, parent_page: &str) -> io::Result<Vec<u8>> {
     let mut text = Vec::new();
     page.render_title(&mut text)?;
     page.render_name_section(&mut text)?;
@@ -77,9 +77,9 @@ fn text(command: &Command, page: &Man, above: &str) -> io::Result<Vec<u8>> {
     for part in after.iter().flat_map(|after| after.split("\n\n")) {
         add_part(part, &mut rest);
     }
-    if !above.is_empty() {
+    if !parent_page.is_empty() {
         rest.control("SH", ["SEE ALSO"]);
-        rest.text([roman(format!("{above}(1)"))]);
+        rest.text([roman(format!("{parent_page}(1)"))]);
     }
     rest.to_writer(&mut text)?;
     Ok(text)
@@ -90,7 +90,7 @@ fn text(command: &Command, page: &Man, above: &str) -> io::Result<Vec<u8>> {
 fn add_part(part: &str, page: &mut Roff) {
     let (heading, lines) = match part.split_once(":\n") {
         Some((heading, lines)) if !heading.contains('\n') => (heading.to_uppercase(), lines),
-        _ => return page_paragraph(part, page),
+        _ => return add_paragraph(part, page),
     };
     page.control("SH", [heading.as_str()]);
     page.control("nf", []);
@@ -100,7 +100,7 @@ fn add_part(part: &str, page: &mut Roff) {
     page.control("fi", []);
 }
 
-fn page_paragraph(part: &str, page: &mut Roff) {
+fn add_paragraph(part: &str, page: &mut Roff) {
     page.control("PP", []);
     page.text([roman(part)]);
 }

@@ -1,5 +1,4 @@
-//! `quorid mfa`: lists and resets the second factors of users, and sets requirements for their
-//! logins.
+//! `quorid mfa`: lists and resets users' MFA methods, and sets authentication policies.
 
 mod require;
 
@@ -107,13 +106,13 @@ impl FactorCliCommand {
 async fn list(args: ListFactorsArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let account = context.user_at(&args.account, read).await?;
-    let listed = context.client.list_factors(&account, read).await?;
-    let json = factors_json(&listed, context.client.session_revision());
-    context.out.result(&json, factors_text(&listed))
+    let response = context.client.list_factors(&account, read).await?;
+    let json = factors_json(&response, context.client.session_revision());
+    context.out.result(&json, factors_text(&response))
 }
 
-fn factors_json(listed: &ListFactorsResponse, revision: u64) -> Value {
-    let factors = listed.factors.iter().map(|factor| {
+fn factors_json(response: &ListFactorsResponse, revision: u64) -> Value {
+    let factors = response.factors.iter().map(|factor| {
         json!({
             "id": factor.id,
             "kind": factor.kind,
@@ -123,7 +122,7 @@ fn factors_json(listed: &ListFactorsResponse, revision: u64) -> Value {
             "last_use_time": time(factor.last_use_time),
         })
     });
-    let devices = listed.devices.iter().map(|device| {
+    let devices = response.devices.iter().map(|device| {
         json!({
             "id": device.id,
             "label": device.label,
@@ -132,36 +131,36 @@ fn factors_json(listed: &ListFactorsResponse, revision: u64) -> Value {
         })
     });
     json!({
-        "login_name": listed.login_name,
+        "login_name": response.login_name,
         "factors": factors.collect::<Vec<_>>(),
-        "recovery_codes_left": listed.recovery_codes_left,
-        "codes_unlock_time": time(listed.codes_unlock_time),
+        "recovery_codes_left": response.recovery_codes_left,
+        "codes_unlock_time": time(response.codes_unlock_time),
         "devices": devices.collect::<Vec<_>>(),
-        "required": listed.required,
+        "required": response.required,
         "revision": revision,
     })
 }
 
-fn factors_text(listed: &ListFactorsResponse) -> String {
-    let factor_count = match listed.factors.len() {
+fn factors_text(response: &ListFactorsResponse) -> String {
+    let factor_count = match response.factors.len() {
         0 => "none".to_owned(),
         number => number.to_string(),
     };
-    let codes_left = format!("{} left", listed.recovery_codes_left);
+    let codes_left = format!("{} left", response.recovery_codes_left);
     let mut rows = Fields::default();
-    rows.push("login name", &listed.login_name);
+    rows.push("login name", &response.login_name);
     rows.push("second factors", &factor_count);
-    rows.push("required", yes_or_no(listed.required));
+    rows.push("required", yes_or_no(response.required));
     rows.push("recovery codes", &codes_left);
-    rows.push("codes locked until", &time(listed.codes_unlock_time));
-    if listed.factors.is_empty() && listed.devices.is_empty() {
+    rows.push("codes locked until", &time(response.codes_unlock_time));
+    if response.factors.is_empty() && response.devices.is_empty() {
         return rows.to_text();
     }
     let mut table = TextTable::new(&["kind", "name", "created", "last used"]);
     let mut row = |kind: &str, label: &str, created, used| {
         table.row([kind, label, &time(created), if_empty(&time(used), "never")]);
     };
-    for factor in &listed.factors {
+    for factor in &response.factors {
         row(
             &factor.kind,
             &factor.label,
@@ -169,7 +168,7 @@ fn factors_text(listed: &ListFactorsResponse) -> String {
             factor.last_use_time,
         );
     }
-    for device in &listed.devices {
+    for device in &response.devices {
         row(
             "remembered device",
             &device.label,

@@ -121,7 +121,7 @@ pub(crate) struct LdapMigrationArgs {
 }
 
 /// File with the CAs that a Linux system trusts.
-const TRUSTED: &str = "/etc/ssl/certs/ca-certificates.crt";
+const SYSTEM_CA_BUNDLE: &str = "/etc/ssl/certs/ca-certificates.crt";
 
 pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(), CommandFailure> {
     let query = Query::new(args.base.clone(), &args.people, &args.groups)?;
@@ -131,7 +131,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
         Some(_) => Some(bind_password(&args)?),
         None => None,
     };
-    let ca = args.ldap_ca.as_deref().unwrap_or(Path::new(TRUSTED));
+    let ca = args.ldap_ca.as_deref().unwrap_or(Path::new(SYSTEM_CA_BUNDLE));
     let roots = args
         .url
         .needs_tls(args.without_tls)
@@ -147,7 +147,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
     let name = args.url.to_string();
     let converter = LdifImportConverter::new(columns.clone(), EncryptedSpool::new());
     let Entries {
-        content: mut found,
+        content: mut entries,
         base,
         referrals,
     } = query.read(&mut server, converter).await?;
@@ -162,10 +162,10 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
         context.out.warn(&why);
     }
     if args.replace_passwords {
-        found.replace_passwords();
+        entries.replace_passwords();
     }
     if args.delete {
-        found.delete_others().map_err(|error| match error {
+        entries.delete_others().map_err(|error| match error {
             LdifUsernamesError::Nameless(entry) => {
                 let why = format!(
                     "entry {entry} of {name} has no username, so Quorid cannot determine which \
@@ -202,7 +202,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
         skips_inactive: false,
     };
     import::import_lines(
-        AccountImportFileReader::from_ldif(found),
+        AccountImportFileReader::from_ldif(entries),
         origin,
         args.how,
         &columns,

@@ -1,5 +1,4 @@
-//! `quorid platform`: the steps of `quorid init`, `join` and `cluster replace` where nobody types
-//! them.
+//! `quorid platform`: unattended equivalents of `quorid init`, `join` and `cluster replace`.
 //!
 //! The servers start together from `initial_servers`. Their certificates come from Kubernetes
 //! Secrets or from a bucket.
@@ -28,7 +27,7 @@ use crate::shared::{
     terminal::CliOutputWriter,
 };
 
-/// Pause before a step looks again at what it waits for.
+/// Interval between polls while a step is waiting.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Subcommand)]
@@ -79,7 +78,7 @@ struct ServerOption {
 
 impl ServerOption {
     fn load(&self) -> CommandResult<ValidatedServerConfig> {
-        // Only the parser reads the variables.
+        // Parse an empty command line, because only clap reads the `QUORID_*` variables.
         let serve = ServeArgs::augment_args(Command::new("serve")).try_get_matches_from(["serve"]);
         let serve = serve.and_then(|matches| ServeArgs::from_arg_matches(&matches));
         let mut serve = serve.or_failure(CommandFailure::usage, "invalid server settings")?;
@@ -92,7 +91,7 @@ fn runtime() -> CommandResult<Runtime> {
     Runtime::new().or_failure(CommandFailure::io, "cannot start")
 }
 
-/// Paces a loop, and logs why it continues whenever that changes.
+/// Delays a polling loop, and logs its status whenever that changes.
 struct Poll {
     out: CliOutputWriter,
     reported: Option<String>,

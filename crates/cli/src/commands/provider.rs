@@ -1,5 +1,4 @@
-//! `quorid provider`: other providers, by which users and workloads log in, and the links of users
-//! to them.
+//! `quorid provider`: manages identity providers for users and workloads, and users' links to them.
 
 mod add;
 mod show;

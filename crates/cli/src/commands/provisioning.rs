@@ -1,5 +1,4 @@
-//! `quorid provisioning`: sends changes to apps by SCIM and webhooks, and shows how far each has
-//! come.
+//! `quorid provisioning`: manages SCIM targets and webhooks, and shows their progress.
 
 mod add;
 mod receipt;
@@ -236,13 +235,13 @@ impl AppArgs {
 }
 
 impl Selection {
-    /// Reads the selected targets. There is one at least.
+    /// Reads the selected targets. Fails if there are none.
     async fn receivers(&self, context: &Context) -> CommandResult<Vec<Receiver>> {
         let mut targets = context.client.receivers(Some(&self.app.name())).await?;
         targets.retain(|target| {
             self.protocol
                 .as_ref()
-                .is_none_or(|wanted| *wanted == target.protocol)
+                .is_none_or(|requested| *requested == target.protocol)
         });
         if targets.is_empty() {
             let kind = self

@@ -41,7 +41,7 @@ servers, then run it on each one. If only some members move, use `quorid cluster
 
 /// Words that the user has to type to confirm `quorid recover`.
 const CONFIRMATION: &str = "the others are lost";
-/// Words that confirm it too if there are no other servers.
+/// Shorter confirmation, accepted if there are no other servers.
 const SOLE_CONFIRMATION: &str = "recover";
 
 #[derive(Args, Debug)]
@@ -64,7 +64,7 @@ pub(crate) struct RecoverClusterArgs {
 
 pub(crate) fn run(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandResult {
     if !args.addresses.is_empty() {
-        return tell_addresses(args, out);
+        return save_addresses(args, out);
     }
     let failure =
         |error: ClusterRecoveryError| CommandFailure::usage(error.to_string()).hints(error.hint());
@@ -80,7 +80,7 @@ pub(crate) fn run(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandRes
     show(&recovered, args, out)
 }
 
-fn tell_addresses(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandResult {
+fn save_addresses(args: &RecoverClusterArgs, out: CliOutputWriter) -> CommandResult {
     set_addresses(&args.directory, &args.addresses)
         .map_err(|error| CommandFailure::usage(error.to_string()).hints(error.hint()))?;
     if out.is_json() {
@@ -145,8 +145,8 @@ fn warning(survivor: &SurvivingServerSummary) -> String {
 
 /// Asks the user to confirm that the other servers are lost. Fails if the typed words are wrong, or
 /// if there is no terminal.
-fn confirm(is_alone: bool) -> CommandResult {
-    let (words, why) = if is_alone {
+fn confirm(is_sole_server: bool) -> CommandResult {
+    let (words, why) = if is_sole_server {
         (SOLE_CONFIRMATION, "this creates a new cluster")
     } else {
         (

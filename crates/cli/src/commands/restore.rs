@@ -22,13 +22,13 @@ use crate::{
     },
 };
 
-/// The ways in that work again when the changes that ended them are lost.
+/// Credentials and access that become valid again if the changes that revoked them are lost.
 pub(crate) const REVIVED: &str = "old passwords, API tokens, client secrets, MFA methods, recovery codes, disabled \
     and deleted accounts, group memberships, revoked certificates and replaced signing keys";
 pub(crate) const DRILL: &str = "this is a drill: the restored server opens no outgoing connections \
     and makes no scheduled backups; it has the real signing keys, so protect it like production \
     and delete it afterwards";
-/// The credentials that every restore ends.
+/// The credentials that every restore revokes.
 pub(crate) const LOGINS: &str =
     "sessions, access and refresh tokens, remembered devices and password reset links";
 
@@ -92,7 +92,7 @@ impl TargetOptions {
             let config = ValidatedServerConfig::load(&args)?;
             return Ok((config.data_dir, config.own));
         }
-        let needed = |value: &Option<_>, option: &str| {
+        let required = |value: &Option<_>, option: &str| {
             value.clone().ok_or_else(|| {
                 CommandFailure::usage(format!("{option} is missing")).hint(
                     "--server-config FILE, which provides the data directory, name and addresses",
@@ -100,9 +100,9 @@ impl TargetOptions {
             })
         };
         let server = NamedServer {
-            name: needed(&self.name, "--name")?,
-            client_address: needed(&self.client_address, "--client-address")?,
-            peer_address: needed(&self.peer_address, "--peer-address")?,
+            name: required(&self.name, "--name")?,
+            client_address: required(&self.client_address, "--client-address")?,
+            peer_address: required(&self.peer_address, "--peer-address")?,
         };
         let directory = self.data_dir.clone().unwrap_or_default();
         Ok((directory, server))
@@ -128,14 +128,14 @@ pub(crate) fn restore_as(
         .map(|chosen| chosen.rebuild(&keys, directory, out))
         .transpose()?;
     let now = SystemClock.now();
-    let choices = RestoreOptions {
+    let restore_options = RestoreOptions {
         now,
         is_drill: options.drill,
         revocations: Revocations::default(),
     };
     let restored = match &rebuilt {
-        Some(rebuilt) => rebuilt.install(server, &choices),
-        None => restore(file.as_ref(), &keys, directory, server, &choices),
+        Some(rebuilt) => rebuilt.install(server, &restore_options),
+        None => restore(file.as_ref(), &keys, directory, server, &restore_options),
     };
     let restored =
         restored.map_err(|error| CommandFailure::usage(error.to_string()).hints(error.hint()))?;
@@ -210,7 +210,7 @@ pub(crate) fn restore_as(
     ))
 }
 
-/// Says what ends with a restore, and what works again.
+/// Reports what a restore revokes, and what becomes valid again.
 pub(crate) fn advise(out: CliOutputWriter) {
     out.note(&format!("all {LOGINS} were revoked"));
     out.note(&format!(

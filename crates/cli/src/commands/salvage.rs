@@ -1,5 +1,5 @@
-//! `quorid salvage`: lists the changes that a stopped server has and the cluster lacks, and makes
-//! them again.
+//! `quorid salvage`: lists the changes that exist on a stopped server but not in the cluster, and
+//! reapplies them.
 
 mod net_effect;
 mod redo;
@@ -37,7 +37,7 @@ Use this command if a server has shut itself down because it might have the only
 changes, or if `quorid recover` left a server out. The server's files are not modified. Values that have since been
 changed in the cluster are kept. Accounts and groups that are recreated get new IDs.";
 
-const READING: &str = "cannot read the changes";
+const READ_ERROR: &str = "cannot read the changes";
 
 #[derive(Args, Debug)]
 pub(crate) struct SalvageChangesArgs {
@@ -129,14 +129,14 @@ fn open(path: &Path) -> CommandResult<DirectoryCopy> {
 
 /// Reads both histories in the order of revisions, from the first revision that both still have.
 async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<HistoryDifference> {
-    let own_after = |after: u64| {
+    let local_after = |after: u64| {
         let change = copy.change_after(Revision(after));
-        let change = change.or_failure(CommandFailure::input, READING)?;
+        let change = change.or_failure(CommandFailure::input, READ_ERROR)?;
         CommandResult::Ok(change.as_ref().map(change_message))
     };
-    let Revision(floor) = copy.floor().or_failure(CommandFailure::input, READING)?;
-    // Revision 1 has no change. After revision 0, the cluster would not report that older changes
-    // are gone.
+    let Revision(floor) = copy.floor().or_failure(CommandFailure::input, READ_ERROR)?;
+    // Start at 1 or later: when asked for changes after revision 0, the cluster does not report
+    // that older ones were pruned. This skips nothing, because revision 1 has no change.
     let floor = floor.max(1);
     let (since, mut page) = match client.list_changes(floor, 0, Read::Linearizable).await {
         Err(Error::Rejected(rejected)) if rejected.reason == Reason::ChangesGone => {
@@ -150,22 +150,22 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
         page => (floor, page?),
     };
     let mut difference = HistoryDifference::default();
-    let mut own = own_after(since)?;
+    let mut local = local_after(since)?;
     loop {
-        for theirs in &page.changes {
+        for remote in &page.changes {
             let mut is_common = false;
-            while let Some(change) = own.take_if(|own| own.revision <= theirs.revision) {
-                own = own_after(change.revision)?;
-                is_common = is_same(&change, theirs);
+            while let Some(change) = local.take_if(|local| local.revision <= remote.revision) {
+                local = local_after(change.revision)?;
+                is_common = is_same(&change, remote);
                 if !is_common {
                     difference.lost.push(change);
                 }
             }
             if is_common && difference.lost.is_empty() {
-                difference.last_common = Some(theirs.revision);
+                difference.last_common = Some(remote.revision);
             }
             if !is_common || !difference.lost.is_empty() {
-                difference.note_later(theirs);
+                difference.record_later(remote);
             }
         }
         if !page.more {
@@ -175,15 +175,15 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
             .list_changes(page.revision, 0, Read::Linearizable)
             .await?;
     }
-    let has_older_changes = own_after(floor)?.is_some_and(|first| first.revision <= since);
+    let has_older_changes = local_after(floor)?.is_some_and(|first| first.revision <= since);
     if has_older_changes && difference.last_common.is_none() {
         return Err(CommandFailure::input(format!(
             "cannot tell which changes the cluster is missing, because its history begins after revision {since}; \
              keep this data"
         )));
     }
-    while let Some(change) = own {
-        own = own_after(change.revision)?;
+    while let Some(change) = local {
+        local = local_after(change.revision)?;
         difference.lost.push(change);
     }
     Ok(difference)
@@ -196,7 +196,7 @@ fn is_same(one: &Change, other: &Change) -> bool {
 }
 
 impl HistoryDifference {
-    fn note_later(&mut self, change: &Change) {
+    fn record_later(&mut self, change: &Change) {
         let later = self.later.entry(change.id.clone()).or_default();
         later.has_new_password |= matches!(change.password(), Password::Set | Password::Removed);
         later.is_purged |= change.done() == Done::Purged;

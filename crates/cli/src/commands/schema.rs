@@ -59,7 +59,7 @@ async fn add(args: AttributeSpec, context: &Context) -> CommandResult {
     if Schema::builtin().by_name(&added.name).is_ok() {
         let names = Names::read(&context.client, Read::Session).await?;
         let (name, actual) = (&added.name, names.actual(&added.name));
-        // A server of the previous release may lack the built-in attribute.
+        // A server of the previous release may not have the built-in attribute.
         if name != actual {
             context.out.warn(&format!(
                 "the built-in attribute {name} is now called {actual} in this directory; clients must use that name \
@@ -80,7 +80,7 @@ const COLUMNS: &[TextColumn<AttributeDefinition>] = &[
     ("values", |row| match (row.values_max, row.required) {
         (1, true) => "1 (required)".to_owned(),
         (1, false) => "1".to_owned(),
-        (most, _) => format!("up to {most}"),
+        (max, _) => format!("up to {max}"),
     }),
     ("unique", |row| if row.unique { "yes" } else { "-" }.into()),
     ("index", |row| if row.indexed { "yes" } else { "-" }.into()),

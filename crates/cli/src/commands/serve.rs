@@ -49,8 +49,8 @@ pub(crate) fn run(args: ServeArgs) -> CommandResult {
     })
 }
 
-/// Whether systemd runs this process as a service. Only then a restart has its own exit code:
-/// scripts rely on one exit code for all faults.
+/// Whether systemd runs this process as a service. The restart exit code is used only in that case,
+/// because scripts rely on a single exit code for all faults.
 fn has_service_manager() -> bool {
     env::var_os("NOTIFY_SOCKET").is_some()
 }

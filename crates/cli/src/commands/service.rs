@@ -1,5 +1,4 @@
-//! `quorid service`: manages service accounts, which programs use. `quorid user` works for them
-//! too.
+//! `quorid service`: manages service accounts. `quorid user` works for them too.
 
 use std::process::ExitCode;
 
@@ -130,7 +129,7 @@ impl ServiceAccountCliCommand {
                 get::run(ListObjectsArgs::services(args.filter, args.read), context).await
             }),
             Self::Show(c) => client(outer, c, async |args, context| {
-                let service = args.which.named();
+                let service = args.which.account_name();
                 check_kind(&args.which, args.read.read(context)?, context).await?;
                 lookup::show(service, &args.read, context).await
             }),
@@ -161,14 +160,13 @@ async fn set_disabled(
     context: &Context,
 ) -> CommandResult {
     check_kind(&args, Read::Linearizable, context).await?;
-    let account = disable::set_disabled(args.named(), value, &context.client).await?;
+    let account = disable::set_disabled(args.account_name(), value, &context.client).await?;
     AccountCliOutput::from(account).show(context)
 }
 
-/// Fails if the account belongs to a person, because the user has then named the wrong account for
-/// a service command.
+/// Fails if the account is a user, which means that the wrong account was named.
 async fn check_kind(args: &ServiceAccountNameArgs, read: Read, context: &Context) -> CommandResult {
-    let account = context.client.get_account(&args.named(), read).await?;
+    let account = context.client.get_account(&args.account_name(), read).await?;
     if account.kind == SERVICE {
         return Ok(());
     }
@@ -180,7 +178,7 @@ async fn check_kind(args: &ServiceAccountNameArgs, read: Read, context: &Context
 }
 
 impl ServiceAccountNameArgs {
-    fn named(&self) -> AccountName {
+    fn account_name(&self) -> AccountName {
         AccountName::meant_by(&self.login_name)
     }
 }

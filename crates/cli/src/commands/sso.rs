@@ -198,7 +198,7 @@ async fn rekey(confirmation: ConfirmationOption, context: &Context) -> CommandRe
                 context.out.warn("this also replaces the SAML keys: no SAML app works until it has the new certificate");
             }
         }
-        // The servers refuse the change too, with a reason that fits it.
+        // The servers will reject the change itself too, with a more specific reason.
         Err(Error::Rejected(_)) => {}
         Err(error) => return Err(error.into()),
     }

@@ -1,4 +1,4 @@
-//! `quorid token`: creates, lists and revokes tokens, which programs use in place of passwords.
+//! `quorid token`: creates, lists and revokes the tokens that apps use instead of passwords.
 
 use std::{process::ExitCode, time::Duration};
 
@@ -158,11 +158,11 @@ async fn list(args: ListTokensArgs, context: &Context) -> CommandResult {
 }
 
 async fn revoke(args: RevokeTokensArgs, context: &Context) -> CommandResult {
-    let named = match args.all {
+    let selections = match args.all {
         Some(account) => vec![TokenName::Of(context.user(&account).await?)],
         None => args.ids.iter().map(|id| by_id(id)).collect(),
     };
-    for tokens in named {
+    for tokens in selections {
         context.client.revoke_tokens(&tokens, None).await?;
         let what = match tokens {
             TokenName::Id(id) => id,
@@ -180,8 +180,7 @@ fn by_id(text: &str) -> TokenName {
     TokenName::Id(token.map_or_else(|| text.to_owned(), |token| token.id.to_string()))
 }
 
-/// Parses the validity of an access token or a password link as people write it, such as `90d` or
-/// `12h`.
+/// Parses the lifetime of an access token or a password reset link, such as `90d` or `12h`.
 pub(crate) fn lifetime(text: &str) -> Result<Duration, String> {
     let lifetime = humantime::parse_duration(text).map_err(|_| {
         format!("`{text}` is not a duration: use a value such as 90d, 12h or 30min")

@@ -1,4 +1,4 @@
-//! Text and JSON output for apps, APIs and machines.
+//! Text and JSON output for apps, APIs and M2M apps.
 
 pub(crate) mod machine;
 pub(crate) mod record;

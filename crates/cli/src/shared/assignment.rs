@@ -39,9 +39,9 @@ pub(crate) fn attribute_name(text: &str) -> Result<String, String> {
 /// and not like a user's name.
 pub(crate) fn looks_like_assignment(text: &str) -> bool {
     let name = text.split_once('=').map_or("", |(name, _)| name);
-    let is_of_name =
+    let is_name_char =
         |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '_' | '-');
-    name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(is_of_name)
+    name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(is_name_char)
 }
 
 /// Options that set attributes of a new account or group.

@@ -1,5 +1,5 @@
-//! Confirmation of commands that cannot be undone: they stop a server for good, log everybody out,
-//! or prevent a downgrade.
+//! Confirmation of irreversible commands, which stop a server permanently, sign everyone out, or
+//! prevent a downgrade.
 
 use clap::Args;
 use quorid_api::Error;
@@ -30,7 +30,7 @@ impl ConfirmationOption {
         }
         match context.client.settings().await {
             Ok(_) => {}
-            // The servers refuse this client the command too, with a reason that fits the command.
+            // The servers will reject the command itself too, with a more specific reason.
             Err(Error::Rejected(_)) => return Ok(()),
             Err(error) => return Err(error.into()),
         }

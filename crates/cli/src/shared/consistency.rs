@@ -39,7 +39,7 @@ impl ConsistencyOptions {
     /// Returns the consistency for the reads of a command. If they need a minimum revision, all
     /// later requests of the client need that revision too.
     pub(crate) fn read(&self, context: &Context) -> CommandResult<Read> {
-        let read = self.level(context.kept_revision())?;
+        let read = self.level(context.cached_revision())?;
         if let Read::AtLeast(revision) = read {
             context.client.raise_session_revision(revision);
         }
@@ -53,7 +53,7 @@ impl ConsistencyOptions {
         self.consistency == Some(ReadConsistencyCliValue::Leased)
     }
 
-    fn level(&self, kept_revision: u64) -> CommandResult<Read> {
+    fn level(&self, cached_revision: u64) -> CommandResult<Read> {
         match (self.consistency, self.min_revision) {
             (None, None)
             | (
@@ -63,7 +63,7 @@ impl ConsistencyOptions {
             (Some(ReadConsistencyCliValue::Stale), None) => Ok(Read::Stale),
             (None, Some(revision)) => Ok(Read::AtLeast(revision)),
             (Some(ReadConsistencyCliValue::Session), revision) => {
-                Ok(Read::AtLeast(revision.unwrap_or(0).max(kept_revision)))
+                Ok(Read::AtLeast(revision.unwrap_or(0).max(cached_revision)))
             }
             (
                 Some(

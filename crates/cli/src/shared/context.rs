@@ -37,8 +37,8 @@ pub(crate) struct Context {
     /// File with the certificates of the cluster's CAs.
     pub(crate) ca: PathBuf,
     config: ClientConfig,
-    kept: ClientClusterCacheFile,
-    known: bool,
+    cache: ClientClusterCacheFile,
+    is_authenticated: bool,
     /// Time-out of requests, if the user has set one.
     pub(crate) timeout: Option<Duration>,
 }
@@ -52,7 +52,7 @@ struct RecordWithRevision<T> {
 }
 
 impl Context {
-    /// The username of the account by whose password or token this client has its permissions.
+    /// Returns the username of the account whose password or token this client authenticates with.
     pub(crate) async fn username(&self) -> CommandResult<Option<String>> {
         let Some(credentials) = &self.config.credentials else {
             return Ok(None);
@@ -65,10 +65,10 @@ impl Context {
             .tokens(None, Read::Linearizable)
             .try_collect()
             .await?;
-        let own = tokens
+        let current_token = tokens
             .into_iter()
             .find(|stored| stored.id == token.id.to_string());
-        Ok(own.map(|stored| stored.login_name))
+        Ok(current_token.map(|stored| stored.login_name))
     }
 
     /// Reads the certificate files, asks for a password if one is needed, and creates the client.
@@ -76,7 +76,7 @@ impl Context {
     pub(crate) fn open(settings: &ResolvedCliClientSettings) -> CommandResult<Self> {
         if settings.servers.is_empty() {
             let why = "no server configured";
-            let failure = missing(settings, why, "servers", "127.0.0.1:7400");
+            let failure = missing_setting(settings, why, "servers", "127.0.0.1:7400");
             return Err(match settings.ca {
                 Some(_) => failure,
                 None => failure.hint(hints::BEGIN),
@@ -89,11 +89,11 @@ impl Context {
             .and_then(|path| fs::read(path).ok())
             .unwrap_or_default();
         let cache_dir = cluster_cache::cache_dir(&|name| env::var_os(name));
-        let kept = ClientClusterCacheFile::load(cache_dir, &settings.servers, &ca);
+        let cache = ClientClusterCacheFile::load(cache_dir, &settings.servers, &ca);
         let servers = if settings.any_server {
             settings.servers.clone()
         } else {
-            kept.merged_with(&settings.servers)
+            cache.merged_with(&settings.servers)
         };
         let mut config = ClientConfig::new(servers).with_tls(tls);
         config.any_server = settings.any_server;
@@ -106,14 +106,14 @@ impl Context {
         let out = CliOutputWriter {
             format: settings.format,
         };
-        config.on_delay = Some(tell_delay(out, config.deadline));
+        config.on_delay = Some(delay_reporter(out, config.deadline));
         Ok(Self {
             client: Client::new(config.clone())?,
             out,
             ca: settings.ca.clone().unwrap_or_default(),
             config,
-            kept,
-            known: settings.cert.is_some() || settings.user.is_some(),
+            cache,
+            is_authenticated: settings.cert.is_some() || settings.user.is_some(),
             timeout: settings.timeout,
             draft: Draft::default(),
         })
@@ -129,8 +129,8 @@ impl Context {
         }
     }
 
-    /// Says who would gain and lose access by the draft. Standard output stays as scripts expect
-    /// it.
+    /// Reports who would gain or lose access from the draft. Writes to standard error, so that
+    /// scripts are unaffected.
     pub(crate) async fn show_effects(&self) {
         if self.out.is_json() {
             return;
@@ -182,7 +182,7 @@ impl Context {
 
     /// Whether the client authenticates, by an admin's certificate or as an account.
     pub(crate) fn is_authenticated(&self) -> bool {
-        self.known
+        self.is_authenticated
     }
 
     /// Directory in which the private key of the cluster's CA is expected: the directory of its
@@ -197,35 +197,36 @@ impl Context {
     }
 
     /// Highest revision that earlier runs of the program have seen in this cluster.
-    pub(crate) fn kept_revision(&self) -> u64 {
-        self.kept.revision()
+    pub(crate) fn cached_revision(&self) -> u64 {
+        self.cache.revision()
     }
 
     /// Stores the addresses of the known servers and the highest revision for the next run of the
     /// program.
     pub(crate) fn close(self) {
-        let revision = self.kept.revision().max(self.client.session_revision());
+        let revision = self.cache.revision().max(self.client.session_revision());
         if revision == 0 {
             // No server has answered, so the given server addresses may be mistyped and are not
             // stored.
             return;
         }
-        self.kept.store(self.client.known_servers(), revision);
+        self.cache.store(self.client.known_servers(), revision);
     }
 }
 
 /// Creates a callback that tells the user why a request is delayed. It prints one message at most.
-fn tell_delay(out: CliOutputWriter, deadline: Duration) -> OnDelay {
-    let told = AtomicBool::new(false);
+fn delay_reporter(out: CliOutputWriter, deadline: Duration) -> OnDelay {
+    let has_reported = AtomicBool::new(false);
     Arc::new(move |unavailable| {
-        if !told.swap(true, Ordering::Relaxed) {
+        if !has_reported.swap(true, Ordering::Relaxed) {
             let seconds = deadline.as_secs_f64();
             let cause = match unavailable.obstacle {
                 Obstacle::Unreachable => "No server can be reached",
                 Obstacle::Silent => "The servers are slow",
                 Obstacle::LeaderSilent => "The leader is slow",
                 Obstacle::NoLeader => "The servers are electing a leader",
-                // A server that is starting gives this reason too, and cannot speak for the others.
+                // A starting server also gives this reason, so a single response says nothing about
+                // the other servers.
                 Obstacle::NoMajority if let [only] = unavailable.tries.as_slice() => {
                     &format!("{}: {}", only.server, only.problem)
                 }
@@ -247,7 +248,7 @@ fn tell_delay(out: CliOutputWriter, deadline: Duration) -> OnDelay {
 
 fn load_tls(settings: &ResolvedCliClientSettings) -> CommandResult<ClientTls> {
     let Some(ca) = settings.ca.clone() else {
-        return Err(missing(
+        return Err(missing_setting(
             settings,
             "no CA certificate configured",
             "ca",
@@ -281,7 +282,7 @@ fn credentials(
     }))
 }
 
-fn missing(
+fn missing_setting(
     settings: &ResolvedCliClientSettings,
     what: &str,
     key: &str,

@@ -22,7 +22,7 @@ use crate::shared::{
 };
 
 /// Argument that stands for standard input or standard output in place of a file name.
-const STANDARD: &str = "-";
+const STDIO: &str = "-";
 
 /// Open destination for the output of a command: standard output, a file, a device or a pipe.
 pub(crate) enum CliOutputDestination {
@@ -40,7 +40,7 @@ impl CliOutputDestination {
     /// `replace`, an existing regular file is replaced when the output is complete; otherwise it is
     /// an error.
     pub(crate) async fn open(path: Option<&Path>, replace: bool) -> Result<Self, CommandFailure> {
-        let Some(path) = path.filter(|path| *path != Path::new(STANDARD)) else {
+        let Some(path) = path.filter(|path| *path != Path::new(STDIO)) else {
             return Ok(Self::Stdout(BufWriter::new(io::stdout())));
         };
         match AtomicFileWriter::create(path, replace) {
@@ -119,9 +119,9 @@ pub(crate) fn check_not_overwritten(
     output: &Path,
     option: &str,
 ) -> Result<(), CommandFailure> {
-    let read = identity(input, io::stdin());
-    let partial = written_at(output).and_then(|partial| identity(&partial, io::stdout()));
-    if read.is_none() || (read != identity(output, io::stdout()) && read != partial) {
+    let input_id = file_id(input, io::stdin());
+    let temp_id = written_at(output).and_then(|temp_id| file_id(&temp_id, io::stdout()));
+    if input_id.is_none() || (input_id != file_id(output, io::stdout()) && input_id != temp_id) {
         return Ok(());
     }
     let (input, output) = (input.display(), output.display());
@@ -132,17 +132,17 @@ pub(crate) fn check_not_overwritten(
 /// Returns the device and inode of a file or a pipe, to detect a command whose output would
 /// overwrite its input. None for a character device, such as a terminal or /dev/null, because it
 /// can be input and output at once.
-fn identity(path: &Path, standard: impl AsFd) -> Option<(u64, u64)> {
-    let found = if path == Path::new(STANDARD) {
-        let standard: OwnedFd = standard.as_fd().try_clone_to_owned().ok()?;
-        File::from(standard).metadata()
+fn file_id(path: &Path, stream: impl AsFd) -> Option<(u64, u64)> {
+    let metadata = if path == Path::new(STDIO) {
+        let stream: OwnedFd = stream.as_fd().try_clone_to_owned().ok()?;
+        File::from(stream).metadata()
     } else {
         fs::metadata(path)
     };
     // A file that does not exist cannot be the same as another file. A file that cannot be read is
     // refused when it is opened.
-    let found = found.ok()?;
-    (!found.file_type().is_char_device()).then(|| (found.dev(), found.ino()))
+    let metadata = metadata.ok()?;
+    (!metadata.file_type().is_char_device()).then(|| (metadata.dev(), metadata.ino()))
 }
 
 /// Failure of a write to the file at `path`, or to standard output if there is no path.
@@ -172,7 +172,7 @@ impl From<AtomicFileError> for CommandFailure {
     }
 }
 
-/// Formats a line of CSV. A spreadsheet runs none of its values as a formula.
+/// Formats a line of CSV, with values escaped so that spreadsheets do not run them as formulas.
 pub(crate) fn csv_line(values: &[impl AsRef<str>]) -> Vec<u8> {
     const MEMORY: &str = "memory takes what is written to it";
     let mut writer = csv::Writer::from_writer(Vec::new());

@@ -24,7 +24,7 @@ use crate::shared::{
     terminal::escape,
 };
 
-/// Reads a file. The files that it names are relative to it.
+/// Reads a document. Paths in it are relative to the document's directory.
 pub(crate) fn read(path: &Path) -> CommandResult<Document> {
     let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
     if extension == "yaml" || extension == "yml" {
@@ -81,13 +81,13 @@ pub(crate) fn load(document: &mut Document) -> CommandResult {
 }
 
 fn read_logo(file: &Path, place: &str) -> CommandResult<Vec<u8>> {
-    let doing = format!("{place}: cannot read `{}`", file.display());
+    let error_prefix = format!("{place}: cannot read `{}`", file.display());
     let mut image = Vec::new();
-    let most = SsoConfiguration::LOGO_BYTES_MAX;
-    let read = File::open(file).and_then(|file| file.take(most as u64 + 1).read_to_end(&mut image));
-    if read.or_failure(CommandFailure::input, &doing)? > most {
+    let bytes_max = SsoConfiguration::LOGO_BYTES_MAX;
+    let read = File::open(file).and_then(|file| file.take(bytes_max as u64 + 1).read_to_end(&mut image));
+    if read.or_failure(CommandFailure::input, &error_prefix)? > bytes_max {
         return Err(CommandFailure::input(format!(
-            "{doing}: it is larger than {most} bytes"
+            "{error_prefix}: it is larger than {bytes_max} bytes"
         )));
     }
     Ok(image)
@@ -100,7 +100,7 @@ fn read_secret(file: Option<&PathBuf>, place: &str) -> CommandResult<Option<Pass
     Ok(secret.map(|secret| Password::from(secret.reveal().trim())))
 }
 
-/// Prints a difference that a run would remove.
+/// Prints a change that a real run would make.
 pub(crate) fn show_planned(difference: &Difference, context: &Context) -> CommandResult {
     let mut json = to_json(difference);
     json["dry_run"] = json!(true);
@@ -148,8 +148,8 @@ pub(crate) fn to_json(difference: &Difference) -> Value {
     })
 }
 
-pub(crate) fn to_text(difference: &Difference, beginning: &str) -> String {
-    let text = format!("{beginning} the {} {}", difference.kind, difference.name);
+pub(crate) fn to_text(difference: &Difference, prefix: &str) -> String {
+    let text = format!("{prefix} the {} {}", difference.kind, difference.name);
     let mut text = text.trim_end().to_owned();
     if !difference.changes.is_empty() {
         text += &format!(": {}", difference.fields().join(", "));

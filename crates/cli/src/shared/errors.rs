@@ -59,20 +59,20 @@ impl CliExitCode {
 /// Result of a command, or of one of its steps.
 pub(crate) type CommandResult<T = ()> = Result<T, CommandFailure>;
 
-/// A failed command, as it is reported to people and to programs.
+/// A failed command, as reported to users and scripts.
 #[derive(Debug)]
 pub(crate) struct CommandFailure {
     /// Exit code with which the process ends because of this failure.
     pub(crate) exit: CliExitCode,
     /// gRPC status code of the failure. The JSON output has its name, such as `ALREADY_EXISTS`.
     code: Code,
-    /// Reason of the failure, which programs match on, such as `NO_LEADER`.
+    /// Machine-readable reason, such as `NO_LEADER`.
     pub(crate) cause: Cause,
-    /// Error message for people: what happened, and to which object.
+    /// Human-readable message: what happened, and to which object.
     pub(crate) message: String,
     /// Suggestions for the user after a failed command, such as the next command to run.
     pub(crate) hints: Vec<String>,
-    /// Details of the failure for programs, such as the username that is taken.
+    /// Machine-readable details, such as the username that is taken.
     metadata: BTreeMap<String, String>,
     /// Whether a change may have been made although the command failed.
     outcome_unknown: bool,
@@ -180,7 +180,7 @@ impl CommandFailure {
         hints.into_iter().fold(self, Self::hint)
     }
 
-    /// True if the failure concerns only the object of one request, so that an import can go on.
+    /// Whether the failure affects only the object of one request, so that an import can continue.
     pub(crate) fn concerns_one_object(&self) -> bool {
         matches!(self.exit, CliExitCode::Rejected | CliExitCode::NotFound)
     }
@@ -208,8 +208,7 @@ impl CommandFailure {
         })
     }
 
-    /// The failure as text for people: the error message, then further lines and the hints,
-    /// indented. Control characters are escaped.
+    /// Formats the error message, followed by the hints, indented. Control characters are escaped.
     pub(crate) fn to_text(&self) -> String {
         let mut lines: Vec<_> = self.message.lines().map(escape).collect();
         let hints = self.hints.iter();
@@ -285,7 +284,7 @@ impl From<quorid_plans::Error> for CommandFailure {
 impl From<Rejected> for CommandFailure {
     fn from(rejected: Rejected) -> Self {
         Self {
-            exit: exit_of(rejected.code, &rejected.reason),
+            exit: exit_code_for(rejected.code, &rejected.reason),
             code: rejected.code,
             hints: hints::of_refusal(&rejected).into_iter().collect(),
             cause: Cause::of_refusal(&rejected),
@@ -399,7 +398,7 @@ impl From<LabError> for CommandFailure {
     }
 }
 
-fn exit_of(code: Code, reason: &Reason) -> CliExitCode {
+fn exit_code_for(code: Code, reason: &Reason) -> CliExitCode {
     match code {
         Code::NotFound => CliExitCode::NotFound,
         Code::Unauthenticated | Code::PermissionDenied => CliExitCode::NotAllowed,

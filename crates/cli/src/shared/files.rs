@@ -1,4 +1,4 @@
-//! The files and documents that a spec names, from the disk and the network of this machine.
+//! Reads the local files and fetches the URLs that a spec refers to.
 
 use std::{
     env,
@@ -19,7 +19,8 @@ use quorid_runtime::{http_client::Client, seams::TcpNetwork};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 const FILE_HINT: &str = "--document-file FILE, with a copy of the document";
-/// First bytes of a certificate as Windows exports it by default. No text begins with them.
+/// First bytes of a DER certificate, the default export format on Windows. No text starts with
+/// them.
 const DER_SEQUENCE: &[u8] = b"\x30\x82";
 const NOT_PEM: &str = "it is a binary (DER) certificate, but PEM is needed; export it as \"Base-64 \
     encoded X.509\", or convert it with `openssl x509 -inform der -in FILE -out ca.pem`";

@@ -1,4 +1,4 @@
-//! Files that `quorid init` and `quorid join` write on a machine, for a server or an admin.
+//! Files that `quorid init` and `quorid join` write on a host, for a server or an admin.
 
 pub(crate) mod admin;
 mod configuration;
@@ -32,7 +32,7 @@ use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as
 
 pub(crate) const SYSTEM_DIR: &str = "/etc/quorid";
 const SYSTEM_DATA_DIR: &str = "/var/lib/quorid";
-/// The places that the systemd unit lets the server write, beside its data.
+/// Paths outside the data directory that the systemd unit lets the server write to.
 const SYSTEM_BACKUP_DIR: &str = "/var/backups/quorid";
 const SYSTEM_AUDIT_LOG: &str = "/var/log/quorid/audit.log";
 /// File in the server's configuration directory that exists while the server joins a cluster. It
@@ -77,79 +77,79 @@ pub(crate) struct ServerInstallOptions {
     pub(crate) is_temporary: bool,
 }
 
-/// An installed server on this machine: its files, and the user that runs it.
+/// A server installed on this host: its files, and the system user that runs it.
 pub(crate) struct LocalServerInstallation {
-    place: ServerInstallOptions,
+    options: ServerInstallOptions,
     name: String,
     /// User of the operating system that the server runs as. None for the user who runs this
     /// command.
     user: Option<UnixUser>,
     /// Whether an earlier, interrupted run of `quorid join` has started the server.
-    runs: bool,
+    is_running: bool,
     copies: Vec<FileCopy>,
 }
 
 impl LocalServerInstallation {
-    /// Creates the directories of a new server. Fails if this machine already has a server. An
-    /// interrupted `quorid join` can be continued with the same invitation.
+    /// Creates the directories of a new server. Fails if this host already has a server. An
+    /// interrupted `quorid join` can be resumed with the same invitation.
     pub(crate) fn begin(
-        place: &ServerInstallOptions,
+        options: &ServerInstallOptions,
         name: &str,
         invitation: Option<&str>,
     ) -> CommandResult<Self> {
         let absolute = |path: &Path| {
             std::path::absolute(path).or_failure(CommandFailure::usage, path.display())
         };
-        let place = ServerInstallOptions {
-            dir: absolute(&place.dir)?,
-            data_dir: absolute(&place.data_dir)?,
-            ..place.clone()
+        let options = ServerInstallOptions {
+            dir: absolute(&options.dir)?,
+            data_dir: absolute(&options.data_dir)?,
+            ..options.clone()
         };
-        let copies = place.files.read()?;
-        let joining = fs::read_to_string(place.dir.join(JOINING)).ok();
-        let goes_on = invitation.is_some() && joining.as_deref() == invitation;
-        if !goes_on {
-            place.refuse_another()?;
-            place.remove_old_server(name)?;
+        let copies = options.files.read()?;
+        let joining = fs::read_to_string(options.dir.join(JOINING)).ok();
+        let is_resuming = invitation.is_some() && joining.as_deref() == invitation;
+        if !is_resuming {
+            options.refuse_another()?;
+            options.remove_old_server(name)?;
         }
-        let runs = goes_on && is_in_use(&place.data_dir);
-        if !place.no_start && !runs {
-            place.refuse_taken_ports()?;
+        let is_running = is_resuming && is_in_use(&options.data_dir);
+        if !options.no_start && !is_running {
+            options.check_ports_free()?;
         }
-        let is_of_system = place.dir == Path::new(SYSTEM_DIR) && !place.is_temporary;
-        let user = if is_of_system && rustix::process::geteuid().is_root() {
-            user::find_or_create(&place.data_dir)?
+        let is_system_install = options.dir == Path::new(SYSTEM_DIR) && !options.is_temporary;
+        let user = if is_system_install && rustix::process::geteuid().is_root() {
+            user::find_or_create(&options.data_dir)?
         } else {
             None
         };
-        let made = Self {
-            place,
+        let installation = Self {
+            options,
             name: name.to_owned(),
             user,
-            runs,
+            is_running,
             copies,
         };
-        for dir in [&made.place.dir, &made.tls_dir()] {
-            made.make_dir(dir, 0o750)?;
-            made.give_group(dir)?;
+        for dir in [&installation.options.dir, &installation.tls_dir()] {
+            installation.make_dir(dir, 0o750)?;
+            installation.set_group(dir)?;
         }
         if let Some(invitation) = invitation {
-            write_file(&made.place.dir.join(JOINING), invitation, 0o600, true)?;
+            write_file(&installation.options.dir.join(JOINING), invitation, 0o600, true)?;
         }
-        Ok(made)
+        Ok(installation)
     }
 
     /// Marks the server's installation as complete: the server is a member of the cluster, or the
     /// user will start it later.
     pub(crate) fn finish(&self) -> CommandResult {
-        remove(&self.place.dir.join(JOINING))
+        remove(&self.options.dir.join(JOINING))
     }
 
     /// A server installation for tests and fuzz targets, whose files are never written.
     #[cfg(any(test, feature = "fuzzing"))]
     pub(crate) fn for_fuzzing(name: &str) -> Self {
         Self {
-            place: ServerInstallOptions {
+            options: ServerInstallOptions {
                 dir: SYSTEM_DIR.into(),
                 data_dir: SYSTEM_DATA_DIR.into(),
                 client_port: None,
@@ -162,15 +162,15 @@ impl LocalServerInstallation {
             },
             name: name.to_owned(),
             user: None,
-            runs: false,
+            is_running: false,
             copies: Vec::new(),
         }
     }
 
     fn make_dir(&self, dir: &Path, mode: u32) -> CommandResult {
-        let made = fs::create_dir_all(dir)
+        let result = fs::create_dir_all(dir)
             .and_then(|()| fs::set_permissions(dir, fs::Permissions::from_mode(mode)));
-        made.map_err(|error| {
+        result.map_err(|error| {
             let why = format!("cannot create {}: {error}", dir.display());
             if error.kind() == ErrorKind::PermissionDenied {
                 CommandFailure::usage(why)
@@ -181,9 +181,9 @@ impl LocalServerInstallation {
         })
     }
 
-    /// Lets the server read a file that belongs to root, by giving the file to the group of the
-    /// server's operating system user.
-    fn give_group(&self, path: &Path) -> CommandResult {
+    /// Makes root the owner of a file and assigns it to the server's group, so the server can read
+    /// it.
+    fn set_group(&self, path: &Path) -> CommandResult {
         let Some(user) = &self.user else {
             return Ok(());
         };
@@ -191,19 +191,19 @@ impl LocalServerInstallation {
     }
 
     /// Lets only the owner and the server read a file.
-    fn share_secret(&self, path: &Path) -> CommandResult {
+    fn restrict_to_server(&self, path: &Path) -> CommandResult {
         let mode = if self.user.is_some() { 0o640 } else { 0o600 };
         fs::set_permissions(path, fs::Permissions::from_mode(mode))
             .or_failure(CommandFailure::io, path.display())?;
-        self.give_group(path)
+        self.set_group(path)
     }
 
     fn tls_dir(&self) -> PathBuf {
-        self.place.dir.join("tls")
+        self.options.dir.join("tls")
     }
 
     pub(crate) fn data_dir(&self) -> &Path {
-        &self.place.data_dir
+        &self.options.data_dir
     }
 
     /// Without systemd, only the data directory is known to be writable, as in a container.
@@ -225,12 +225,12 @@ impl LocalServerInstallation {
     }
 
     pub(crate) fn config(&self) -> PathBuf {
-        self.place.dir.join("quorid.toml")
+        self.options.dir.join("quorid.toml")
     }
 
     /// Whether an earlier, interrupted run of `quorid join` has started the server.
-    pub(crate) fn runs(&self) -> bool {
-        self.runs
+    pub(crate) fn is_running(&self) -> bool {
+        self.is_running
     }
 
     /// Paths of the server's certificate and private key.
@@ -238,10 +238,9 @@ impl LocalServerInstallation {
         CertPaths::named(&self.tls_dir(), &self.name)
     }
 
-    /// Name and addresses of the installed server, if clients and other servers reach this machine
-    /// at `host`.
+    /// Returns the server's name and addresses, given the `host` at which others reach it.
     pub(crate) fn server(&self, host: &str) -> NamedServer {
-        let at = |port| {
+        let with_port = |port| {
             if host.contains(':') {
                 format!("[{host}]:{port}")
             } else {
@@ -250,8 +249,8 @@ impl LocalServerInstallation {
         };
         NamedServer {
             name: self.name.clone(),
-            client_address: at(self.place.client_port()),
-            peer_address: at(self.place.peer_port),
+            client_address: with_port(self.options.client_port()),
+            peer_address: with_port(self.options.peer_port),
         }
     }
 
@@ -263,7 +262,7 @@ impl LocalServerInstallation {
         authorities: &str,
         config: &str,
     ) -> CommandResult {
-        if self.runs && fs::read_to_string(self.config()).is_ok_and(|before| before != config) {
+        if self.is_running && fs::read_to_string(self.config()).is_ok_and(|before| before != config) {
             let why = "a server from an earlier run is still running with another configuration";
             return Err(CommandFailure::usage(why).hint("stop it, and run the same command again"));
         }
@@ -272,19 +271,19 @@ impl LocalServerInstallation {
             self.prepare_dir(&self.backup_dir())?;
         }
         let files = self.certificate();
-        self.share_secret(&files.key)?;
+        self.restrict_to_server(&files.key)?;
         self.write_copies()?;
         write_file(&files.certificate, certificate, 0o644, true)?;
         write_file(&self.tls_dir().join("ca.crt"), authorities, 0o644, true)?;
         write_file(&self.config(), config, 0o640, true)?;
-        self.give_group(&self.config())
+        self.set_group(&self.config())
     }
 
     /// Creates a directory, and makes the server's user the owner of the directory and its content.
     fn prepare_dir(&self, dir: &Path) -> CommandResult {
         self.make_dir(dir, 0o700)?;
         match &self.user {
-            Some(user) => give_all(dir, user).or_failure(CommandFailure::io, dir.display()),
+            Some(user) => chown_recursive(dir, user).or_failure(CommandFailure::io, dir.display()),
             None => Ok(()),
         }
     }
@@ -315,7 +314,7 @@ impl ServerInstallOptions {
         let is_foreign = |entry: io::Result<fs::DirEntry>| {
             !entry.is_ok_and(|entry| entry.file_name() == quorid_server::restore::rebuild::FOLDER)
         };
-        if fs::read_dir(&self.data_dir).is_ok_and(|mut found| found.any(is_foreign)) {
+        if fs::read_dir(&self.data_dir).is_ok_and(|mut entries| entries.any(is_foreign)) {
             let why = format!(
                 "the data directory {} is not empty",
                 self.data_dir.display()
@@ -338,13 +337,13 @@ impl ServerInstallOptions {
         remove(&config)
     }
 
-    fn refuse_taken_ports(&self) -> CommandResult {
+    fn check_ports_free(&self) -> CommandResult {
         let ports = [
             (self.client_port(), "--client-port"),
             (self.peer_port, "--peer-port"),
         ];
-        let for_proxy = self.proxy_port.map(|port| (port, "--proxy-port"));
-        for (port, option) in ports.into_iter().chain(for_proxy) {
+        let proxy_port = self.proxy_port.map(|port| (port, "--proxy-port"));
+        for (port, option) in ports.into_iter().chain(proxy_port) {
             TcpListener::bind((Ipv4Addr::UNSPECIFIED, port)).map_err(|error| {
                 let why = format!("cannot listen on port {port} of this host: {error}");
                 CommandFailure::usage(why).hint(format!(
@@ -366,11 +365,11 @@ fn remove(file: &Path) -> CommandResult {
     }
 }
 
-fn give_all(path: &Path, user: &UnixUser) -> io::Result<()> {
+fn chown_recursive(path: &Path, user: &UnixUser) -> io::Result<()> {
     chown(path, Some(user.id), Some(user.group))?;
     if path.is_dir() {
         for entry in fs::read_dir(path)? {
-            give_all(&entry?.path(), user)?;
+            chown_recursive(&entry?.path(), user)?;
         }
     }
     Ok(())

@@ -125,9 +125,9 @@ pub(crate) fn read(
             not_empty(value, option)
         }
         PasswordInputSource::Ask => {
-            let others = format!("{0}-stdin or {0}-file", prompt.option);
-            let first = ask(prompt.text, &others)?;
-            if prompt.twice && ask("Confirm password: ", &others)? != first {
+            let alternatives = format!("{0}-stdin or {0}-file", prompt.option);
+            let first = ask(prompt.text, &alternatives)?;
+            if prompt.twice && ask("Confirm password: ", &alternatives)? != first {
                 return Err(CommandFailure::usage("the passwords do not match"));
             }
             Ok(first)
@@ -137,9 +137,9 @@ pub(crate) fn read(
     }
 }
 
-/// Asks for a password on the terminal, without echo. `others` are the options that work without a
-/// terminal, for the hint of a failure.
-pub(crate) fn ask(text: &str, others: &str) -> Result<Password, CommandFailure> {
+/// Prompts for a password on the terminal, without echo. `alternatives` names the options that work
+/// without a terminal, for the hint on failure.
+pub(crate) fn ask(text: &str, alternatives: &str) -> Result<Password, CommandFailure> {
     match rpassword::prompt_password(text) {
         Ok(password) => not_empty(password, "the terminal"),
         Err(error) if error.kind() == io::ErrorKind::Interrupted => {
@@ -148,7 +148,7 @@ pub(crate) fn ask(text: &str, others: &str) -> Result<Password, CommandFailure> 
         Err(error) => Err(CommandFailure::input(format!(
             "cannot prompt for the password without a terminal: {error}"
         ))
-        .hint(others)),
+        .hint(alternatives)),
     }
 }
 
@@ -160,9 +160,9 @@ pub(crate) fn can_ask() -> bool {
 /// Reads a password from a file, without the line break at its end.
 pub(crate) fn from_file(path: &Path) -> Result<Password, CommandFailure> {
     let name = path.display();
-    let doing = format!("cannot read the password file `{name}`");
+    let error_prefix = format!("cannot read the password file `{name}`");
     let bytes = fs::metadata(path)
-        .or_failure(CommandFailure::input, &doing)?
+        .or_failure(CommandFailure::input, &error_prefix)?
         .len();
     if bytes > BYTES_MAX {
         return Err(CommandFailure::usage(format!(
@@ -171,8 +171,8 @@ pub(crate) fn from_file(path: &Path) -> Result<Password, CommandFailure> {
     }
     let text = fs::File::open(path)
         .and_then(read_text)
-        .or_failure(CommandFailure::input, &doing)?;
-    not_empty(bare_secret(&text).to_owned(), &format!("`{name}`"))
+        .or_failure(CommandFailure::input, &error_prefix)?;
+    not_empty(trim_secret(&text).to_owned(), &format!("`{name}`"))
 }
 
 pub(crate) fn from_line(input: &mut impl BufRead) -> Result<Password, CommandFailure> {
@@ -183,12 +183,12 @@ pub(crate) fn from_line(input: &mut impl BufRead) -> Result<Password, CommandFai
             CommandFailure::input,
             "cannot read the password from standard input",
         )?;
-    not_empty(bare_secret(&line).to_owned(), "standard input")
+    not_empty(trim_secret(&line).to_owned(), "standard input")
 }
 
-/// Removes what editors and shells put around a secret: a byte order mark and line ends. A token
-/// also loses white space, which may be a part of a password.
-fn bare_secret(text: &str) -> &str {
+/// Removes the byte order mark and line endings that editors and shells add. Whitespace is trimmed
+/// only from tokens, because it can be part of a password.
+fn trim_secret(text: &str) -> &str {
     let text = text
         .trim_start_matches('\u{feff}')
         .trim_end_matches(['\r', '\n']);

@@ -79,17 +79,17 @@ impl From<Account> for AccountCliOutput {
     }
 }
 
-/// Arranges the cells of attributes around those that the servers compute.
+/// Orders the cells of an export row: leading attributes, computed columns, appended attributes.
 fn in_export_order<'s, T>(
     schema: &'s Schema,
     cell: impl Fn(&'s SchemaAttribute) -> T,
-    servers: impl IntoIterator<Item = T>,
+    computed: impl IntoIterator<Item = T>,
 ) -> Vec<T> {
     let leading = attributes(schema).filter(|attribute| !is_appended(attribute));
     let appended = attributes(schema).filter(|attribute| is_appended(attribute));
     leading
         .map(&cell)
-        .chain(servers)
+        .chain(computed)
         .chain(appended.map(&cell))
         .collect()
 }
@@ -110,8 +110,8 @@ impl AccountCliOutput {
 
     /// Names of the columns in an export of accounts.
     pub(crate) fn columns(schema: &Schema) -> Vec<&str> {
-        let servers = [KIND].into_iter().chain(COMPUTED_COLUMNS);
-        in_export_order(schema, |attribute| &*attribute.name, servers)
+        let computed = [KIND].into_iter().chain(COMPUTED_COLUMNS);
+        in_export_order(schema, |attribute| &*attribute.name, computed)
     }
 
     /// Values of the account for the columns of an export, [`Self::columns`]. Several values of an
@@ -125,7 +125,7 @@ impl AccountCliOutput {
                 values.map_or_else(String::new, |values| values.join("\n"))
             }
         };
-        let servers = [
+        let computed = [
             self.kind.as_str(),
             &self.id,
             &self.create_time,
@@ -137,7 +137,7 @@ impl AccountCliOutput {
             if self.has_password { "true" } else { "false" },
             &self.etag,
         ];
-        in_export_order(schema, cell, servers.map(str::to_owned))
+        in_export_order(schema, cell, computed.map(str::to_owned))
     }
 
     /// Prints the account as a block of text, or as one JSON object with the revision of the
@@ -222,7 +222,7 @@ pub(crate) fn yes_or_no(flag: bool) -> &'static str {
     if flag { "yes" } else { "no" }
 }
 
-/// Returns the time of day of this machine, in milliseconds since 1970.
+/// Returns the current time, in milliseconds since 1970.
 pub(crate) fn now_ms() -> u64 {
     SystemClock.now().0
 }
@@ -253,9 +253,9 @@ impl Fields {
         for (name, [time, actor, address]) in ["created", "changed"].iter().zip(stamps) {
             let account = actors.iter().find(|account| actor.ends_with(&account.id));
             let actor = author(actor, account.map_or("", |account| &account.login_name));
-            let told = [("by", &actor), ("from", address)];
-            let told = told.iter().filter(|(_, text)| !text.is_empty());
-            let rest: String = told.map(|(word, text)| format!(" {word} {text}")).collect();
+            let details = [("by", &actor), ("from", address)];
+            let details = details.iter().filter(|(_, text)| !text.is_empty());
+            let rest: String = details.map(|(word, text)| format!(" {word} {text}")).collect();
             self.push(name, &format!("{time}{rest}"));
         }
     }
@@ -281,8 +281,8 @@ impl Fields {
                 let mut accounts = referenced.iter();
                 let account =
                     accounts.find(|account| account.attribute == *name && account.id == *value);
-                let shown = account.map_or(value, |account| &account.login_name);
-                self.push(&name.replace('_', " "), shown);
+                let text = account.map_or(value, |account| &account.login_name);
+                self.push(&name.replace('_', " "), text);
             }
         }
     }

@@ -59,8 +59,7 @@ pub(crate) fn client<A: Args + 'static>(
     run_client(options.over(outer), command)
 }
 
-/// A command without its type, so that the runtime around it is compiled once and not for each
-/// command.
+/// A type-erased command, so that the code that runs it is compiled only once.
 type BoxedCommand = Box<dyn FnOnce(&Context) -> LocalBoxFuture<'_, CommandResult>>;
 
 fn run_client(options: ConnectionOptions, command: BoxedCommand) -> ExitCode {

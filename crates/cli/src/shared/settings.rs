@@ -110,12 +110,12 @@ impl ResolvedCliClientSettings {
         config: Option<PathBuf>,
         file: ClientConfigFile,
     ) -> CommandResult<Self> {
-        let order = user_before_certificate(&options, env, &file)?;
+        let order = compare_credential_precedence(&options, env, &file)?;
         let file_dir = config
             .as_deref()
             .and_then(Path::parent)
             .unwrap_or(Path::new(""));
-        let of_file = |path: Option<PathBuf>| path.map(|path| file_dir.join(path));
+        let relative_to_config = |path: Option<PathBuf>| path.map(|path| file_dir.join(path));
         let timeout = match (options.timeout, env.text("QUORID_TIMEOUT")?, &file.timeout) {
             (Some(timeout), _, _) => Some(timeout),
             (None, Some(text), _) => Some(duration(&text, "QUORID_TIMEOUT")?),
@@ -131,7 +131,7 @@ impl ResolvedCliClientSettings {
             CliLoginPasswordSource::Known(Password::from(password))
         } else if let Some(path) = env
             .path("QUORID_USER_PASSWORD_FILE")
-            .or(of_file(file.user_password_file))
+            .or(relative_to_config(file.user_password_file))
         {
             CliLoginPasswordSource::File(path)
         } else {
@@ -140,26 +140,26 @@ impl ResolvedCliClientSettings {
         let mut settings = Self {
             servers: servers(options.servers, file.servers, env)?,
             any_server: options.any_server
-                || (env.switch("QUORID_ANY_SERVER")?.or(file.any_server)).unwrap_or_default(),
-            ca: options.ca.or(env.path("QUORID_CA")).or(of_file(file.ca)),
+                || (env.boolean("QUORID_ANY_SERVER")?.or(file.any_server)).unwrap_or_default(),
+            ca: options.ca.or(env.path("QUORID_CA")).or(relative_to_config(file.ca)),
             cert: options
                 .cert
                 .or(env.path("QUORID_CERT"))
-                .or(of_file(file.cert)),
-            key: options.key.or(env.path("QUORID_KEY")).or(of_file(file.key)),
+                .or(relative_to_config(file.cert)),
+            key: options.key.or(env.path("QUORID_KEY")).or(relative_to_config(file.key)),
             user: options.user.or(env.text("QUORID_USER")?).or(file.user),
             user_password,
             timeout,
             format: options
                 .display
                 .output
-                .or(env.word("QUORID_OUTPUT")?)
+                .or(env.value_enum("QUORID_OUTPUT")?)
                 .or(file.output)
                 .unwrap_or_default(),
             color: options
                 .display
                 .color
-                .or(env.word("QUORID_COLOR")?)
+                .or(env.value_enum("QUORID_COLOR")?)
                 .or(file.color)
                 .unwrap_or_default(),
             verbose: options.display.verbose,
@@ -179,7 +179,7 @@ impl ResolvedCliClientSettings {
 /// Compares the precedence of the sources of the account and of the certificate: options, then
 /// environment, then file. `Less` means that the account's source comes first. None unless both are
 /// configured.
-fn user_before_certificate(
+fn compare_credential_precedence(
     options: &ConnectionOptions,
     env: &EnvironmentVariables<'_>,
     file: &ClientConfigFile,
@@ -205,7 +205,7 @@ pub(crate) fn early_format(
     options: &ConnectionOptions,
     environment: EnvironmentVariableLookup<'_>,
 ) -> CliOutputFormat {
-    let from_environment = EnvironmentVariables(environment).word("QUORID_OUTPUT");
+    let from_environment = EnvironmentVariables(environment).value_enum("QUORID_OUTPUT");
     let format = options.display.output.or(from_environment.ok().flatten());
     format.unwrap_or_default()
 }
@@ -257,7 +257,7 @@ pub(crate) fn parse_config(path: &Path, text: &str) -> CommandResult<ClientConfi
 
 fn servers(
     given: Vec<String>,
-    of_file: Option<ServerList>,
+    from_file: Option<ServerList>,
     env: &EnvironmentVariables<'_>,
 ) -> CommandResult<Vec<String>> {
     let (servers, source) = if !given.is_empty() {
@@ -268,12 +268,12 @@ fn servers(
             "QUORID_SERVERS",
         )
     } else {
-        let of_file = match of_file {
+        let from_file = match from_file {
             Some(ServerList::One(server)) => vec![server],
             Some(ServerList::Several(servers)) => servers,
             None => Vec::new(),
         };
-        (of_file, "the configuration file")
+        (from_file, "the configuration file")
     };
     let servers: Vec<_> = servers
         .iter()
@@ -309,7 +309,7 @@ impl EnvironmentVariables<'_> {
         text.map_err(|_| CommandFailure::usage(format!("{name} is not valid UTF-8")))
     }
 
-    fn switch(&self, name: &str) -> CommandResult<Option<bool>> {
+    fn boolean(&self, name: &str) -> CommandResult<Option<bool>> {
         let Some(text) = self.text(name)? else {
             return Ok(None);
         };
@@ -319,7 +319,7 @@ impl EnvironmentVariables<'_> {
         })
     }
 
-    fn word<T: clap::ValueEnum>(&self, name: &str) -> CommandResult<Option<T>> {
+    fn value_enum<T: clap::ValueEnum>(&self, name: &str) -> CommandResult<Option<T>> {
         let Some(text) = self.text(name)? else {
             return Ok(None);
         };

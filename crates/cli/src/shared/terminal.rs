@@ -68,7 +68,7 @@ pub(crate) struct CliOutputWriter {
 }
 
 impl CliOutputWriter {
-    /// Whether the output is JSON, for a program.
+    /// Whether the output is JSON.
     pub(crate) fn is_json(self) -> bool {
         self.format == CliOutputFormat::Json
     }
@@ -160,7 +160,7 @@ impl CliOutputWriter {
         }
     }
 
-    /// Prints a remark for people to standard error. With JSON output, nothing is printed.
+    /// Prints a note to standard error, unless the output is JSON.
     pub(crate) fn note(self, message: &str) {
         self.screen().note(message);
     }

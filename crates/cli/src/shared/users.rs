@@ -11,8 +11,8 @@ use super::{context::Context, errors::CommandResult};
 const IN_FLIGHT: usize = 16;
 
 impl Context {
-    /// Interprets an argument that names a user. A username comes first, because it may look like
-    /// another user's email address.
+    /// Resolves an argument that names a user. Usernames take precedence, because a username may
+    /// look like another user's email address.
     pub(crate) async fn user(&self, text: &str) -> CommandResult<AccountName> {
         self.user_at(text, Read::Linearizable).await
     }
@@ -31,7 +31,7 @@ impl Context {
         }
     }
 
-    /// Replaces the email addresses among a group's members by their users.
+    /// Resolves the members that are given by email address.
     pub(crate) async fn members(&self, members: Vec<MemberName>) -> CommandResult<Vec<MemberName>> {
         let resolved = stream::iter(members).map(async |member| match member {
             MemberName::Account(AccountName::Login(text)) => {

@@ -111,7 +111,7 @@ impl BenchmarkedRequest {
                 let account = client.get_account_with_groups(&name, *read).await?;
                 let found = account.groups.len();
                 if found != *groups {
-                    return wrong(format!("{username} is in {found} groups, not in {groups}"));
+                    return unexpected_response(format!("{username} is in {found} groups, not in {groups}"));
                 }
             }
             Self::Find {
@@ -122,7 +122,7 @@ impl BenchmarkedRequest {
                 let filter = format!("{attribute}={value}");
                 let mut found = Box::pin(client.accounts_where(&filter, *read));
                 if found.next().await.transpose()?.is_none() {
-                    return wrong(format!("no account has the {attribute} {value}"));
+                    return unexpected_response(format!("no account has the {attribute} {value}"));
                 }
             }
         }
@@ -134,6 +134,6 @@ pub(super) fn login(name: &str) -> AccountName {
     AccountName::Login(name.to_owned())
 }
 
-fn wrong(what: String) -> LabResult {
+fn unexpected_response(what: String) -> LabResult {
     Err(LabError::fault(what))
 }

@@ -21,7 +21,7 @@ const GROUPS: usize = 1_000;
 /// Depth of the nested test groups: the maximum that the directory allows.
 const DEPTH: usize = 8;
 /// Number of members that one request adds to a group when the test data is prepared.
-const MEMBERS_AT_ONCE: usize = 500;
+const MEMBERS_PER_REQUEST: usize = 500;
 
 /// Test data for a benchmark that compares two kinds of requests. It is created before the
 /// measurement.
@@ -46,7 +46,7 @@ impl ComparisonBenchmarkData {
         progress: &impl Fn(String),
     ) -> LabResult<Self> {
         let run = format!("{}-{:08x}", options.prefix, rand::random::<u32>());
-        let mut set_up = Self {
+        let mut data = Self {
             pair: options.pair,
             read: options.read,
             requests: options.requests,
@@ -57,20 +57,20 @@ impl ComparisonBenchmarkData {
         };
         match options.pair {
             ComparisonKind::Member => {
-                let members = existing(options, sessions).await?;
+                let members = existing_usernames(options, sessions).await?;
                 progress(format!("a group of {} members", members.len()));
-                let group = BenchmarkedRequest::CreateGroup(set_up.group.clone());
+                let group = BenchmarkedRequest::CreateGroup(data.group.clone());
                 send_all(sessions, vec![group]).await?;
-                send_all(sessions, set_up.members(&members, true)).await?;
-                set_up.setting = format!("a group of {} members", members.len());
-                set_up.names = set_up.usernames(options.requests);
-                send_all(sessions, set_up.new_accounts()).await?;
+                send_all(sessions, data.members(&members, true)).await?;
+                data.setting = format!("a group of {} members", members.len());
+                data.names = data.usernames(options.requests);
+                send_all(sessions, data.new_accounts()).await?;
             }
             ComparisonKind::Groups => {
                 progress(format!("{GROUPS} groups, {DEPTH} deep"));
-                set_up.names = set_up.usernames(1);
-                set_up.join_groups(sessions).await?;
-                set_up.setting = format!("an account in {GROUPS} groups, nested {DEPTH} deep");
+                data.names = data.usernames(1);
+                data.join_groups(sessions).await?;
+                data.setting = format!("an account in {GROUPS} groups, nested {DEPTH} deep");
             }
             ComparisonKind::Email | ComparisonKind::Title => {
                 let values = if options.pair == ComparisonKind::Email {
@@ -78,13 +78,13 @@ impl ComparisonBenchmarkData {
                 } else {
                     "titles"
                 };
-                set_up.setting = format!("{} accounts with {values}", options.accounts);
-                progress(set_up.setting.clone());
-                set_up.names = set_up.usernames(options.accounts);
-                send_all(sessions, set_up.new_accounts()).await?;
+                data.setting = format!("{} accounts with {values}", options.accounts);
+                progress(data.setting.clone());
+                data.names = data.usernames(options.accounts);
+                send_all(sessions, data.new_accounts()).await?;
             }
         }
-        Ok(set_up)
+        Ok(data)
     }
 
     /// Removes the group members that the last round of the comparison added.
@@ -162,7 +162,7 @@ impl ComparisonBenchmarkData {
 
     /// Returns requests that add accounts to the large test group or remove them.
     fn members(&self, names: &[String], add: bool) -> Vec<BenchmarkedRequest> {
-        let some = names.chunks(MEMBERS_AT_ONCE).map(|names| {
+        let requests = names.chunks(MEMBERS_PER_REQUEST).map(|names| {
             let accounts = names.iter().map(|name| account(name)).collect();
             let (add, remove) = if add {
                 (accounts, Vec::new())
@@ -175,7 +175,7 @@ impl ComparisonBenchmarkData {
                 remove,
             }
         });
-        some.collect()
+        requests.collect()
     }
 
     /// Adds the test account to the innermost of the nested test groups, and each group to a group
@@ -204,7 +204,7 @@ impl ComparisonBenchmarkData {
 }
 
 /// Requests the usernames of existing accounts, which the comparison adds to a group.
-async fn existing(
+async fn existing_usernames(
     options: &ComparisonBenchmarkOptions,
     sessions: &[(Client, Handle)],
 ) -> LabResult<Vec<String>> {

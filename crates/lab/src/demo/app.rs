@@ -1,7 +1,7 @@
 //! A small web application for `quorid demo`, which logs users in by single sign-on.
 //!
-//! The issuer's address is a port that forwards each connection to a server that accepts it, as a
-//! load balancer does. So logins go on after a server was killed.
+//! The issuer URL points to a small load balancer, which forwards each connection to a server that
+//! accepts it. Logins therefore keep working after a server is killed.
 
 use std::{
     collections::HashMap,
@@ -60,25 +60,25 @@ impl DemoSsoWebApp {
     /// Starts the application, and sets up single sign-on if the cluster does not have it yet.
     pub(super) async fn start(cluster: &Testbed) -> LabResult<DemoAddresses> {
         let admin = cluster.admin()?;
-        let known = admin.sso().await?.issuer;
+        let stored_issuer = admin.sso().await?.issuer;
         // If an earlier demonstration has set up single sign-on, listen on the port of its issuer
         // URL again, because the user's other apps connect there.
-        let port = known.rsplit(':').next().and_then(|port| port.parse().ok());
+        let port = stored_issuer.rsplit(':').next().and_then(|port| port.parse().ok());
         let balancer = TcpListener::bind((Ipv4Addr::LOCALHOST, port.unwrap_or(0))).await;
         let balancer = balancer.or_fail("cannot listen for browsers")?;
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await;
         let listener = listener.or_fail("cannot listen for browsers")?;
         let local = |listener: &TcpListener| listener.local_addr().or_fail("cannot listen");
-        let issuer = match known.as_str() {
+        let issuer = match stored_issuer.as_str() {
             // Browsers refuse passkeys at an IP address.
             "" => format!("https://localhost:{}", local(&balancer)?.port()),
-            known if known.starts_with("https://localhost:") => known.to_owned(),
+            stored_issuer if stored_issuer.starts_with("https://localhost:") => stored_issuer.to_owned(),
             _ => format!("https://{}", local(&balancer)?),
         };
         let address = format!("http://{}", local(&listener)?);
         tokio::spawn(forward(balancer, cluster.client_addresses()));
 
-        if known.is_empty() {
+        if stored_issuer.is_empty() {
             admin
                 .change_sso(ChangeSsoRequest {
                     issuer: issuer.clone(),
@@ -105,15 +105,15 @@ impl DemoSsoWebApp {
                 .await?;
         }
         // The secrets of earlier demonstrations are lost, and an app may have only a few.
-        let earlier = TokenName::Of(AccountName::meant_by(CLIENT_ID));
-        admin.revoke_tokens(&earlier, None).await?;
+        let old_secrets = TokenName::Of(AccountName::meant_by(CLIENT_ID));
+        admin.revoke_tokens(&old_secrets, None).await?;
         let new = NewToken::of(AccountName::meant_by(CLIENT_ID));
         let secret = admin.create_client_secret(new).await?.text;
         let app = Self {
             issuer: issuer.clone(),
             address: address.clone(),
             secret,
-            tls: trusting(cluster)?,
+            tls: tls_connector(cluster)?,
             users: Mutex::default(),
         };
         tokio::spawn(Arc::new(app).serve(listener));
@@ -139,8 +139,8 @@ impl DemoSsoWebApp {
         let query = request.uri().query().unwrap_or_default().to_owned();
         Ok(match request.uri().path() {
             "/" => page(&self.home(&request)),
-            "/login" => self.begin(),
-            "/callback" => match self.finish(&query).await {
+            "/login" => self.begin_login(),
+            "/callback" => match self.finish_login(&query).await {
                 Ok(user) => self.log_in(user),
                 Err(error) => page(&format!(
                     "<h1>The login failed</h1><p>{}</p>",
@@ -166,7 +166,7 @@ impl DemoSsoWebApp {
         }
     }
 
-    fn begin(&self) -> Response<Full<Bytes>> {
+    fn begin_login(&self) -> Response<Full<Bytes>> {
         let state = random_id();
         let location = format!(
             "{}/oauth2/authorize?client_id={CLIENT_ID}&response_type=code&scope=openid%20profile&redirect_uri={}/callback&state={state}",
@@ -177,7 +177,7 @@ impl DemoSsoWebApp {
 
     /// Exchanges the OAuth authorization code in `query` for an ID token. Returns the name of the
     /// user who logged in.
-    async fn finish(&self, query: &str) -> LabResult<String> {
+    async fn finish_login(&self, query: &str) -> LabResult<String> {
         let mut code = query
             .split('&')
             .filter_map(|pair| pair.strip_prefix("code="));
@@ -207,14 +207,14 @@ impl DemoSsoWebApp {
     }
 
     async fn post(&self, path: &str, form: String) -> io::Result<Json> {
-        let ca = self.issuer.trim_start_matches("https://");
-        let stream = TcpStream::connect(ca).await?;
+        let authority = self.issuer.trim_start_matches("https://");
+        let stream = TcpStream::connect(authority).await?;
         let stream = self.tls.connect(Ipv4Addr::LOCALHOST.into(), stream).await?;
         let connected = client::conn::http1::handshake(TokioIo::new(stream)).await;
         let (mut sender, connection) = connected.map_err(io::Error::other)?;
         tokio::spawn(connection);
         let request = Request::post(path)
-            .header(header::HOST, ca)
+            .header(header::HOST, authority)
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(Full::new(Bytes::from(form)))
             .expect("a path and two headers without control characters");
@@ -251,7 +251,7 @@ async fn forward(listener: TcpListener, servers: Vec<String>) {
 }
 
 /// Creates a TLS client that trusts the CA of the cluster.
-fn trusting(cluster: &Testbed) -> LabResult<TlsConnector> {
+fn tls_connector(cluster: &Testbed) -> LabResult<TlsConnector> {
     let roots = pem::trusted(&cluster.authority());
     let roots = roots.map_err(|error| LabError::fault(error.to_string()))?;
     let provider = Arc::new(quorid_api::tls::provider());

@@ -57,14 +57,14 @@ impl DemoCliRunner {
     /// Runs `quorid` with a file as standard input. The last argument must be `-`.
     pub(super) async fn run_on(&self, arguments: &[&str], file: &Path) -> LabResult<CommandOutput> {
         let input = File::open(file).or_fail(format_args!("cannot read {}", file.display()))?;
-        let mut said = self.run_with(arguments, input.into()).await?;
-        said.line
+        let mut output = self.run_with(arguments, input.into()).await?;
+        output.line
             .push_str(&format!(" < {}", quoted(&file.to_string_lossy())));
-        Ok(said)
+        Ok(output)
     }
 
     async fn run_with(&self, arguments: &[&str], input: Stdio) -> LabResult<CommandOutput> {
-        let (program, first) = self.command.split_first().expect("a command has a program");
+        let (program, leading_args) = self.command.split_first().expect("a command has a program");
         let mut command = Command::new(program);
         for (name, _) in env::vars_os() {
             if name.to_string_lossy().starts_with("QUORID_") {
@@ -72,7 +72,7 @@ impl DemoCliRunner {
             }
         }
         let output = command
-            .args(first)
+            .args(leading_args)
             .args(arguments)
             .envs(self.variables.iter().map(|(name, value)| (name, value)))
             .env("XDG_CACHE_HOME", self.home.join("cache"))
@@ -107,8 +107,8 @@ pub(super) fn variables(cluster: &Testbed) -> Vec<(&'static str, String)> {
 
 /// Quotes an argument for a shell, if necessary.
 pub(super) fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_alphanumeric() || "/._-:,=@%+".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
+    let is_plain = |c: char| c.is_alphanumeric() || "/._-:,=@%+".contains(c);
+    if !word.is_empty() && word.chars().all(is_plain) {
         return word.to_owned();
     }
     format!("'{}'", word.replace('\'', r"'\''"))

@@ -55,7 +55,7 @@ const SAMPLE_NOTICE: &str = "The users, groups and apps at example.org are ficti
 pub(super) async fn run(
     builder: TestbedBuilder,
     program: &Path,
-    kept: bool,
+    keeps_directory: bool,
     out: Printer,
 ) -> LabResult {
     // One signal listener is used for the whole demonstration, because a signal between two
@@ -66,7 +66,7 @@ pub(super) async fn run(
         () = &mut interrupted => return Err(LabError::Interrupted),
     };
     let leader = cluster.leader(Duration::from_secs(10)).await?;
-    // Programs, which read JSON, expect an empty cluster.
+    // Scripts that request JSON output expect an empty cluster.
     let link = if out.json || has_admin_account(&cluster).await? {
         None
     } else {
@@ -94,25 +94,26 @@ pub(super) async fn run(
     // The addresses are printed first, so that nobody waits for the sample data.
     if !out.json && !cluster.existed() {
         tokio::select! {
-            // Ctrl-C also ends the commands that load it, which is no failure.
+            // Check for Ctrl-C first: it also kills the commands that load the sample data, which
+            // must not be reported as a failure.
             biased;
-            () = &mut interrupted => return stop(cluster, kept, out).await,
+            () = &mut interrupted => return stop(cluster, keeps_directory, out).await,
             loaded = sample::load(&cluster, program) => match loaded {
                 Ok(()) => out.line(SAMPLE_NOTICE)?,
                 Err(error) => out.note(&format!("the sample data is incomplete: {error}")),
             },
         }
     }
-    print_exit_notice(&cluster, kept, out)?;
+    print_exit_notice(&cluster, keeps_directory, out)?;
     tokio::select! {
         failed = follow(&mut cluster, program, out) => return failed,
         () = &mut interrupted => {}
     }
-    stop(cluster, kept, out).await
+    stop(cluster, keeps_directory, out).await
 }
 
-async fn stop(mut cluster: Testbed, kept: bool, out: Printer) -> LabResult {
-    if kept {
+async fn stop(mut cluster: Testbed, keeps_directory: bool, out: Printer) -> LabResult {
+    if keeps_directory {
         out.note("stopping the servers");
         cluster.stop_all().await?;
     }
@@ -120,7 +121,7 @@ async fn stop(mut cluster: Testbed, kept: bool, out: Printer) -> LabResult {
     Ok(())
 }
 
-/// Whether somebody can log in to the web console as an admin. An unused invitation does not count.
+/// Whether an admin account exists for the web console. A pending invitation does not count.
 async fn has_admin_account(cluster: &Testbed) -> LabResult<bool> {
     let admin = cluster.admin()?;
     let mut groups = pin!(admin.groups(Read::Linearizable));
@@ -242,14 +243,14 @@ fn print_address(text: &str, address: &str, out: Printer) -> LabResult {
     out.line(format!("  {}\n", escape(address)))
 }
 
-fn print_exit_notice(cluster: &Testbed, kept: bool, out: Printer) -> LabResult {
+fn print_exit_notice(cluster: &Testbed, keeps_directory: bool, out: Printer) -> LabResult {
     if out.json {
         return Ok(());
     }
     let dir = cluster.directory().to_string_lossy().into_owned();
-    let fate = if kept { "keeps" } else { "removes" };
+    let verb = if keeps_directory { "keeps" } else { "removes" };
     out.line(format!(
-        "Ctrl-C stops the servers and {fate} {}. Server events:\n",
+        "Ctrl-C stops the servers and {verb} {}. Server events:\n",
         escape(&dir)
     ))
 }
@@ -262,39 +263,39 @@ fn dir_to_add(program: &Path) -> Option<PathBuf> {
     let found = env::split_paths(&env::var_os("PATH").unwrap_or_default())
         .map(|dir| dir.join(name))
         .find(|path| path.is_file());
-    let is_this = found.is_some_and(|path| path.canonicalize().ok() == program.canonicalize().ok());
-    (!is_this).then_some(dir)
+    let is_this_binary = found.is_some_and(|path| path.canonicalize().ok() == program.canonicalize().ok());
+    (!is_this_binary).then_some(dir)
 }
 
 /// Prints the log events of the servers, one per line, until the caller drops the future.
 async fn follow(cluster: &mut Testbed, program: &Path, out: Printer) -> LabResult {
-    let mut told = cluster.follow_logs()?;
-    let mut looks = interval(LOG_POLL);
-    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut logs = cluster.follow_logs()?;
+    let mut ticker = interval(LOG_POLL);
+    ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        looks.tick().await;
-        for event in told.new_events()? {
+        ticker.tick().await;
+        for event in logs.new_events()? {
             if PRINTED_EVENTS.contains(&event.event.as_str()) {
-                tell(cluster, &event, out)?;
+                print_event(cluster, &event, out)?;
             }
         }
         for (server, status) in cluster.take_ended()? {
             let config = cluster
                 .directory()
                 .join(format!("{}.toml", cluster.name(server)));
-            let again = format!(
+            let restart_command = format!(
                 "{} serve --config {}",
                 quoted(&program.to_string_lossy()),
                 quoted(&config.to_string_lossy())
             );
             let ended = ParsedServerLogLine::new(server, "ended", format!("ended: {status}"));
-            tell(cluster, &ended, out)?;
-            out.note(&format!("to restart it, run: {again}"));
+            print_event(cluster, &ended, out)?;
+            out.note(&format!("to restart it, run: {restart_command}"));
         }
     }
 }
 
-fn tell(cluster: &Testbed, event: &ParsedServerLogLine, out: Printer) -> LabResult {
+fn print_event(cluster: &Testbed, event: &ParsedServerLogLine, out: Printer) -> LabResult {
     let at = Timestamp::from(event.at).to_string();
     let name = cluster.name(event.server);
     if out.json {

@@ -11,7 +11,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::{PATIENCE, commands::DemoCliRunner};
+use super::{EVENT_TIMEOUT, commands::DemoCliRunner};
 use crate::{
     error::{LabError, LabResult},
     table::{TextColumn, TextTable, bytes},
@@ -40,7 +40,7 @@ const MIXED: DemoLoad = ("95 lookups to 5 creates", "mixed --reads 95");
 type DemoBenchmarkParameters = (DemoLoad, u32, u32);
 
 /// Benchmark that fills the directory, and that runs while the leader is killed.
-const USUAL_CREATES: DemoBenchmarkParameters = (CREATES, 64, 4);
+const DEFAULT_CREATES: DemoBenchmarkParameters = (CREATES, 64, 4);
 /// Benchmarks to run. A single client shows the latency of a request, many clients show the
 /// throughput. The clients share a few connections, like the threads of one program, or have one
 /// each.
@@ -97,15 +97,16 @@ pub(super) async fn run(
     let bench = DemoBenchmarkRunner { commands, out };
     out.note(&format!("creating {accounts} accounts"));
     let count = format!("--count {accounts}");
-    let mut runs = vec![bench.load(USUAL_CREATES, &count).await?];
-    // At a fixed size: the other runs add as many accounts as the machine manages.
+    let mut runs = vec![bench.load(DEFAULT_CREATES, &count).await?];
+    // Measure now, while the directory has a known size. The other runs add as many accounts as the
+    // host can manage.
     let servers = footprint(&cluster).await?;
     for row @ ((what, _), clients, connections) in ROWS {
         out.note(&format!(
             "{what}, clients: {clients}, connections: {connections}"
         ));
-        let more = format!("--seconds {SECONDS} --names {accounts}");
-        runs.push(bench.load(row, &more).await?);
+        let extra_args = format!("--seconds {SECONDS} --names {accounts}");
+        runs.push(bench.load(row, &extra_args).await?);
     }
     out.note("restarting the servers");
     cluster.stop_all().await?;
@@ -116,7 +117,7 @@ pub(super) async fn run(
         bench.failovers(&mut cluster, Victim::CaughtUp).await?,
         bench.failovers(&mut cluster, Victim::Behind).await?,
     ];
-    cluster.wait_ready(PATIENCE).await?;
+    cluster.wait_ready(EVENT_TIMEOUT).await?;
     let mut comparisons = Vec::new();
     for kind in ["member", "groups", "mail", "title"] {
         out.note(&format!("{kind}: comparing two kinds of requests"));
@@ -127,7 +128,7 @@ pub(super) async fn run(
     report(&runs, &servers, restarts, &kills, &comparisons, out)
 }
 
-/// State of the server that was killed before, when the load for the next kill begins.
+/// Whether the previously killed server has caught up when the next round of load starts.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Victim {
     CaughtUp,
@@ -164,22 +165,22 @@ impl DemoBenchmarkRunner {
     async fn load(
         &self,
         row: DemoBenchmarkParameters,
-        more: &str,
+        extra_args: &str,
     ) -> LabResult<DemoBenchmarkResult> {
         let ((what, load), clients, connections) = row;
-        let args = format!("{load} {more} --clients {clients} --connections {connections}");
+        let args = format!("{load} {extra_args} --clients {clients} --connections {connections}");
         self.run(what, &args).await
     }
 
     async fn run(&self, what: &'static str, args: &str) -> LabResult<DemoBenchmarkResult> {
         let line = format!("bench {args} --output json");
-        let said = self
+        let output = self
             .commands
             .run(&line.split(' ').collect::<Vec<_>>())
             .await?;
-        match serde_json::from_str(&said.text) {
-            Ok(found) if said.exit == Some(0) => Ok(DemoBenchmarkResult { what, found }),
-            Ok(_) | Err(_) => Err(LabError::fault(format!("{}: {}", said.line, said.text))),
+        match serde_json::from_str(&output.text) {
+            Ok(found) if output.exit == Some(0) => Ok(DemoBenchmarkResult { what, found }),
+            Ok(_) | Err(_) => Err(LabError::fault(format!("{}: {}", output.line, output.text))),
         }
     }
 
@@ -187,19 +188,19 @@ impl DemoBenchmarkRunner {
     async fn failovers(&self, cluster: &mut Testbed, victim: Victim) -> LabResult<Kills> {
         let mut kills = Vec::new();
         for kill in 1..=KILLS {
-            let leader = cluster.wait_ready(PATIENCE).await?;
+            let leader = cluster.wait_ready(EVENT_TIMEOUT).await?;
             let before = cluster.status(leader).await?;
             if victim == Victim::CaughtUp {
                 for server in 0..cluster.len() {
                     cluster
-                        .wait_applied(server, before.applied_index, PATIENCE)
+                        .wait_applied(server, before.applied_index, EVENT_TIMEOUT)
                         .await?;
                 }
             }
             self.out
                 .note(&format!("killing the leader under load, {kill} of {KILLS}"));
             let seconds = format!("--seconds {LOAD_SECONDS}");
-            let load = self.load(USUAL_CREATES, &seconds);
+            let load = self.load(DEFAULT_CREATES, &seconds);
             let process = cluster.process_id(leader);
             let kill = async {
                 // This sleep waits for no event. The clients have to create accounts for a while
@@ -213,7 +214,7 @@ impl DemoBenchmarkRunner {
             // The leader was already killed. Killing it again makes the test cluster record it as
             // stopped, so that it can be restarted.
             cluster.kill9(leader).await?;
-            let next = cluster.leader(PATIENCE).await?;
+            let next = cluster.leader(EVENT_TIMEOUT).await?;
             kills.push((gap_ms, cluster.status(next).await?.term - before.term));
             cluster.start(leader).await?;
         }
@@ -250,11 +251,11 @@ struct Footprint {
 }
 
 async fn footprint(cluster: &Testbed) -> LabResult<Vec<Footprint>> {
-    let mut all = Vec::new();
+    let mut footprints = Vec::new();
     for server in 0..cluster.len() {
         let status = cluster.status(server).await?;
         let memory_bytes = cluster.process_id(server).and_then(resident_bytes);
-        all.push(Footprint {
+        footprints.push(Footprint {
             name: cluster.name(server).to_owned(),
             leads: status
                 .server
@@ -264,7 +265,7 @@ async fn footprint(cluster: &Testbed) -> LabResult<Vec<Footprint>> {
             accounts: status.accounts,
         });
     }
-    Ok(all)
+    Ok(footprints)
 }
 
 /// Resident memory of a process in bytes.

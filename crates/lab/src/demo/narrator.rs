@@ -42,7 +42,7 @@ pub(super) struct DemoTourPrinter {
     out: Printer,
     chapters: Vec<DemoChapterResults>,
     /// Whether the last printed line was empty. Two empty lines in a row are not printed.
-    parted: bool,
+    last_line_was_empty: bool,
 }
 
 impl DemoTourPrinter {
@@ -50,7 +50,7 @@ impl DemoTourPrinter {
         Self {
             out,
             chapters: Vec::new(),
-            parted: false,
+            last_line_was_empty: false,
         }
     }
 
@@ -82,33 +82,33 @@ impl DemoTourPrinter {
         let width = facts.iter().map(|(name, _)| name.len()).max().unwrap_or(0);
         self.line("")?;
         for (name, value) in facts {
-            self.lines(&hanging(&format!("{INDENT}{name:<width$}  "), value))?;
+            self.lines(&hanging_indent(&format!("{INDENT}{name:<width$}  "), value))?;
         }
         self.line("")
     }
 
     /// Prints the events of a time line, sorted by time.
-    pub(super) fn timeline(&mut self, mut moments: Vec<DemoTimelineEvent>) -> LabResult {
-        moments.sort_by_key(|moment| moment.ms);
-        let width = moments.iter().map(|moment| moment.who.len()).max();
+    pub(super) fn timeline(&mut self, mut events: Vec<DemoTimelineEvent>) -> LabResult {
+        events.sort_by_key(|event| event.ms);
+        let width = events.iter().map(|event| event.who.len()).max();
         let width = width.unwrap_or(0);
         self.line("")?;
-        for DemoTimelineEvent { ms, who, what, .. } in &moments {
-            let begin = format!("{INDENT}{:>8}  {who:<width$}  ", format!("{ms:+} ms"));
-            self.lines(&hanging(&begin, what))?;
+        for DemoTimelineEvent { ms, who, what, .. } in &events {
+            let prefix = format!("{INDENT}{:>8}  {who:<width$}  ", format!("{ms:+} ms"));
+            self.lines(&hanging_indent(&prefix, what))?;
         }
-        self.open_chapter().timelines.push(moments);
+        self.current_chapter().timelines.push(events);
         self.line("")
     }
 
     /// Prints a command line and its output.
-    pub(super) fn command(&mut self, line: &str, said: &str) -> LabResult {
+    pub(super) fn command(&mut self, line: &str, output: &str) -> LabResult {
         self.line("")?;
-        for line in fitting(&format!("$ {line}")) {
+        for line in wrap_if_too_long(&format!("$ {line}")) {
             self.line(&format!("{STRONG}{line}{STRONG:#}"))?;
         }
-        for line in said.lines() {
-            self.lines(&fitting(line))?;
+        for line in output.lines() {
+            self.lines(&wrap_if_too_long(line))?;
         }
         self.line("")
     }
@@ -128,20 +128,20 @@ impl DemoTourPrinter {
         };
         let claim = format!("{}:", check.claim);
         self.lines(&verdict(held, &claim, 1, &check.figure))?;
-        self.open_chapter().checks.push(check);
+        self.current_chapter().checks.push(check);
         Ok(())
     }
 
     /// Adds figures of the current chapter to the JSON results of the tour. `figures` is a JSON
     /// object.
     pub(super) fn figures(&mut self, figures: Value) {
-        self.open_chapter().figures(figures);
+        self.current_chapter().figures(figures);
     }
 
     /// Records the times at which account creations were acknowledged, in ms since the beginning of
     /// the first time line in this chapter.
     pub(super) fn acknowledged(&mut self, ms: impl Iterator<Item = f64>) {
-        self.open_chapter().acknowledged_ms.extend(ms);
+        self.current_chapter().acknowledged_ms.extend(ms);
     }
 
     /// Removes and returns the results that the demo tour's chapters have recorded so far.
@@ -178,16 +178,16 @@ impl DemoTourPrinter {
     }
 
     /// The current chapter of the tour, to which results are added.
-    fn open_chapter(&mut self) -> &mut DemoChapterResults {
+    fn current_chapter(&mut self) -> &mut DemoChapterResults {
         let chapter = self.chapters.last_mut();
         chapter.expect("a tour begins a chapter before it tells anything in it")
     }
 
     fn line(&mut self, text: &str) -> LabResult {
-        if self.out.json || (text.is_empty() && self.parted) {
+        if self.out.json || (text.is_empty() && self.last_line_was_empty) {
             return Ok(());
         }
-        self.parted = text.is_empty();
+        self.last_line_was_empty = text.is_empty();
         self.out.line(text)
     }
 }
@@ -213,51 +213,51 @@ fn summary(chapters: &[DemoChapterResults]) -> Vec<String> {
 /// line would be too long.
 fn verdict(held: bool, claim: &str, space: usize, figure: &str) -> Vec<String> {
     let (word, style) = if held { ("ok", GOOD) } else { ("FAILED", BAD) };
-    let begin = format!("{INDENT}{word:<6}  ");
-    let below = " ".repeat(begin.len());
-    let width = begin.len() + claim.chars().count() + space + figure.chars().count();
+    let prefix = format!("{INDENT}{word:<6}  ");
+    let continuation = " ".repeat(prefix.len());
+    let width = prefix.len() + claim.chars().count() + space + figure.chars().count();
     let mut lines = if width <= WIDTH {
         vec![format!(
-            "{begin}{}{:space$}{}",
+            "{prefix}{}{:space$}{}",
             escape(claim),
             "",
             escape(figure)
         )]
     } else {
-        [hanging(&begin, claim), hanging(&below, figure)].concat()
+        [hanging_indent(&prefix, claim), hanging_indent(&continuation, figure)].concat()
     };
     lines[0] = lines[0].replacen(word, &format!("{style}{word}{style:#}"), 1);
     lines
 }
 
 /// Wraps a command line or a line of its output only if it is too long, so that tables stay intact.
-fn fitting(line: &str) -> Vec<String> {
+fn wrap_if_too_long(line: &str) -> Vec<String> {
     let line = escape(line);
-    let room = WIDTH - INDENT.len();
-    if line.chars().count() <= room {
+    let max_width = WIDTH - INDENT.len();
+    if line.chars().count() <= max_width {
         return vec![format!("{INDENT}{line}")];
     }
     // When a long line is wrapped, its first part keeps repeated spaces, which may align it with
     // other lines.
-    let end = line.char_indices().nth(room + 1);
-    let begin = end.map_or(&*line, |(end, _)| &line[..end]);
-    let space = begin
+    let end = line.char_indices().nth(max_width + 1);
+    let head = end.map_or(&*line, |(end, _)| &line[..end]);
+    let space = head
         .rfind(' ')
-        .filter(|at| !begin[..*at].trim().is_empty());
+        .filter(|at| !head[..*at].trim().is_empty());
     let (first, rest) = line.split_at(space.unwrap_or(line.len()));
     let mut lines = vec![format!("{INDENT}{}", first.trim_end())];
-    let rest = wrap(rest, room - HANGING.len());
+    let rest = wrap(rest, max_width - HANGING.len());
     lines.extend(rest.iter().map(|line| format!("{INDENT}{HANGING}{line}")));
     lines
 }
 
 /// Formats text after a prefix. Continuation lines are indented.
-fn hanging(begin: &str, text: &str) -> Vec<String> {
-    let below = format!("{}{HANGING}", " ".repeat(begin.chars().count()));
-    let lines = wrap(&escape(text), WIDTH - below.len());
+fn hanging_indent(prefix: &str, text: &str) -> Vec<String> {
+    let continuation = format!("{}{HANGING}", " ".repeat(prefix.chars().count()));
+    let lines = wrap(&escape(text), WIDTH - continuation.len());
     let lines = lines.iter().enumerate();
     lines
-        .map(|(number, line)| format!("{}{line}", if number == 0 { begin } else { &below }))
+        .map(|(number, line)| format!("{}{line}", if number == 0 { prefix } else { &continuation }))
         .collect()
 }
 
@@ -309,13 +309,13 @@ mod tests {
     #[test]
     fn command_output_is_wrapped_only_if_it_is_too_long() {
         let table = "SERVER  ROLE      TERM";
-        assert_eq!(fitting(table), [format!("{INDENT}{table}")]);
-        let broken = fitting(&"no account of this name; ".repeat(6));
+        assert_eq!(wrap_if_too_long(table), [format!("{INDENT}{table}")]);
+        let broken = wrap_if_too_long(&"no account of this name; ".repeat(6));
         assert!(broken.len() > 1);
         assert!(broken.iter().all(|line| line.chars().count() <= WIDTH));
         assert!(broken[1].starts_with(&format!("{INDENT}{HANGING}")));
         let aligned = format!("created     {}", "at noon ".repeat(10));
-        assert!(fitting(&aligned)[0].starts_with(&format!("{INDENT}created     at noon")));
+        assert!(wrap_if_too_long(&aligned)[0].starts_with(&format!("{INDENT}created     at noon")));
     }
 
     #[test]

@@ -51,7 +51,7 @@ pub(super) async fn load(cluster: &Testbed, program: &Path) -> LabResult {
     request_access(cluster, &admin).await
 }
 
-/// Only users themselves can request access, so the requester has a random password for a moment.
+/// Only users themselves can request access, so temporarily give the requester a random password.
 async fn request_access(cluster: &Testbed, admin: &Client) -> LabResult {
     let change = |password| {
         admin.update_account(UpdateAccount {

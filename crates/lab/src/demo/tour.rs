@@ -24,7 +24,7 @@ use tokio::time::Instant;
 
 use self::{ledger::DemoAcknowledgedAccounts, timeline::DemoTimeline};
 use super::{
-    PATIENCE,
+    EVENT_TIMEOUT,
     commands::{CommandOutput, DemoCliRunner},
     narrator::{DemoTourPrinter, ms},
     record::DemoTourResults,
@@ -90,18 +90,18 @@ pub(super) async fn run(
     if cluster.existed() {
         return Err(LabError::DirectoryInUse(cluster.directory().to_owned()));
     }
-    let told = tokio::select! {
-        told = run_chapters(&mut cluster, &mut narrator, program, samples) => told,
+    let result = tokio::select! {
+        result = run_chapters(&mut cluster, &mut narrator, program, samples) => result,
         () = interrupted() => return Err(LabError::Interrupted),
     };
-    let told = told.and_then(|()| narrator.finish(began.elapsed()));
+    let result = result.and_then(|()| narrator.finish(began.elapsed()));
     let saved = record.map_or(Ok(()), |file| {
         let servers = (0..cluster.len()).map(|server| cluster.name(server).to_owned());
         let (servers, chapters) = (servers.collect(), narrator.take_chapters());
         let (what, took) = (cluster.what(), began.elapsed());
-        DemoTourResults::new(what, servers, chapters, took, told.is_ok()).save(&file)
+        DemoTourResults::new(what, servers, chapters, took, result.is_ok()).save(&file)
     });
-    told.and(saved).map_err(|error| {
+    result.and(saved).map_err(|error| {
         if error.is_closed_pipe() {
             return error;
         }
@@ -128,26 +128,26 @@ async fn run_chapters(
         cluster,
         narrator,
     };
-    election::tell(&mut tour, began).await?;
-    accounts::tell(&mut tour, samples).await?;
-    let old_leader = leader_killed::tell(&mut tour).await?;
-    leader_back::tell(&mut tour, old_leader).await?;
+    election::run(&mut tour, began).await?;
+    accounts::run(&mut tour, samples).await?;
+    let old_leader = leader_killed::run(&mut tour).await?;
+    leader_back::run(&mut tour, old_leader).await?;
     if tour.cluster.has_network() {
-        leader_cut_off::tell(&mut tour).await?;
+        leader_cut_off::run(&mut tour).await?;
     }
-    follower_away::tell(&mut tour).await?;
+    follower_away::run(&mut tour).await?;
     if tour.cluster.has_network() {
-        follower_cut_off::tell(&mut tour).await?;
+        follower_cut_off::run(&mut tour).await?;
     }
-    all_killed::tell(&mut tour).await
+    all_killed::run(&mut tour).await
 }
 
 impl DemoTourState<'_> {
     /// Runs a `quorid` command and prints it with its output.
     async fn show(&mut self, arguments: &[&str]) -> LabResult<CommandOutput> {
-        let said = self.commands.run(arguments).await?;
-        self.narrator.command(&said.line, &said.text)?;
-        Ok(said)
+        let output = self.commands.run(arguments).await?;
+        self.narrator.command(&output.line, &output.text)?;
+        Ok(output)
     }
 
     /// Starts test clients that create accounts, and waits until they have created `creates` of
@@ -183,10 +183,10 @@ impl DemoTourState<'_> {
         kind: &str,
         since: ClockReading,
     ) -> LabResult<ParsedServerLogLine> {
-        let wanted = |event: &ParsedServerLogLine| event.server == server && event.is(kind);
+        let is_match = |event: &ParsedServerLogLine| event.server == server && event.is(kind);
         Ok(self
             .cluster
-            .wait_event(since.wall, PATIENCE, wanted)
+            .wait_event(since.wall, EVENT_TIMEOUT, is_match)
             .await?)
     }
 
@@ -197,7 +197,7 @@ impl DemoTourState<'_> {
     }
 
     /// Checks that writes continued without a follower and that no client got an error.
-    fn check_writes_went_on(&mut self, written: &WriteResults, since: Instant) -> LabResult {
+    fn check_writes_continued(&mut self, written: &WriteResults, since: Instant) -> LabResult {
         let pause = written.longest_pause(since);
         self.narrator.figures(json!({
             "pause_ms": pause.map(whole_ms),

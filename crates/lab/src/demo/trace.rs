@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::{
-    PATIENCE, record,
+    EVENT_TIMEOUT, record,
     start_time::ClockReading,
     tour::FAILOVER_EVENTS,
     watcher::DemoLeaderChangeRecorder,
@@ -32,9 +32,9 @@ const WARM_UP: usize = 200;
 const CREATES: usize = 501;
 /// Number of clients that create accounts while the leader is killed.
 const WRITERS: usize = 8;
-const PACE: Duration = Duration::from_millis(4);
+const WRITE_INTERVAL: Duration = Duration::from_millis(4);
 /// Number of account creations to wait for before the leader is killed, and again afterwards.
-const AROUND: usize = 1500;
+const CREATES_PER_PHASE: usize = 1500;
 /// Filter for the servers' logs that also enables the events of single Raft log entries.
 const LOG_FILTER: &str = "warn,quorid=info,quorid::entries=trace";
 
@@ -72,7 +72,7 @@ pub(super) async fn run(builder: TestbedBuilder, file: &Path, out: Printer) -> L
 }
 
 async fn write(cluster: &mut Testbed) -> LabResult<Value> {
-    let leader = cluster.wait_ready(PATIENCE).await?;
+    let leader = cluster.wait_ready(EVENT_TIMEOUT).await?;
     let client = cluster.admin()?;
     for number in 0..WARM_UP {
         create(&client, &format!("warm-{number}")).await?;
@@ -84,8 +84,8 @@ async fn write(cluster: &mut Testbed) -> LabResult<Value> {
     }
     let last = creates.last().map_or(0, |create| create.revision);
     for server in 0..cluster.len() {
-        cluster.wait_applied(server, last, PATIENCE).await?;
-        let applied = cluster.wait_event(began, PATIENCE, |event| {
+        cluster.wait_applied(server, last, EVENT_TIMEOUT).await?;
+        let applied = cluster.wait_event(began, EVENT_TIMEOUT, |event| {
             event.server == server && event.is("applied") && covers(event, last)
         });
         applied.await?;
@@ -99,27 +99,27 @@ async fn write(cluster: &mut Testbed) -> LabResult<Value> {
         step(micros(median.took()), "client", "acknowledged"),
     ];
     for server in 0..cluster.len() {
-        let took_in = if server == leader {
+        let append_step = if server == leader {
             "proposed"
         } else {
             "received"
         };
         for (event, what) in [
-            ("appended", took_in),
+            ("appended", append_step),
             ("synced", "synced"),
             ("applied", "applied"),
         ] {
-            let told = events.iter().find(|told| {
-                told.server == server && told.is(event) && covers(told, median.revision)
+            let logged = events.iter().find(|logged| {
+                logged.server == server && logged.is(event) && covers(logged, median.revision)
             });
-            let told = told.ok_or_else(|| {
+            let logged = logged.ok_or_else(|| {
                 let name = cluster.name(server);
                 let revision = median.revision;
                 LabError::fault(format!(
                     "the log of {name} has no event `{event}` for entry {revision}"
                 ))
             })?;
-            let after = told.at.duration_since(median.sent).unwrap_or_default();
+            let after = logged.at.duration_since(median.sent).unwrap_or_default();
             steps.push(step(micros(after), cluster.name(server), what));
         }
     }
@@ -150,9 +150,9 @@ fn follower_lag(
         .iter()
         .filter(applied)
         .flat_map(|event| {
-            let covered = creates.iter().filter(|made| covers(event, made.revision));
-            covered.map(|made| {
-                let after = event.at.duration_since(made.acknowledged);
+            let covered = creates.iter().filter(|create| covers(event, create.revision));
+            covered.map(|create| {
+                let after = event.at.duration_since(create.acknowledged);
                 micros(after.unwrap_or_default())
             })
         })
@@ -199,20 +199,20 @@ async fn create(client: &Client, username: &str) -> LabResult<DemoAccountCreatio
 }
 
 async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
-    let old = cluster.wait_ready(PATIENCE).await?;
+    let old = cluster.wait_ready(EVENT_TIMEOUT).await?;
     let began = Instant::now();
     let mut watcher = DemoLeaderChangeRecorder::start(cluster.client()?);
     watcher.leader_since(began, None).await?;
     let clients: Result<Vec<_>, _> = (0..WRITERS).map(|_| cluster.admin()).collect();
-    let writers = DemoAccountCreationTasks::start(clients?, "failover", PACE);
-    writers.more(AROUND).await?;
+    let writers = DemoAccountCreationTasks::start(clients?, "failover", WRITE_INTERVAL);
+    writers.more(CREATES_PER_PHASE).await?;
     let killed = ClockReading::now();
     cluster.kill9(old).await?;
     let old_name = cluster.name(old).to_owned();
     let heard = watcher.leader_since(killed.process, Some(&old_name));
     let heard = heard.await?;
-    let new = cluster.leader(PATIENCE).await?;
-    writers.more(AROUND).await?;
+    let new = cluster.leader(EVENT_TIMEOUT).await?;
+    writers.more(CREATES_PER_PHASE).await?;
     let written = writers.finish().await?;
     if let Some((name, error)) = written.failed.first() {
         return Err(LabError::fault(format!("creating {name} failed: {error}")));
@@ -223,20 +223,20 @@ async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
     let term = events.iter().rev().find(|event| event.is("elected"));
     let term = term.and_then(|event| event.number("term")).unwrap_or(0);
     let kill = format!("leader {old_name} is killed with SIGKILL");
-    let mut told = vec![moment(0.0, &old_name, "killed", &kill)];
+    let mut timeline = vec![moment(0.0, &old_name, "killed", &kill)];
     for event in &events {
         let (ms, who) = (
             killed.millis_until_wall(event.at),
             cluster.name(event.server),
         );
-        told.push(moment(ms, who, &event.event, &event.message));
+        timeline.push(moment(ms, who, &event.event, &event.message));
     }
     let heard_ms = killed.millis_until(heard.at);
-    told.push(moment(heard_ms, "client", "heard", &heard.sentence()));
+    timeline.push(moment(heard_ms, "client", "heard", &heard.sentence()));
     let acknowledged: Vec<f64> = written
         .acknowledged
         .iter()
-        .map(|each| killed.millis_until(each.at))
+        .map(|write| killed.millis_until(write.at))
         .collect();
     let lost = lost(cluster, &written).await?;
     let timing = RaftTimingPreset::Lan.timing();
@@ -247,7 +247,7 @@ async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
         "term": term,
         "lease_ms": timing.election_max_ms,
         "heartbeat_ms": timing.heartbeat_ms,
-        "events": told,
+        "events": timeline,
         "acknowledged_ms": acknowledged,
         "acknowledged": acknowledged.len(),
         "lost": lost,
@@ -257,14 +257,14 @@ async fn failover(cluster: &mut Testbed) -> LabResult<Value> {
 
 /// Largest number of acknowledged accounts that are missing on any one server.
 async fn lost(cluster: &mut Testbed, written: &WriteResults) -> LabResult<usize> {
-    let leader = cluster.wait_ready(PATIENCE).await?;
+    let leader = cluster.wait_ready(EVENT_TIMEOUT).await?;
     let revision = cluster.status(leader).await?.applied_index;
     let mut worst = 0;
     for server in cluster.reachable().collect::<Vec<_>>() {
-        let held = cluster.accounts_of(server, revision).await?;
-        let held: HashSet<_> = held.iter().map(|account| account.id.as_str()).collect();
-        let lacks = |each: &&AcknowledgedWrite| !held.contains(each.id.as_str());
-        worst = worst.max(written.acknowledged.iter().filter(lacks).count());
+        let stored = cluster.accounts_of(server, revision).await?;
+        let stored: HashSet<_> = stored.iter().map(|account| account.id.as_str()).collect();
+        let is_missing = |write: &&AcknowledgedWrite| !stored.contains(write.id.as_str());
+        worst = worst.max(written.acknowledged.iter().filter(is_missing).count());
     }
     Ok(worst)
 }

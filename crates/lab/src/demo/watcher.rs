@@ -10,7 +10,7 @@ use tokio::{
     time::{Instant, timeout},
 };
 
-use super::PATIENCE;
+use super::EVENT_TIMEOUT;
 use crate::error::{LabError, LabResult};
 
 /// A server's view of the cluster that the client received, with the time of receipt.
@@ -25,9 +25,9 @@ impl TimestampedClusterView {
     pub(super) fn sentence(&self) -> String {
         let view = &self.view;
         let leader = self.leader();
-        let teller = name(view, view.answered_by);
+        let sender = name(view, view.answered_by);
         format!(
-            "learns from {teller} that {leader} is the leader in term {}",
+            "learns from {sender} that {leader} is the leader in term {}",
             view.term
         )
     }
@@ -48,22 +48,22 @@ fn name(view: &ClusterView, id: u64) -> String {
 
 /// Records every change of leader that servers report, until this value is dropped.
 pub(super) struct DemoLeaderChangeRecorder {
-    heard: watch::Receiver<Vec<TimestampedClusterView>>,
+    reports: watch::Receiver<Vec<TimestampedClusterView>>,
     _task: JoinSet<()>,
 }
 
 impl DemoLeaderChangeRecorder {
     pub(super) fn start(client: Client) -> Self {
-        let (sender, heard) = watch::channel(Vec::new());
+        let (sender, reports) = watch::channel(Vec::new());
         let mut task = JoinSet::new();
         task.spawn(async move {
             let mut views = pin!(client.leader_changes());
             while let Some(view) = views.next().await {
                 let at = Instant::now();
-                sender.send_modify(|heard| heard.push(TimestampedClusterView { at, view }));
+                sender.send_modify(|reports| reports.push(TimestampedClusterView { at, view }));
             }
         });
-        Self { heard, _task: task }
+        Self { reports, _task: task }
     }
 
     /// Waits for the first report after `since` of a leader, other than the server named `except`.
@@ -72,16 +72,16 @@ impl DemoLeaderChangeRecorder {
         since: Instant,
         except: Option<&str>,
     ) -> LabResult<TimestampedClusterView> {
-        let wanted = |observed: &TimestampedClusterView| {
+        let is_match = |observed: &TimestampedClusterView| {
             observed.at >= since
                 && observed.view.leader_id != 0
                 && except != Some(&observed.leader())
         };
-        let reported = self.heard.wait_for(|heard| heard.iter().any(wanted));
-        let report = match timeout(PATIENCE, reported).await {
-            Ok(Ok(heard)) => heard.iter().find(|observed| wanted(observed)).cloned(),
+        let reported = self.reports.wait_for(|reports| reports.iter().any(is_match));
+        let report = match timeout(EVENT_TIMEOUT, reported).await {
+            Ok(Ok(reports)) => reports.iter().find(|observed| is_match(observed)).cloned(),
             Ok(Err(_)) | Err(_) => None,
         };
-        report.ok_or(LabError::NoLeaderReported(PATIENCE))
+        report.ok_or(LabError::NoLeaderReported(EVENT_TIMEOUT))
     }
 }

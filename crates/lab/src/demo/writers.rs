@@ -9,7 +9,7 @@ use tokio::{
     time::{Instant, interval, timeout},
 };
 
-use super::PATIENCE;
+use super::EVENT_TIMEOUT;
 use crate::error::{LabError, LabResult};
 
 /// An account whose creation was acknowledged.
@@ -84,18 +84,18 @@ impl DemoAccountCreationTasks {
         }
     }
 
-    /// Waits until the creation of `wanted` more accounts is acknowledged.
-    pub(super) async fn more(&self, wanted: usize) -> LabResult {
+    /// Waits until the creation of `count` more accounts is acknowledged.
+    pub(super) async fn more(&self, count: usize) -> LabResult {
         let mut results = self.written.subscribe();
-        let until = results.borrow().acknowledged.len() + wanted;
-        let reached = results.wait_for(|results| results.acknowledged.len() >= until);
-        if timeout(PATIENCE, reached).await.is_ok() {
+        let target = results.borrow().acknowledged.len() + count;
+        let reached = results.wait_for(|results| results.acknowledged.len() >= target);
+        if timeout(EVENT_TIMEOUT, reached).await.is_ok() {
             return Ok(());
         }
         let written = self.written.borrow();
         Err(LabError::WritesStandStill(format!(
-            "of {wanted} creates, {} were acknowledged within {PATIENCE:?}; {}",
-            (written.acknowledged.len() + wanted).saturating_sub(until),
+            "of {count} creates, {} were acknowledged within {EVENT_TIMEOUT:?}; {}",
+            (written.acknowledged.len() + count).saturating_sub(target),
             written.errors()
         )))
     }
@@ -105,9 +105,9 @@ impl DemoAccountCreationTasks {
     pub(super) async fn finish(mut self) -> LabResult<WriteResults> {
         self.stop.send_replace(true);
         let all_ended = async { while self.tasks.join_next().await.is_some() {} };
-        if timeout(PATIENCE, all_ended).await.is_err() {
+        if timeout(EVENT_TIMEOUT, all_ended).await.is_err() {
             return Err(LabError::WritesStandStill(format!(
-                "some creates got no answer within {PATIENCE:?}"
+                "some creates got no answer within {EVENT_TIMEOUT:?}"
             )));
         }
         Ok(self.written.send_replace(Default::default()))
@@ -121,10 +121,10 @@ async fn write(
     written: watch::Sender<WriteResults>,
     stopped: watch::Receiver<bool>,
 ) {
-    let mut turns = interval(pace);
-    turns.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    let mut ticker = interval(pace);
+    ticker.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     for number in 1_u64.. {
-        turns.tick().await;
+        ticker.tick().await;
         if *stopped.borrow() {
             return;
         }

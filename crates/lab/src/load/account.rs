@@ -16,8 +16,8 @@ const DESCRIPTION: &str = "Created by a benchmark. This text gives the account t
 #[derive(Clone, Debug)]
 pub struct AccountSeries {
     prefix: String,
-    /// Random offset of the numbers. A name of the run in the prefix would keep its accounts
-    /// together in an index.
+    /// Random offset that distinguishes runs. A run ID in the prefix would instead cluster the
+    /// run's accounts in each index.
     first: u64,
 }
 

@@ -29,7 +29,7 @@ pub struct LoadTestLookupOptions {
 
 /// Number of connections that are opened at the same time. A server limits this number, and clients
 /// above the limit have to retry.
-const OPENED_AT_ONCE: usize = 256;
+const CONCURRENT_CONNECTS: usize = 256;
 
 /// Network connections to a cluster. The clients of a load test share them, and each connection
 /// runs on one thread.
@@ -64,7 +64,7 @@ impl LoadTestConnections {
             let client = client.clone();
             thread.spawn(async move { client.cluster().await })
         });
-        let mut opening = stream::iter(opening).buffer_unordered(OPENED_AT_ONCE);
+        let mut opening = stream::iter(opening).buffer_unordered(CONCURRENT_CONNECTS);
         while let Some(opened) = opening.next().await {
             opened??;
         }
@@ -84,7 +84,7 @@ impl LoadTestConnections {
 /// A client of a load test that sends its requests to a Quorid cluster, in its own session.
 pub struct QuoridLoadTestClient {
     client: Client,
-    reading: LoadTestLookupOptions,
+    lookups: LoadTestLookupOptions,
     /// Whether the cluster permits only accounts without attributes. All clients of a load test
     /// share it.
     names_only: Arc<AtomicBool>,
@@ -95,19 +95,19 @@ impl PreparedLoadTest<QuoridLoadTestClient> {
     /// `lister` is the client that lists them.
     pub async fn prepare(
         options: LoadTestOptions,
-        reading: LoadTestLookupOptions,
+        lookups: LoadTestLookupOptions,
         lister: &Client,
         connections: &LoadTestConnections,
     ) -> LabResult<Self> {
         connections.open().await?;
         let sessions = connections.sessions(options.clients).into_iter();
         let sessions = sessions.map(|(client, thread)| {
-            if let Read::AtLeast(revision) = reading.read {
+            if let Read::AtLeast(revision) = lookups.read {
                 client.raise_session_revision(revision);
             }
             let session = QuoridLoadTestClient {
                 client,
-                reading,
+                lookups,
                 names_only: Arc::clone(&connections.names_only),
             };
             (session, thread)
@@ -115,7 +115,7 @@ impl PreparedLoadTest<QuoridLoadTestClient> {
         let known = match options.kind {
             LoadTestRequestKind::Create => Vec::new(),
             LoadTestRequestKind::Lookup | LoadTestRequestKind::Mixed => {
-                known_names(lister, reading.names_max).await?
+                known_names(lister, lookups.names_max).await?
             }
         };
         let threads = connections.threads.clone();
@@ -127,10 +127,10 @@ impl LoadTestClient for QuoridLoadTestClient {
     async fn create(&self, account: &BenchAccount) -> Result<(), FailedLoadTestRequest> {
         if !self.names_only.load(Ordering::Relaxed) {
             match self.client.create_account(account.to_request()).await {
-                // In an open directory anyone creates accounts, but only user managers set email
-                // addresses.
+                // In an open directory anyone can create accounts, but only user managers can set
+                // email addresses, so retry without attributes.
                 Err(Error::Rejected(rejected)) if rejected.code == Code::PermissionDenied => {}
-                created => return self.counted(created),
+                created => return self.to_load_test_result(created),
             }
         }
         let new = NewAccount {
@@ -141,20 +141,20 @@ impl LoadTestClient for QuoridLoadTestClient {
         if created.is_ok() {
             self.names_only.store(true, Ordering::Relaxed);
         }
-        self.counted(created)
+        self.to_load_test_result(created)
     }
 
     async fn lookup(&self, username: String) -> Result<(), FailedLoadTestRequest> {
         let name = AccountName::Login(username);
-        let found = self.client.get_account(&name, self.reading.read).await;
-        self.counted(found)
+        let found = self.client.get_account(&name, self.lookups.read).await;
+        self.to_load_test_result(found)
     }
 }
 
 impl QuoridLoadTestClient {
-    fn counted<T>(&self, result: Result<T, Error>) -> Result<(), FailedLoadTestRequest> {
+    fn to_load_test_result<T>(&self, result: Result<T, Error>) -> Result<(), FailedLoadTestRequest> {
         result.map(drop).map_err(|error| FailedLoadTestRequest {
-            name: (self.reading.name_error)(&error),
+            name: (self.lookups.name_error)(&error),
             error: Box::new(error.into()),
         })
     }

@@ -71,15 +71,15 @@ impl TestbedBuilder {
         self.setting("timing", name.get_name())
     }
 
-    /// Like [`setting`](Self::setting), but a value that the configuration files of an earlier run
-    /// have stays.
+    /// Like [`setting`](Self::setting), but does not override a value in the configuration files of
+    /// an earlier run.
     pub fn default_setting(mut self, key: &str, value: impl Into<toml::Value>) -> Self {
         merge(&mut self.defaults, table_of(key, value.into()));
         self
     }
 
-    /// Sets whether [`start`](Self::start) rebuilds the cluster from one server, with the revisions
-    /// of a restore.
+    /// Sets whether [`start`](Self::start) rebuilds the cluster from one server, so that its
+    /// revisions jump as they do after a restore.
     pub fn restored(mut self, is_restored: bool) -> Self {
         self.is_restored = is_restored;
         self
@@ -90,8 +90,8 @@ impl TestbedBuilder {
         assert!(self.servers > 0, "a cluster has at least one server");
         let layout =
             TestbedFolderLayout::open(self.directory, self.servers, self.defaults, self.settings)?;
-        let here = LocalTestbedServers::new(self.program, layout, self.log_filter)?;
-        Testbed::new(Placement::Here(here))
+        let local = LocalTestbedServers::new(self.program, layout, self.log_filter)?;
+        Testbed::new(Placement::Local(local))
     }
 
     /// Creates and starts a cluster, and waits until it answers requests.

@@ -19,7 +19,7 @@ use super::{
 };
 
 /// Time limit for one request to one server, after which the testbed may repeat the request.
-const QUESTION: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Digests of the directory's state on several servers at one revision.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -44,31 +44,31 @@ impl StateDigestsByServer {
 struct TestbedClientConnector {
     /// Address at which this machine reaches each server, by the server's configured address for
     /// clients.
-    of: HashMap<String, Endpoint>,
-    alone: bool,
+    endpoints: HashMap<String, Endpoint>,
+    is_exclusive: bool,
 }
 
 impl TestbedClientConnector {
-    fn new<'a>(places: impl Iterator<Item = &'a TestbedServerDescription>) -> TestbedResult<Self> {
-        let pair = |place: &TestbedServerDescription| {
-            let reach = place.reach.as_ref().unwrap_or(&place.server.client_address);
+    fn new<'a>(nodes: impl Iterator<Item = &'a TestbedServerDescription>) -> TestbedResult<Self> {
+        let pair = |node: &TestbedServerDescription| {
+            let reach = node.reach.as_ref().unwrap_or(&node.server.client_address);
             Ok::<_, TestbedError>((
-                place.server.client_address.clone(),
+                node.server.client_address.clone(),
                 reach.parse().map_err(quorid_api::Error::from)?,
             ))
         };
         Ok(Self {
-            of: places.map(pair).collect::<Result<_, _>>()?,
-            alone: false,
+            endpoints: nodes.map(pair).collect::<Result<_, _>>()?,
+            is_exclusive: false,
         })
     }
 }
 
 impl Connector for TestbedClientConnector {
     fn connect<'a>(&'a self, server: &'a Endpoint) -> BoxFuture<'a, io::Result<BoxedIo>> {
-        match self.of.get(server.as_str()) {
+        match self.endpoints.get(server.as_str()) {
             Some(reach) => TcpConnector.connect(reach),
-            None if !self.alone => TcpConnector.connect(server),
+            None if !self.is_exclusive => TcpConnector.connect(server),
             None => Box::pin(async {
                 Err(io::Error::other(
                     "this client may connect to one server only",
@@ -80,19 +80,19 @@ impl Connector for TestbedClientConnector {
 
 /// Configuration of a client that knows the addresses of all servers.
 pub(super) fn config(
-    machines: &Placement,
+    placement: &Placement,
     certificate: Option<CertPaths>,
 ) -> TestbedResult<ClientConfig> {
     let (cert, key) = certificate
         .map(|certificate| (certificate.certificate, certificate.key))
         .unzip();
-    let ca = machines.authority();
+    let ca = placement.authority();
     let tls = tls::load(&ClientTlsFiles { ca, cert, key }).map_err(quorid_api::Error::from)?;
-    let places = machines.places();
-    let addresses = places.iter().map(|place| &place.server.client_address);
+    let nodes = placement.nodes();
+    let addresses = nodes.iter().map(|node| &node.server.client_address);
     let mut config = ClientConfig::new(addresses).with_tls(tls);
-    if places.iter().any(|place| place.reach.is_some()) {
-        config.connector = Some(Arc::new(TestbedClientConnector::new(places.iter())?));
+    if nodes.iter().any(|node| node.reach.is_some()) {
+        config.connector = Some(Arc::new(TestbedClientConnector::new(nodes.iter())?));
     }
     Ok(config)
 }
@@ -101,12 +101,12 @@ impl Testbed {
     /// Configuration for unauthenticated clients, with the addresses of all servers and the
     /// certificate of the cluster's CA.
     pub fn client_config(&self) -> TestbedResult<ClientConfig> {
-        config(&self.machines, None)
+        config(&self.placement, None)
     }
 
     /// Configuration for clients with an admin's certificate.
     pub fn admin_config(&self) -> TestbedResult<ClientConfig> {
-        config(&self.machines, Some(self.admin_files()))
+        config(&self.placement, Some(self.admin_files()))
     }
 
     /// Creates an unauthenticated client of the cluster.
@@ -121,13 +121,13 @@ impl Testbed {
 
     /// Turns off the retention of deleted accounts and of released usernames, so that clients can
     /// use the same names again at once.
-    pub async fn disable_retention(&self, patience: Duration) -> TestbedResult {
-        let at_once = ["tombstones", "reserved_names"].map(|name| SettingChange {
+    pub async fn disable_retention(&self, time_limit: Duration) -> TestbedResult {
+        let no_retention = ["tombstones", "reserved_names"].map(|name| SettingChange {
             name: name.to_owned(),
             value: Some(0),
         });
-        let admin = self.admin()?.with_deadline(patience);
-        admin.change_settings(at_once.to_vec(), None).await?;
+        let admin = self.admin()?.with_deadline(time_limit);
+        admin.change_settings(no_retention.to_vec(), None).await?;
         Ok(())
     }
 
@@ -146,21 +146,21 @@ impl Testbed {
     ) -> TestbedResult<ClientConfig> {
         config.servers = vec![self.client_address(server).to_owned()];
         config.connector = Some(Arc::new(TestbedClientConnector {
-            alone: true,
-            ..TestbedClientConnector::new(std::iter::once(self.place(server)))?
+            is_exclusive: true,
+            ..TestbedClientConnector::new(std::iter::once(self.node(server)))?
         }));
         Ok(config)
     }
 
     /// Returns the status of a server.
     pub async fn status(&self, server: usize) -> TestbedResult<ServerStatus> {
-        self.ask(server, false, 0, QUESTION).await
+        self.request_status(server, false, 0, REQUEST_TIMEOUT).await
     }
 
     /// Returns the status of each reachable server that answers.
     pub async fn statuses(&self) -> Vec<(usize, ServerStatus)> {
-        let ask = |server| async move { Some((server, self.status(server).await.ok()?)) };
-        let answers = join_all(self.reachable().map(ask)).await;
+        let try_status = |server| async move { Some((server, self.status(server).await.ok()?)) };
+        let answers = join_all(self.reachable().map(try_status)).await;
         answers.into_iter().flatten().collect()
     }
 
@@ -170,13 +170,13 @@ impl Testbed {
         &self,
         server: usize,
         revision: u64,
-        patience: Duration,
+        time_limit: Duration,
     ) -> TestbedResult<ServerStatus> {
         let condition = format!("{} at revision {revision}", self.name(server));
-        let wait = ConditionWait::begin(condition, patience);
+        let wait = ConditionWait::begin(condition, time_limit);
         loop {
-            let left = wait.time_left().min(QUESTION);
-            let last = match self.ask(server, false, revision, left).await {
+            let left = wait.time_left().min(REQUEST_TIMEOUT);
+            let last = match self.request_status(server, false, revision, left).await {
                 Ok(status) if status.applied_index >= revision => return Ok(status),
                 Ok(status) => format!("it has {}", status.applied_index),
                 Err(error) => error.to_string(),
@@ -187,18 +187,18 @@ impl Testbed {
 
     /// Returns the digests of all reachable servers at the same revision. The requests are repeated
     /// until the servers answer for the same revision, which takes longer while clients write.
-    pub async fn digests(&self, patience: Duration) -> TestbedResult<StateDigestsByServer> {
-        let wait = ConditionWait::begin("digests of all servers at one revision", patience);
+    pub async fn digests(&self, time_limit: Duration) -> TestbedResult<StateDigestsByServer> {
+        let wait = ConditionWait::begin("digests of all servers at one revision", time_limit);
         let mut revision = 0;
         loop {
             let left = wait.time_left();
-            let asked = self.reachable().map(|server| async move {
-                let status = self.ask(server, true, revision, left).await?;
+            let responses = self.reachable().map(|server| async move {
+                let status = self.request_status(server, true, revision, left).await?;
                 Ok::<_, TestbedError>((server, status))
             });
-            let asked: Result<Vec<_>, _> =
-                stream::iter(asked).buffered(self.len()).try_collect().await;
-            let last = match asked {
+            let responses: Result<Vec<_>, _> =
+                stream::iter(responses).buffered(self.len()).try_collect().await;
+            let last = match responses {
                 Ok(answers) => {
                     let applied = |(_, status): &(usize, ServerStatus)| status.applied_index;
                     let lowest = answers.iter().map(applied).min().unwrap_or(0);
@@ -218,8 +218,8 @@ impl Testbed {
     }
 
     /// Whether all reachable servers have the same copy of the directory.
-    pub async fn digests_equal(&self, patience: Duration) -> TestbedResult<bool> {
-        Ok(self.digests(patience).await?.equal())
+    pub async fn digests_equal(&self, time_limit: Duration) -> TestbedResult<bool> {
+        Ok(self.digests(time_limit).await?.equal())
     }
 
     /// Reads all accounts from one server, which must have applied this revision of the directory.
@@ -231,14 +231,14 @@ impl Testbed {
             .await?)
     }
 
-    async fn ask(
+    async fn request_status(
         &self,
         server: usize,
         digest: bool,
         revision: u64,
-        patience: Duration,
+        time_limit: Duration,
     ) -> TestbedResult<ServerStatus> {
-        let client = self.admin.with_deadline(patience);
+        let client = self.admin.with_deadline(time_limit);
         let address = self.client_address(server);
         Ok(client.server_status(address, digest, revision).await?)
     }

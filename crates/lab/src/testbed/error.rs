@@ -97,12 +97,12 @@ pub enum TestbedError {
 
 impl TestbedError {
     /// Creates the error for a server process that ended by itself or with a failure.
-    pub(super) fn ended(place: &TestbedServerDescription, status: ExitStatus) -> Self {
+    pub(super) fn ended(node: &TestbedServerDescription, status: ExitStatus) -> Self {
         Self::Ended {
-            server: place.server.name.clone(),
+            server: node.server.name.clone(),
             status: status.to_string(),
-            last_words: log_events::last_words(&place.log),
-            log: place.log.clone(),
+            last_words: log_events::last_words(&node.log),
+            log: node.log.clone(),
         }
     }
 }

@@ -34,7 +34,7 @@ pub(super) struct TestbedFolderLayout {
     /// chosen the directory.
     temporary: Option<TempDir>,
     path: PathBuf,
-    pub(super) places: Vec<TestbedServerDescription>,
+    pub(super) nodes: Vec<TestbedServerDescription>,
     /// Whether the directory already contained a cluster, with the servers' addresses and data.
     pub(super) existed: bool,
     /// Settings of all servers, unless their files have other values.
@@ -54,17 +54,17 @@ impl TestbedFolderLayout {
     ) -> TestbedResult<Self> {
         let (temporary, path) = match directory {
             Some(path) => {
-                let made = fs::create_dir_all(&path).and_then(|()| fs::canonicalize(&path));
-                (None, made.or_cannot("make", path)?)
+                let created = fs::create_dir_all(&path).and_then(|()| fs::canonicalize(&path));
+                (None, created.or_cannot("make", path)?)
             }
             None => {
-                let made = temporary_directory()?;
-                let path = made.path().to_owned();
-                (Some(made), path)
+                let created = temporary_directory()?;
+                let path = created.path().to_owned();
+                (Some(created), path)
             }
         };
         let mut layout = Self {
-            places: (1..=servers).map(|n| place(&path, n)).collect(),
+            nodes: (1..=servers).map(|n| node(&path, n)).collect(),
             existed: path.join("s1.toml").exists(),
             temporary,
             path,
@@ -75,7 +75,7 @@ impl TestbedFolderLayout {
             layout.find_addresses()?;
             layout.write_configs()?;
         } else {
-            layout.refuse_foreign_files()?;
+            layout.check_empty()?;
             layout.make_certificates()?;
         }
         Ok(layout)
@@ -102,18 +102,18 @@ impl TestbedFolderLayout {
 
     /// Assigns new addresses to all servers, and removes their data and logs. Returns the reserved
     /// ports.
-    pub(super) fn give_addresses(&mut self) -> TestbedResult<ReservedLoopbackPorts> {
-        let ports = ReservedLoopbackPorts::reserve(PORTS * self.places.len())
+    pub(super) fn assign_addresses(&mut self) -> TestbedResult<ReservedLoopbackPorts> {
+        let ports = ReservedLoopbackPorts::reserve(PORTS * self.nodes.len())
             .or_cannot("find free ports for", &self.path)?;
         let numbers = ports.numbers().or_cannot("use a port for", &self.path)?;
         let has_ldap = self.chooses_ldap_ports();
-        for (place, own) in self.places.iter_mut().zip(numbers.chunks(PORTS)) {
-            place.server.client_address = format!("{HOST}:{}", own[0]);
-            place.server.peer_address = format!("{HOST}:{}", own[1]);
-            place.ldap = has_ldap.then(|| format!("{HOST}:{}", own[2]));
-            wipe(&self.path.join(&place.server.name))?;
-            if place.log.exists() {
-                fs::remove_file(&place.log).or_cannot("remove", &place.log)?;
+        for (node, server_ports) in self.nodes.iter_mut().zip(numbers.chunks(PORTS)) {
+            node.server.client_address = format!("{HOST}:{}", server_ports[0]);
+            node.server.peer_address = format!("{HOST}:{}", server_ports[1]);
+            node.ldap = has_ldap.then(|| format!("{HOST}:{}", server_ports[2]));
+            wipe(&self.path.join(&node.server.name))?;
+            if node.log.exists() {
+                fs::remove_file(&node.log).or_cannot("remove", &node.log)?;
             }
         }
         self.write_configs()?;
@@ -145,7 +145,7 @@ impl TestbedFolderLayout {
         self.path.join("certs")
     }
 
-    fn refuse_foreign_files(&self) -> TestbedResult {
+    fn check_empty(&self) -> TestbedResult {
         let mut entries = fs::read_dir(&self.path).or_cannot("read", &self.path)?;
         if entries.next().is_none() {
             return Ok(());
@@ -161,8 +161,8 @@ impl TestbedFolderLayout {
         make_ca(&certs, CA_DAYS)?;
         let options = CertOptions::in_dir(&certs);
         let hosts = [HOST.to_owned(), "localhost".to_owned()];
-        for place in &self.places {
-            make_server(&place.server.name, &hosts, &options)?;
+        for node in &self.nodes {
+            make_server(&node.server.name, &hosts, &options)?;
         }
         make_admin(ADMIN_NAME, &options)?;
         Ok(())
@@ -183,39 +183,38 @@ impl TestbedFolderLayout {
                 config.display()
             ))
         })?;
-        if servers.len() != self.places.len() {
+        if servers.len() != self.nodes.len() {
             return Err(unusable(format!(
                 "its cluster has {} servers, not {}",
                 servers.len(),
-                self.places.len()
+                self.nodes.len()
             )));
         }
         let has_ldap = self.chooses_ldap_ports();
-        for (place, server) in self.places.iter_mut().zip(servers) {
+        for (node, server) in self.nodes.iter_mut().zip(servers) {
             let config = self.path.join(format!("{}.toml", server.name));
             let text = fs::read_to_string(&config).or_cannot("read", &config)?;
-            place.ldap = ldap_address(&text);
-            if has_ldap && place.ldap.is_none() {
+            node.ldap = ldap_address(&text);
+            if has_ldap && node.ldap.is_none() {
                 let port = free_ports(1).or_cannot("find a free port for", &config)?;
-                place.ldap = Some(format!("{HOST}:{}", port[0]));
+                node.ldap = Some(format!("{HOST}:{}", port[0]));
             }
-            place.server = server;
+            node.server = server;
         }
         Ok(())
     }
 
-    /// Writes the configuration of each server. The file of an earlier run keeps the settings that
-    /// users have added, and is not written at all if nothing else differs, so that their comments
-    /// stay too.
+    /// Writes each server's configuration. A file from an earlier run keeps the settings that users
+    /// added, and is not rewritten if nothing differs, which preserves their comments too.
     fn write_configs(&self) -> TestbedResult {
-        for place in &self.places {
-            let config = self.config(&place.server.name);
+        for node in &self.nodes {
+            let config = self.config(&node.server.name);
             let before = if self.existed {
-                self.read_config(&place.server.name)?
+                self.read_config(&node.server.name)?
             } else {
                 toml::Table::new()
             };
-            let settings = self.settings_of(place, before.clone());
+            let settings = self.settings_of(node, before.clone());
             if settings != before {
                 fs::write(&config, settings.to_string()).or_cannot("write", &config)?;
             }
@@ -233,13 +232,13 @@ impl TestbedFolderLayout {
         })
     }
 
-    fn settings_of(&self, place: &TestbedServerDescription, in_file: toml::Table) -> toml::Table {
+    fn settings_of(&self, node: &TestbedServerDescription, in_file: toml::Table) -> toml::Table {
         let initial_servers: Vec<String> = self
-            .places
+            .nodes
             .iter()
             .map(|each| each.server.to_string())
             .collect();
-        let files = CertPaths::named(&self.certs(), &place.server.name);
+        let files = CertPaths::named(&self.certs(), &node.server.name);
         let text = |path: &Path| toml::Value::from(path.to_string_lossy().as_ref());
         let tls = toml::Table::from_iter([
             ("ca".to_owned(), text(&self.authority())),
@@ -255,24 +254,24 @@ impl TestbedFolderLayout {
         merge(&mut config, self.defaults.clone());
         merge(&mut config, in_file);
         merge(&mut config, self.settings.clone());
-        if let Some(address) = &place.ldap
+        if let Some(address) = &node.ldap
             && let Some(ldap) = config.get_mut("ldap").and_then(toml::Value::as_table_mut)
         {
             ldap.entry("listen")
                 .or_insert_with(|| vec![address.clone()].into());
         }
-        let server = &place.server;
-        let own: [(&str, toml::Value); 8] = [
+        let server = &node.server;
+        let server_settings: [(&str, toml::Value); 8] = [
             ("name", server.name.as_str().into()),
             ("data_dir", text(&self.data_dir(&server.name))),
             ("client_listen", server.client_address.as_str().into()),
             ("peer_listen", server.peer_address.as_str().into()),
             ("initial_servers", initial_servers.into()),
-            ("form_alone", (self.places.len() == 1).into()),
+            ("form_alone", (self.nodes.len() == 1).into()),
             ("log_format", "json".into()),
             ("tls", tls.into()),
         ];
-        merge(&mut config, own.map(|(key, value)| (key.to_owned(), value)));
+        merge(&mut config, server_settings.map(|(key, value)| (key.to_owned(), value)));
         config
     }
 }
@@ -284,7 +283,7 @@ pub(super) fn merge(
 ) {
     for (key, value) in settings {
         match (config.get_mut(&key), value) {
-            (Some(toml::Value::Table(present)), toml::Value::Table(added)) => merge(present, added),
+            (Some(toml::Value::Table(existing)), toml::Value::Table(added)) => merge(existing, added),
             (_, value) => drop(config.insert(key, value)),
         }
     }
@@ -312,11 +311,11 @@ pub(super) fn wipe(data_dir: &Path) -> TestbedResult {
 /// Creates a directory for the files of a test cluster, which is removed when the result is
 /// dropped.
 pub(super) fn temporary_directory() -> TestbedResult<TempDir> {
-    let made = tempfile::Builder::new().prefix("quorid-").tempdir();
-    made.or_cannot("make a directory in", std::env::temp_dir())
+    let created = tempfile::Builder::new().prefix("quorid-").tempdir();
+    created.or_cannot("make a directory in", std::env::temp_dir())
 }
 
-fn place(directory: &Path, number: usize) -> TestbedServerDescription {
+fn node(directory: &Path, number: usize) -> TestbedServerDescription {
     let name = format!("s{number}");
     TestbedServerDescription {
         reach: None,
@@ -368,17 +367,17 @@ mod tests {
     fn every_server_gets_a_valid_configuration() {
         let dir = tempfile::tempdir().expect("directory");
         let mut layout = open(dir.path(), 3).expect("made");
-        layout.give_addresses().expect("written");
-        for place in &layout.places {
+        layout.assign_addresses().expect("written");
+        for node in &layout.nodes {
             let args = ServeArgs {
-                config: Some(layout.config(&place.server.name)),
+                config: Some(layout.config(&node.server.name)),
                 ..ServeArgs::default()
             };
             let config = ValidatedServerConfig::load(&args).expect("valid");
-            assert_eq!(config.own.name, place.server.name);
-            assert_eq!(config.own.client_address, place.server.client_address);
+            assert_eq!(config.own.name, node.server.name);
+            assert_eq!(config.own.client_address, node.server.client_address);
             let ldap = config.ldap.expect("LDAP");
-            assert_eq!(ldap.listen, [place.ldap.clone().expect("an address")]);
+            assert_eq!(ldap.listen, [node.ldap.clone().expect("an address")]);
             assert_eq!(config.initial_servers.len(), 3);
             assert!(!config.form_alone);
             assert_eq!(config.warnings, Vec::<String>::new());
@@ -389,7 +388,7 @@ mod tests {
     fn only_the_server_of_a_cluster_of_one_may_form_it_alone() {
         let dir = tempfile::tempdir().expect("directory");
         let mut layout = open(dir.path(), 1).expect("made");
-        layout.give_addresses().expect("written");
+        layout.assign_addresses().expect("written");
         let args = ServeArgs {
             config: Some(layout.config("s1")),
             ..ServeArgs::default()
@@ -405,11 +404,11 @@ mod tests {
     fn a_directory_that_was_used_before_keeps_its_addresses() {
         let dir = tempfile::tempdir().expect("directory");
         let mut before = open(dir.path(), 3).expect("made");
-        before.give_addresses().expect("written");
+        before.assign_addresses().expect("written");
         let after = open(dir.path(), 3).expect("found");
         assert!(after.existed);
-        assert_eq!(after.places[2].server, before.places[2].server);
-        assert_eq!(after.places[2].ldap, before.places[2].ldap);
+        assert_eq!(after.nodes[2].server, before.nodes[2].server);
+        assert_eq!(after.nodes[2].ldap, before.nodes[2].ldap);
         let error = open(dir.path(), 5).err().expect("refused").to_string();
         assert!(error.contains("has 3 servers, not 5"), "{error}");
     }
@@ -418,7 +417,7 @@ mod tests {
     fn a_directory_that_was_used_before_keeps_added_settings_and_comments() {
         let dir = tempfile::tempdir().expect("directory");
         let mut layout = open(dir.path(), 1).expect("made");
-        layout.give_addresses().expect("written");
+        layout.assign_addresses().expect("written");
         let file = layout.config("s1");
         let text = fs::read_to_string(&file).expect("read");
         let edited = format!("# Mine.\nself_rename = true\n{text}");

@@ -17,23 +17,23 @@ struct NoLeader {
 impl Testbed {
     /// Waits until all reachable servers follow one leader and the leader answers linearizable
     /// reads. Returns the leader's index.
-    pub async fn wait_ready(&mut self, patience: Duration) -> TestbedResult<usize> {
+    pub async fn wait_ready(&mut self, time_limit: Duration) -> TestbedResult<usize> {
         let all = self.reachable().count();
-        self.wait_led(all, patience).await
+        self.wait_for_leader(all, time_limit).await
     }
 
     /// Waits until a majority of all servers follows one leader and the leader answers linearizable
     /// reads. Returns the leader's index.
-    pub async fn leader(&mut self, patience: Duration) -> TestbedResult<usize> {
+    pub async fn leader(&mut self, time_limit: Duration) -> TestbedResult<usize> {
         let majority = self.len() / 2 + 1;
-        self.wait_led(majority, patience).await
+        self.wait_for_leader(majority, time_limit).await
     }
 
-    async fn wait_led(&mut self, needed: usize, patience: Duration) -> TestbedResult<usize> {
-        let wait = ConditionWait::begin(format!("a leader that {needed} servers follow"), patience);
+    async fn wait_for_leader(&mut self, needed: usize, time_limit: Duration) -> TestbedResult<usize> {
+        let wait = ConditionWait::begin(format!("a leader that {needed} servers follow"), time_limit);
         loop {
-            self.refuse_ended()?;
-            let last = match self.led_by(needed).await {
+            self.check_none_exited()?;
+            let last = match self.agreed_leader(needed).await {
                 Ok(leader) => {
                     let client = self.admin.with_deadline(wait.time_left());
                     match client.list_accounts(1, "", Read::Linearizable).await {
@@ -48,17 +48,16 @@ impl Testbed {
     }
 
     /// Returns the index of the leader that at least `needed` servers follow now.
-    async fn led_by(&self, needed: usize) -> Result<usize, NoLeader> {
+    async fn agreed_leader(&self, needed: usize) -> Result<usize, NoLeader> {
         let statuses = self.statuses().await;
         let leader = statuses
             .iter()
-            // In its status, a leader without a majority names no leader, and neither does a server
-            // that knows none.
+            // A leader that has lost its majority reports a `leader_id` of 0.
             .filter(|(_, status)| status.role() == ServerRole::Leader && status.leader_id != 0)
             .max_by_key(|(_, status)| status.term);
-        if let Some((leader, theirs)) = leader {
+        if let Some((leader, leader_status)) = leader {
             let agreed = statuses.iter().filter(|(_, status)| {
-                (status.term, status.leader_id) == (theirs.term, theirs.leader_id)
+                (status.term, status.leader_id) == (leader_status.term, leader_status.leader_id)
             });
             if agreed.count() >= needed {
                 return Ok(*leader);

@@ -94,9 +94,9 @@ impl TestbedServerLogReader {
     pub fn new_events(&mut self) -> TestbedResult<Vec<ParsedServerLogLine>> {
         let mut events = Vec::new();
         for (server, (log, read)) in self.logs.iter_mut().enumerate() {
-            let (told, end) = read_from(server, log, *read).or_cannot("read", &*log)?;
+            let (new_events, end) = read_from(server, log, *read).or_cannot("read", &*log)?;
             *read = end;
-            events.extend(told);
+            events.extend(new_events);
         }
         events.sort_by_key(|event| event.at);
         Ok(events)
@@ -119,15 +119,15 @@ fn read_from(server: usize, log: &Path, start: u64) -> io::Result<(Vec<ParsedSer
     file.seek(SeekFrom::Start(start))?;
     let mut bytes = Vec::new();
     file.read_to_end(&mut bytes)?;
-    let whole = bytes
+    let complete_bytes = bytes
         .iter()
         .rposition(|byte| *byte == b'\n')
         .map_or(0, |end| end + 1);
-    let text = String::from_utf8_lossy(&bytes[..whole]);
+    let text = String::from_utf8_lossy(&bytes[..complete_bytes]);
     let event = |line| ParsedServerLogLine::parse(server, line);
     Ok((
         text.lines().filter_map(event).collect(),
-        start + whole as u64,
+        start + complete_bytes as u64,
     ))
 }
 
@@ -138,10 +138,10 @@ pub(super) fn last_words(log: &Path) -> String {
         return "nothing".to_owned();
     };
     let text = String::from_utf8_lossy(&bytes);
-    let said = |line: &str| {
+    let message = |line: &str| {
         ParsedServerLogLine::parse(0, line).map_or_else(|| line.to_owned(), |event| event.message)
     };
-    let mut lines: Vec<String> = text.lines().rev().take(LINES).map(said).collect();
+    let mut lines: Vec<String> = text.lines().rev().take(LINES).map(message).collect();
     lines.reverse();
     if lines.is_empty() {
         "nothing".to_owned()
@@ -204,12 +204,12 @@ mod tests {
         let line = format!("{FOLLOWS}\n");
         written(&line);
         let mut tail = TestbedServerLogReader::at_end([log.clone()].into_iter()).expect("read");
-        let mut told = || tail.new_events().expect("read").len();
-        assert_eq!(told(), 0);
+        let mut new_events = || tail.new_events().expect("read").len();
+        assert_eq!(new_events(), 0);
         written(&format!("{line}{FOLLOWS}"));
-        assert_eq!(told(), 0);
+        assert_eq!(new_events(), 0);
         written(&format!("{line}{line}{line}"));
-        assert_eq!(told(), 2);
-        assert_eq!(told(), 0);
+        assert_eq!(new_events(), 2);
+        assert_eq!(new_events(), 0);
     }
 }

@@ -15,15 +15,16 @@ use std::{
 
 const LOWEST: u16 = 10_000;
 /// Default lower end of the system's range of ephemeral ports. Servers get ports below it.
-const USUAL_END: u16 = 32_768;
-const TRIES: usize = 1_000;
+const DEFAULT_EPHEMERAL_START: u16 = 32_768;
+const ATTEMPTS_MAX: usize = 1_000;
 
 /// Distinct TCP ports on the loopback address, which no other testbed gets until this value is
 /// dropped.
 pub(super) struct ReservedLoopbackPorts {
     claims: Vec<UdpSocket>,
-    /// Listeners that keep all other programs from the ports too, until [`release`](Self::release).
-    held: Vec<TcpListener>,
+    /// Listeners that block the ports for all other processes too, until
+    /// [`release`](Self::release).
+    listeners: Vec<TcpListener>,
 }
 
 impl ReservedLoopbackPorts {
@@ -33,11 +34,11 @@ impl ReservedLoopbackPorts {
     }
 
     fn reserve_in(range: Range<u16>, count: usize) -> io::Result<Self> {
-        let (mut claims, mut held) = (Vec::new(), Vec::new());
-        let mut last = None;
-        for _ in 0..TRIES {
-            if held.len() == count {
-                return Ok(Self { claims, held });
+        let (mut claims, mut listeners) = (Vec::new(), Vec::new());
+        let mut last_error = None;
+        for _ in 0..ATTEMPTS_MAX {
+            if listeners.len() == count {
+                return Ok(Self { claims, listeners });
             }
             let address = (Ipv4Addr::LOCALHOST, rand::random_range(range.clone()));
             match UdpSocket::bind(address)
@@ -45,12 +46,12 @@ impl ReservedLoopbackPorts {
             {
                 Ok((claim, listener)) => {
                     claims.push(claim);
-                    held.push(listener);
+                    listeners.push(listener);
                 }
-                Err(error) => last = Some(error),
+                Err(error) => last_error = Some(error),
             }
         }
-        Err(last.unwrap_or_else(|| io::Error::other("no free port was found")))
+        Err(last_error.unwrap_or_else(|| io::Error::other("no free port was found")))
     }
 
     pub(super) fn numbers(&self) -> io::Result<Vec<u16>> {
@@ -60,21 +61,21 @@ impl ReservedLoopbackPorts {
 
     /// Lets servers listen on the ports.
     pub(super) fn release(&mut self) {
-        self.held.clear();
+        self.listeners.clear();
     }
 
     pub(super) fn is_held(&self) -> bool {
-        !self.held.is_empty()
+        !self.listeners.is_empty()
     }
 }
 
 fn range(system: Option<String>) -> Range<u16> {
-    let begin = |text: String| text.split_whitespace().next()?.parse().ok();
-    let end = system.and_then(begin).unwrap_or(USUAL_END);
+    let parse_start = |text: String| text.split_whitespace().next()?.parse().ok();
+    let end = system.and_then(parse_start).unwrap_or(DEFAULT_EPHEMERAL_START);
     if end > LOWEST + 1_000 {
         LOWEST..end
     } else {
-        LOWEST..USUAL_END
+        LOWEST..DEFAULT_EPHEMERAL_START
     }
 }
 

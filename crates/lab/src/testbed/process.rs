@@ -46,8 +46,8 @@ impl TestbedServerProcess {
             // this program.
             .process_group(0);
         for (name, _) in std::env::vars_os() {
-            let ours = name.to_string_lossy();
-            if ours.starts_with("QUORID_") || ours == "RUST_LOG" {
+            let variable = name.to_string_lossy();
+            if variable.starts_with("QUORID_") || variable == "RUST_LOG" {
                 command.env_remove(&name);
             }
         }
@@ -63,9 +63,9 @@ impl TestbedServerProcess {
     }
 
     /// Waits until the server process has ended. Returns its exit status, or `None` if it still
-    /// runs after `patience`.
-    pub(super) async fn wait(&mut self, patience: Duration) -> io::Result<Option<ExitStatus>> {
-        let deadline = Instant::now() + patience;
+    /// runs after `time_limit`.
+    pub(super) async fn wait(&mut self, time_limit: Duration) -> io::Result<Option<ExitStatus>> {
+        let deadline = Instant::now() + time_limit;
         loop {
             let ended = self.child.try_wait()?;
             if ended.is_some() || Instant::now() >= deadline {

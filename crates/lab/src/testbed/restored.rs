@@ -1,5 +1,5 @@
-//! A cluster as it is after the loss of its majority: with a new id, and revisions beyond those of
-//! any first request id.
+//! Simulates a cluster after the loss of its majority: it has a new ID, and its revisions are
+//! beyond those in any request ID from the original cluster.
 
 use std::fs;
 
@@ -18,11 +18,11 @@ impl Testbed {
         let survivor = self.len() - 1;
         self.wait_applied(survivor, 1, START_TIMEOUT).await?;
         self.stop_all().await?;
-        let Placement::Here(here) = &self.machines else {
+        let Placement::Local(local) = &self.placement else {
             return Err(TestbedError::ProgramOfStage);
         };
-        let program = &here.programs[survivor];
-        let data = here.layout.data_dir(self.name(survivor));
+        let program = &local.programs[survivor];
+        let data = local.layout.data_dir(self.name(survivor));
         let mut recover = Command::new(program);
         recover.args(["recover", "--yes"]).arg(&data);
         let output = recover.output().await.or_cannot("start", program)?;
@@ -48,12 +48,12 @@ impl Testbed {
     /// Empties the disk of a stopped server, and configures it to join a cluster. Returns its
     /// addresses.
     pub fn prepare_to_join(&self, server: usize) -> TestbedResult<NamedServer> {
-        let Placement::Here(here) = &self.machines else {
+        let Placement::Local(local) = &self.placement else {
             return Err(TestbedError::ProgramOfStage);
         };
-        here.wipe(server)?;
-        let own = self.place(server).server.clone();
-        let mut config = here.layout.read_config(&own.name)?;
+        local.wipe(server)?;
+        let own = self.node(server).server.clone();
+        let mut config = local.layout.read_config(&own.name)?;
         config.remove("initial_servers");
         config.remove("form_alone");
         config.insert("join".to_owned(), true.into());
@@ -62,7 +62,7 @@ impl Testbed {
             own.client_address.clone().into(),
         );
         config.insert("peer_address".to_owned(), own.peer_address.clone().into());
-        let path = here.layout.config(&own.name);
+        let path = local.layout.config(&own.name);
         fs::write(&path, config.to_string()).or_cannot("write", &path)?;
         Ok(own)
     }

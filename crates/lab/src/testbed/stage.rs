@@ -80,7 +80,7 @@ pub(super) struct RemoteTestbedServers {
     driver: Vec<String>,
     /// Platform of the servers, such as `host` or `container`, for the texts of the tour.
     pub(super) what: String,
-    pub(super) places: Vec<TestbedServerDescription>,
+    pub(super) nodes: Vec<TestbedServerDescription>,
     pub(super) running: Vec<bool>,
     /// Whether each server is cut off from all other servers and from the clients in this process.
     unreachable: Vec<bool>,
@@ -107,7 +107,7 @@ impl RemoteTestbedServers {
             return Err(unusable("it has no driver, or no servers".to_owned()));
         }
         let directory = temporary_directory()?;
-        let place = |server: RemoteTestbedServerConfig| TestbedServerDescription {
+        let node = |server: RemoteTestbedServerConfig| TestbedServerDescription {
             ldap: None,
             log: directory.path().join(format!("{}.log", server.name)),
             server: NamedServer {
@@ -118,14 +118,14 @@ impl RemoteTestbedServers {
             reach: server.reach,
             data_dir: server.data_dir,
         };
-        let places: Vec<_> = stage.servers.into_iter().map(place).collect();
+        let nodes: Vec<_> = stage.servers.into_iter().map(node).collect();
         Ok(Self {
             driver: stage.driver,
             what: stage.what,
-            running: vec![false; places.len()],
-            unreachable: vec![false; places.len()],
-            logs: places.iter().map(|_| None).collect(),
-            places,
+            running: vec![false; nodes.len()],
+            unreachable: vec![false; nodes.len()],
+            logs: nodes.iter().map(|_| None).collect(),
+            nodes,
             authority: stage.ca,
             admin: CertPaths {
                 certificate: stage.cert,
@@ -151,7 +151,7 @@ impl RemoteTestbedServers {
     }
 
     pub(super) async fn kill9_all(&mut self) -> TestbedResult {
-        let running: Vec<_> = (0..self.places.len())
+        let running: Vec<_> = (0..self.nodes.len())
             .filter(|server| self.running[*server])
             .collect();
         let kills = running.iter().map(|server| self.drive("kill", *server));
@@ -189,7 +189,7 @@ impl RemoteTestbedServers {
 
     pub(super) async fn clear(&mut self) -> TestbedResult {
         self.heal().await?;
-        for server in 0..self.places.len() {
+        for server in 0..self.nodes.len() {
             if self.call(&["state", self.name(server)]).await?.trim() != "stopped" {
                 self.end("kill", server).await?;
             }
@@ -228,12 +228,12 @@ impl RemoteTestbedServers {
         if self.logs[server].is_some() {
             return Ok(());
         }
-        let place = &self.places[server];
-        let log = &place.log;
+        let node = &self.nodes[server];
+        let log = &node.log;
         let copy = OpenOptions::new().create_new(true).append(true).open(log);
         let copy = copy.or_cannot("write", log)?;
         let follower = self
-            .command_line(&["log", &place.server.name])
+            .command_line(&["log", &node.server.name])
             .stdout(copy)
             .stderr(Stdio::null())
             .spawn()
@@ -243,7 +243,7 @@ impl RemoteTestbedServers {
     }
 
     fn name(&self, server: usize) -> &str {
-        &self.places[server].server.name
+        &self.nodes[server].server.name
     }
 
     fn command_line(&self, arguments: &[&str]) -> Command {

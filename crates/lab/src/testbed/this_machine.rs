@@ -33,10 +33,10 @@ impl LocalTestbedServers {
         log_filter: Option<String>,
     ) -> TestbedResult<Self> {
         Ok(Self {
-            programs: vec![program; layout.places.len()],
-            processes: layout.places.iter().map(|_| None).collect(),
+            programs: vec![program; layout.nodes.len()],
+            processes: layout.nodes.iter().map(|_| None).collect(),
             ports: (!layout.existed)
-                .then(|| layout.give_addresses())
+                .then(|| layout.assign_addresses())
                 .transpose()?,
             log_filter,
             layout,
@@ -57,9 +57,9 @@ impl LocalTestbedServers {
         self.ports.as_ref().is_some_and(|ports| ports.is_held())
     }
 
-    pub(super) fn give_other_ports(&mut self) -> TestbedResult {
+    pub(super) fn reassign_ports(&mut self) -> TestbedResult {
         self.kill9_all()?;
-        self.ports = Some(self.layout.give_addresses()?);
+        self.ports = Some(self.layout.assign_addresses()?);
         Ok(())
     }
 
@@ -67,11 +67,11 @@ impl LocalTestbedServers {
         if let Some(ports) = &mut self.ports {
             ports.release();
         }
-        let place = self.place(server);
-        let config = self.layout.config(&place.server.name);
+        let node = self.node(server);
+        let config = self.layout.config(&node.server.name);
         let filter = self.log_filter.as_deref();
         let program = &self.programs[server];
-        let process = TestbedServerProcess::start(program, &config, &place.log, filter)
+        let process = TestbedServerProcess::start(program, &config, &node.log, filter)
             .or_cannot("start", program)?;
         self.processes[server] = Some(process);
         Ok(())
@@ -102,32 +102,32 @@ impl LocalTestbedServers {
     pub(super) async fn wait_stopped(
         &mut self,
         server: usize,
-        patience: Duration,
+        time_limit: Duration,
     ) -> TestbedResult {
         let program = self.programs[server].clone();
         let process = self.process(server)?;
         let ended = process
-            .wait(patience)
+            .wait(time_limit)
             .await
             .or_cannot("wait for", program)?;
         let Some(status) = ended else {
-            let place = self.place(server);
+            let node = self.node(server);
             return Err(TestbedError::TimedOut {
-                what: format!("{} stopped by SIGTERM", place.server.name),
-                waited: patience,
-                last: log_events::last_words(&place.log),
+                what: format!("{} stopped by SIGTERM", node.server.name),
+                waited: time_limit,
+                last: log_events::last_words(&node.log),
             });
         };
         self.processes[server] = None;
         if status.success() {
             Ok(())
         } else {
-            Err(TestbedError::ended(self.place(server), status))
+            Err(TestbedError::ended(self.node(server), status))
         }
     }
 
     pub(super) fn wipe(&self, server: usize) -> TestbedResult {
-        layout::wipe(&self.layout.data_dir(&self.place(server).server.name))
+        layout::wipe(&self.layout.data_dir(&self.node(server).server.name))
     }
 
     pub(super) fn take_ended(&mut self) -> TestbedResult<Vec<(usize, ExitStatus)>> {
@@ -147,13 +147,13 @@ impl LocalTestbedServers {
     }
 
     fn process(&mut self, server: usize) -> TestbedResult<&mut TestbedServerProcess> {
-        let name = &self.layout.places[server].server.name;
+        let name = &self.layout.nodes[server].server.name;
         self.processes[server]
             .as_mut()
             .ok_or_else(|| TestbedError::NotRunning(name.clone()))
     }
 
-    fn place(&self, server: usize) -> &TestbedServerDescription {
-        &self.layout.places[server]
+    fn node(&self, server: usize) -> &TestbedServerDescription {
+        &self.layout.nodes[server]
     }
 }

@@ -12,29 +12,29 @@ const POLL: Duration = Duration::from_millis(10);
 /// A wait for a condition, with a time limit.
 pub(super) struct ConditionWait {
     condition: String,
-    patience: Duration,
+    time_limit: Duration,
     began: Instant,
 }
 
 impl ConditionWait {
     /// Begins to wait. `condition` describes the condition in the error after a time-out.
-    pub(super) fn begin(condition: impl Into<String>, patience: Duration) -> Self {
+    pub(super) fn begin(condition: impl Into<String>, time_limit: Duration) -> Self {
         Self {
             condition: condition.into(),
-            patience,
+            time_limit,
             began: Instant::now(),
         }
     }
 
     pub(super) fn time_left(&self) -> Duration {
-        self.patience.saturating_sub(self.began.elapsed())
+        self.time_limit.saturating_sub(self.began.elapsed())
     }
 
     /// Pauses before the next check, or fails if the time is over. `last` is the state that the
     /// last check found.
     pub(super) async fn pause(&self, last: String) -> TestbedResult {
         if self.time_left().is_zero() {
-            let (what, waited) = (self.condition.clone(), self.patience);
+            let (what, waited) = (self.condition.clone(), self.time_limit);
             return Err(TestbedError::TimedOut { what, waited, last });
         }
         sleep(POLL).await;

@@ -54,15 +54,16 @@ pub(super) async fn run(args: IconArgs, context: &Context) -> CommandResult {
 
 fn read(path: &Path) -> CommandResult<Vec<u8>> {
     const BYTES_MAX: usize = LoginPageAppearance::ICON_BYTES_MAX;
-    let (mut image, shown) = (Vec::new(), path.display());
+    let mut image = Vec::new();
+    let name = path.display();
     File::open(path)
         .and_then(|file| file.take(BYTES_MAX as u64 + 1).read_to_end(&mut image))
-        .or_failure(CommandFailure::input, format!("cannot read `{shown}`"))?;
+        .or_failure(CommandFailure::input, format!("cannot read `{name}`"))?;
     match image.len() {
-        0 => Err(CommandFailure::input(format!("`{shown}` is empty"))),
+        0 => Err(CommandFailure::input(format!("`{name}` is empty"))),
         1..=BYTES_MAX => Ok(image),
         _ => Err(CommandFailure::input(format!(
-            "`{shown}` is larger than {} KiB",
+            "`{name}` is larger than {} KiB",
             BYTES_MAX / 1024
         ))
         .hint("use an SVG file, or resize the image to 128 by 128 pixels")),

@@ -1,5 +1,5 @@
-//! `quorid app preview`: prints the claims that somebody would get from an app, or why they get
-//! none.
+//! `quorid app preview`: prints the claims that an app would get for a user, or why access is
+//! denied.
 
 use clap::Args;
 use quorid_api::{Read, proto::PreviewClaimsRequest};
@@ -38,7 +38,7 @@ struct Preview {
     name: String,
     login_name: String,
     allowed: bool,
-    /// Why there are no tokens. Empty if there are some.
+    /// Why access is denied. Empty if it is allowed.
     refusal: String,
     /// The requirements of a login besides the password.
     requirements: Vec<String>,

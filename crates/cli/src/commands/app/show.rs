@@ -1,7 +1,6 @@
 //! `quorid app show`: prints an app, and the settings of its preset.
 //!
-//! The directory does not store the preset. It is recognised by the addresses that it has
-//! registered.
+//! The directory does not store the preset, so it is recognized from the app's registered URLs.
 
 use clap::Args;
 use quorid_api::{Account, Read};
@@ -46,9 +45,9 @@ struct Output {
     #[serde(flatten)]
     record: SsoAppCliOutput,
     secrets: Vec<SecretRecord>,
-    /// Names of the presets that fit.
+    /// Names of the matching presets.
     presets: Vec<&'static str>,
-    /// Empty unless exactly one preset fits.
+    /// Empty unless exactly one preset matches.
     #[serde(flatten)]
     snippet: Snippet,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -65,7 +64,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
         .and_then(|url| spec::address(url).ok())
         .unwrap_or_default();
     let presets = presets(&app, &url, args.preset.as_deref())?;
-    // Reading the issuer takes an admin and a majority. The rest is shown without them.
+    // Reading the issuer requires an admin and a quorum. Everything else is shown without them.
     let issuer = if args.preset.is_some() {
         Some(Issuer::read(context).await?)
     } else if !presets.is_empty() && matches!(read, Read::Linearizable) {
@@ -92,7 +91,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     let mut rows = record.rows(&secrets);
     rows.push("fits --preset", &presets.join(", "));
     let mut text = rows.to_text();
-    text.extend(record.acceptance().map(|advice| format!("\n\n{advice}")));
+    text.extend(record.tried_uri_advice().map(|advice| format!("\n\n{advice}")));
     text.extend(snippets.iter().map(snippet::to_text));
     text.extend(saml.iter().map(|saml| format!("\n\n{}", saml.to_text())));
     let [snippet] = <[Snippet; 1]>::try_from(snippets).unwrap_or_default();
@@ -108,23 +107,23 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     )
 }
 
-/// Returns the presets that fit the app. Fails if the `wanted` one does not.
+/// Returns the presets that match the app. Fails if the `requested` one does not.
 fn presets(
     app: &Account,
     url: &str,
-    wanted: Option<&str>,
+    requested: Option<&str>,
 ) -> CommandResult<Vec<&'static SsoAppPreset>> {
     let name = app.login_name.as_str();
-    let mut presets = SsoAppPreset::fitting(name, url, values(app, REDIRECT_URI), wanted);
+    let mut presets = SsoAppPreset::fitting(name, url, values(app, REDIRECT_URI), requested);
     if uses_saml(&to_service(app)) {
         presets.clear();
     }
     if presets.is_empty()
-        && let Some(wanted) = wanted
+        && let Some(requested) = requested
     {
-        let why = format!("the URLs of the app `{name}` do not match the preset {wanted}");
+        let why = format!("the URLs of the app `{name}` do not match the preset {requested}");
         let hint =
-            format!("quorid app modify NAME --preset {wanted} --url https://app.example.org");
+            format!("quorid app modify NAME --preset {requested} --url https://app.example.org");
         return Err(CommandFailure::usage(why).hint(hint));
     }
     Ok(presets)

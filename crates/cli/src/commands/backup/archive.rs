@@ -32,7 +32,7 @@ use crate::{
 };
 
 /// Interval between lines of progress where there is no terminal.
-const NOTE_EVERY: Duration = Duration::from_secs(10);
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Args, Debug, Default)]
 pub(crate) struct ArchiveOptions {
@@ -53,7 +53,7 @@ pub(crate) struct Chosen {
     archive: Archive,
     lineage: Lineage,
     /// The labels of the cluster's timelines before a rollback.
-    earlier: Vec<String>,
+    earlier_timelines: Vec<String>,
     until: Until,
 }
 
@@ -99,7 +99,8 @@ impl ArchiveOptions {
         self.until.is_some() || self.cluster.is_some() || self.bucket.are_given()
     }
 
-    /// Chooses the lineage. `None` for a backup file, and for a directory without backups.
+    /// Selects the lineage to restore. Returns `None` for a backup file or a directory without
+    /// backups.
     pub(crate) fn choose(&self, location: &Path) -> CommandResult<Option<Chosen>> {
         let text = location.to_string_lossy();
         if !is_url(&text) && !location.is_dir() {
@@ -135,25 +136,25 @@ impl ArchiveOptions {
             .filter(|lineage| lineage.is_abandoned)
             .map(Lineage::label)
             .collect();
-        let wanted = self.cluster.as_deref().map(str::to_ascii_lowercase);
-        lineages.retain(|lineage| match &wanted {
-            Some(wanted) if wanted.contains('.') => {
-                *wanted == format!("{}.{}", lineage.cluster, lineage.timeline)
+        let requested = self.cluster.as_deref().map(str::to_ascii_lowercase);
+        lineages.retain(|lineage| match &requested {
+            Some(requested) if requested.contains('.') => {
+                *requested == format!("{}.{}", lineage.cluster, lineage.timeline)
             }
-            Some(wanted) => !lineage.is_abandoned && wanted.starts_with(&lineage.cluster),
+            Some(requested) => !lineage.is_abandoned && requested.starts_with(&lineage.cluster),
             None => !lineage.is_abandoned,
         });
         let why = match (lineages.pop(), lineages.len()) {
             (Some(lineage), 0) => {
                 let until = self.until.unwrap_or(Until::Latest);
-                let earlier = abandoned
+                let earlier_timelines = abandoned
                     .into_iter()
                     .filter(|label| !lineage.is_abandoned && label.starts_with(&lineage.cluster))
                     .collect();
                 return Ok(Some(Chosen {
                     archive,
                     lineage,
-                    earlier,
+                    earlier_timelines,
                     until,
                 }));
             }
@@ -178,30 +179,30 @@ impl Chosen {
     ) -> CommandResult<Rebuilt> {
         let end = self.lineage.end();
         let spinner = ProgressBar::new_spinner();
-        let noted = Cell::new(Instant::now());
-        let waited = Cell::new(None::<Instant>);
+        let last_progress = Cell::new(Instant::now());
+        let last_wait_warning = Cell::new(None::<Instant>);
         let show = |text: String| {
-            if spinner.is_hidden() && noted.get().elapsed() >= NOTE_EVERY {
-                noted.set(Instant::now());
+            if spinner.is_hidden() && last_progress.get().elapsed() >= PROGRESS_INTERVAL {
+                last_progress.set(Instant::now());
                 out.note(&text);
             }
             spinner.set_message(text);
             spinner.tick();
         };
         let progress = |step: Progress<'_>| match step {
-            Progress::Loading(made) => spinner.suspend(|| {
+            Progress::Loading(backup) => spinner.suspend(|| {
                 out.note(&format!(
                     "loading {} ({})",
-                    made.name,
-                    HumanBytes(made.bytes)
+                    backup.name,
+                    HumanBytes(backup.bytes)
                 ))
             }),
-            Progress::Skipped(made, why) => {
-                spinner.suspend(|| out.warn(&format!("skipping {}: {why}", made.name)))
+            Progress::Skipped(backup, why) => {
+                spinner.suspend(|| out.warn(&format!("skipping {}: {why}", backup.name)))
             }
             Progress::Waiting(why) => {
-                if waited.get().is_none_or(|at| at.elapsed() >= NOTE_EVERY) {
-                    waited.set(Some(Instant::now()));
+                if last_wait_warning.get().is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL) {
+                    last_wait_warning.set(Some(Instant::now()));
                     spinner.suspend(|| out.warn(&format!("waiting for the bucket: {why}")));
                 }
             }
@@ -247,12 +248,12 @@ impl Chosen {
                 point.time
             )
         });
-        for label in &self.earlier {
+        for label in &self.earlier_timelines {
             out.note(&format!(
                 "--cluster {label} has an earlier timeline, with changes that a rollback undid"
             ));
         }
-        report_later(&rebuilt.later, out);
+        report_later_revocations(&rebuilt.later, out);
         if !self.lineage.has_log() {
             out.warn(
                 "this location has no archived log for the cluster, so only the backup was restored",
@@ -280,7 +281,7 @@ impl Chosen {
         }
         let mut failure = CommandFailure::usage(error.to_string());
         if matches!(error, RebuildError::TooEarly(..)) {
-            for label in self.earlier.iter().rev() {
+            for label in self.earlier_timelines.iter().rev() {
                 failure = failure.hint(format!(
                     "--cluster {label}, which has the history before a rollback"
                 ));
@@ -301,8 +302,8 @@ fn until(text: &str) -> Result<Until, &'static str> {
     Ok(Until::Time(Time(u64::try_from(ms).map_err(|_| EXPECTED)?)))
 }
 
-/// Says which later revocations stay in effect, and which the admin must decide about.
-fn report_later(later: &LaterRevocations, out: CliOutputWriter) {
+/// Reports which later revocations stay in effect, and which the admin must review.
+fn report_later_revocations(later: &LaterRevocations, out: CliOutputWriter) {
     for (id, account) in &later.tokens {
         out.note(&format!(
             "token {id} of {account} was revoked later, and stays revoked"

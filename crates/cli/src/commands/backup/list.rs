@@ -1,4 +1,5 @@
-//! `quorid backup list`: lists the scheduled backups, by asking the servers or reading a place.
+//! `quorid backup list`: lists the scheduled backups, as reported by the servers or found in a
+//! directory or bucket.
 
 use std::process::ExitCode;
 
@@ -40,13 +41,13 @@ pub(crate) struct ListArgs {
 pub(super) fn run(outer: ConnectionOptions, command: ClientArgs<ListArgs>) -> ExitCode {
     match &command.args.place {
         Some(place) => local(&command.options.over(outer), None, |out| {
-            read_place(place, &command.args.bucket, out)
+            list_location(place, &command.args.bucket, out)
         }),
-        None => client(outer, command, ask_servers),
+        None => client(outer, command, list_from_servers),
     }
 }
 
-async fn ask_servers(args: ListArgs, context: &Context) -> CommandResult {
+async fn list_from_servers(args: ListArgs, context: &Context) -> CommandResult {
     if args.bucket.are_given() {
         return Err(
             CommandFailure::usage("the bucket options require a bucket URL")
@@ -85,7 +86,7 @@ async fn ask_servers(args: ListArgs, context: &Context) -> CommandResult {
     context.out.result(&json!({ "backups": rows }), text)
 }
 
-fn read_place(place: &str, options: &BucketOptions, out: CliOutputWriter) -> CommandResult {
+fn list_location(place: &str, options: &BucketOptions, out: CliOutputWriter) -> CommandResult {
     let (_, lineages) = archive::open(place, options)?;
     if lineages.is_empty() {
         return Err(archive::without_backups(place));

@@ -29,8 +29,8 @@ use crate::shared::{
 /// Advice for a key that is shown once.
 pub(crate) const KEY_ADVICE: &str = "save this key now, somewhere other than this host: no server has a copy, \
      and backups cannot be decrypted without it";
-/// Interval at which `now` asks for the result. The servers cache their reports as long.
-const ASK_EVERY: Duration = Duration::from_secs(1);
+/// Interval at which `now` polls for the result. The servers cache their reports for this long.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Time after which `now` stops waiting.
 const WAIT_MAX: Duration = Duration::from_secs(60 * 60);
 
@@ -124,9 +124,9 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
         recipients: given.map(ToString::to_string).collect(),
         every_minutes: args.every_minutes.unwrap_or(stored.every_minutes),
         keep: args.keep.unwrap_or(stored.keep),
-        // The style belongs to the URL.
+        // The addressing style depends on the URL, so keep it only if the URL is unchanged.
         virtual_hosted: args.access.virtual_hosted
-            || args.bucket.is_none() && stored.virtual_hosted,
+            || (args.bucket.is_none() && stored.virtual_hosted),
         bucket: args.bucket.unwrap_or(stored.bucket),
         region: args.access.region.unwrap_or(stored.region),
         access_key: stored.access_key,
@@ -188,8 +188,8 @@ async fn set(args: SetArgs, context: &Context) -> CommandResult {
     Ok(())
 }
 
-/// Encrypts the cluster's CA key to new backup keys too, so that either works while they change.
-/// Returns the copies for the new keys.
+/// Encrypts the cluster's CA key to the new backup keys too, so that both old and new keys work
+/// during the rotation. Returns the copies for the new keys.
 async fn add_ca_recipients(
     ca: &CaKeyOptions,
     is_old_key_lost: bool,
@@ -216,18 +216,18 @@ async fn add_ca_recipients(
             cert manage");
         return Ok(Vec::new());
     }
-    let authority = ca.trusted_ca(context).await;
-    let authority = authority.map_err(|failure| {
+    let trusted_ca = ca.trusted_ca(context).await;
+    let trusted_ca = trusted_ca.map_err(|failure| {
         failure.hint("--old-key-lost, if the old backup key is lost for good")
     })?;
-    let new = ca_key::seal_to(&authority, recipients)?;
-    let mut both = status.ca_key;
-    both.retain(|old| {
+    let new = ca_key::seal_to(&trusted_ca, recipients)?;
+    let mut old_and_new = status.ca_key;
+    old_and_new.retain(|old| {
         new.iter()
             .all(|new| new.recipient != old.recipient && new.ca_fingerprint == old.ca_fingerprint)
     });
-    both.extend_from_slice(&new);
-    store_ca_key(both, context).await?;
+    old_and_new.extend_from_slice(&new);
+    store_ca_key(old_and_new, context).await?;
     Ok(new)
 }
 
@@ -250,23 +250,23 @@ async fn now(context: &Context) -> CommandResult {
         back_up_now: true,
         ..ChangeSiteRequest::default()
     };
-    let due = context
+    let due_revision = context
         .client
         .change_site(change)
         .await?
         .backup_due_revision;
-    let until = Instant::now() + WAIT_MAX;
+    let deadline = Instant::now() + WAIT_MAX;
     loop {
-        sleep(ASK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
         let site = context.client.site().await?;
-        let lacks_bucket = bucket(&site)
+        let is_bucket_unreported = bucket(&site)
             .is_some_and(|bucket| !places(&site).iter().any(|place| place.location == *bucket));
-        let is_open = lacks_bucket || places(&site).iter().any(|place| place.tried_revision < due);
-        if is_open && Instant::now() < until {
+        let is_pending = is_bucket_unreported || places(&site).iter().any(|place| place.tried_revision < due_revision);
+        if is_pending && Instant::now() < deadline {
             continue;
         }
         show(&site, context)?;
-        if is_open || places(&site).iter().any(|place| place.revision < due) {
+        if is_pending || places(&site).iter().any(|place| place.revision < due_revision) {
             return Err(CommandFailure::check_failed(
                 Cause::CheckFailed,
                 "the backup failed in at least one location",
@@ -329,9 +329,9 @@ fn show(site: &SiteSettings, context: &Context) -> CommandResult {
             &time(recoverable_time_ms(place)),
         ]);
     }
-    let lacks_archive =
+    let is_unarchived =
         |place: &BackupPlace| !place.recipients.is_empty() && place.archive.is_none();
-    if !context.out.is_json() && !places(site).is_empty() && places(site).iter().all(lacks_archive)
+    if !context.out.is_json() && !places(site).is_empty() && places(site).iter().all(is_unarchived)
     {
         context.out.note("changes since the last backup are not archived; try: quorid cluster settings --set log_archive=1");
     }

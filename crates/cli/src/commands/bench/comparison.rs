@@ -69,18 +69,18 @@ fn to_text(pair: ComparisonKind, compared: &ComparisonBenchmarkResult) -> String
             &ms(side.latency.value_at_quantile(0.99)),
         ]);
     }
-    let least = compared.ratios.first().copied().unwrap_or(f64::NAN);
-    let most = compared.ratios.last().copied().unwrap_or(f64::NAN);
-    let within = if compared.is_within(pair.bound()) {
+    let min = compared.ratios.first().copied().unwrap_or(f64::NAN);
+    let max = compared.ratios.last().copied().unwrap_or(f64::NAN);
+    let verdict = if compared.is_within(pair.bound()) {
         "held"
     } else {
         "NOT HELD"
     };
     format!(
         "{table}\n\
-         ratio   {:.2} (median; {least:.2} to {most:.2})\n\
+         ratio   {:.2} (median; {min:.2} to {max:.2})\n\
          longer  {:.2} ms (median)\n\
-         bound   {}: {within}",
+         bound   {}: {verdict}",
         compared.ratio(),
         compared.extra_ms(),
         bound_text(pair.bound())
@@ -89,9 +89,9 @@ fn to_text(pair: ComparisonKind, compared: &ComparisonBenchmarkResult) -> String
 
 fn bound_text(bound: BenchmarkRelativeCostLimit) -> String {
     match bound {
-        BenchmarkRelativeCostLimit::Ratio(most) => format!("a ratio of at most {most:.1}"),
-        BenchmarkRelativeCostLimit::Extra(most) => {
-            format!("at most {} ms longer", most.as_millis())
+        BenchmarkRelativeCostLimit::Ratio(max) => format!("a ratio of at most {max:.1}"),
+        BenchmarkRelativeCostLimit::Extra(max) => {
+            format!("at most {} ms longer", max.as_millis())
         }
     }
 }

@@ -38,7 +38,7 @@ impl CaKeyOptions {
         context: &Context,
     ) -> CommandResult<CertificateAuthority> {
         let ca = self.authority(context).await?;
-        if !is_in(&context.ca, &ca)? {
+        if !file_contains_ca(&context.ca, &ca)? {
             let why = format!(
                 "the CA key in {} does not belong to the cluster's CA",
                 self.dir(context).display()
@@ -85,7 +85,7 @@ pub(crate) fn recover<'a>(
             "the cluster's current backup key, or the previous one if the key was changed in the console",
         )
     })?;
-    if !is_in(trusted, &ca)? {
+    if !file_contains_ca(trusted, &ca)? {
         let why = format!(
             "the CA key stored in the cluster does not belong to the CA in {}",
             trusted.display()
@@ -96,7 +96,7 @@ pub(crate) fn recover<'a>(
     Ok(ca)
 }
 
-fn is_in(file: &Path, ca: &CertificateAuthority) -> CommandResult<bool> {
+fn file_contains_ca(file: &Path, ca: &CertificateAuthority) -> CommandResult<bool> {
     let roots = pem::authorities(file).or_failure(CommandFailure::input, "cannot verify the CA")?;
     Ok(roots.contains(ca.certificate()))
 }
@@ -117,16 +117,16 @@ pub(crate) fn seal_to(
     ca: &CertificateAuthority,
     recipients: &[String],
 ) -> CommandResult<Vec<SealedCaKey>> {
-    const SEALING: &str = "cannot encrypt the CA key";
+    const ERROR_PREFIX: &str = "cannot encrypt the CA key";
     let pem = ca.to_pem();
     let sealed = recipients.iter().map(|recipient| {
         let key: BackupPublicKey = recipient
             .parse()
-            .or_failure(CommandFailure::input, SEALING)?;
+            .or_failure(CommandFailure::input, ERROR_PREFIX)?;
         Ok(SealedCaKey {
             recipient: key.to_string(),
             ca_fingerprint: Sha256::digest(ca.certificate()).to_vec(),
-            ciphertext: seal(&key, pem.as_bytes()).or_failure(CommandFailure::io, SEALING)?,
+            ciphertext: seal(&key, pem.as_bytes()).or_failure(CommandFailure::io, ERROR_PREFIX)?,
         })
     });
     sealed.collect()

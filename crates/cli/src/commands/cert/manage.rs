@@ -45,7 +45,7 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
     let client = &context.client;
     let status = client.certificates().await?;
     let ca = args.ca.trusted_ca(context).await?;
-    // A compromised server could report a key of its own.
+    // Ask for confirmation, because a compromised server could report an attacker's backup key.
     if !status.backup_recipients.is_empty() && !args.confirmation.yes && can_ask() {
         let question = format!(
             "Encrypt the CA key to the backup key {}?",
@@ -77,9 +77,9 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
         .map(|server| server.server.as_str())
         .collect();
     let recipients = &status.backup_recipients;
-    let until = time_of_ms(ca.expires().0);
+    let ca_expiry = time_of_ms(ca.expires().0);
     let mut text = format!(
-        "the certificates of {} renew automatically; the CA expires at {until}",
+        "the certificates of {} renew automatically; the CA expires at {ca_expiry}",
         escape(&servers.join(", "))
     );
     if recipients.is_empty() {
@@ -91,7 +91,7 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
         );
     }
     context.out.result(
-        &json!({ "servers": servers, "ca_expires": until, "recipients": recipients }),
+        &json!({ "servers": servers, "ca_expires": ca_expiry, "recipients": recipients }),
         text,
     )?;
 
@@ -110,7 +110,7 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
     Ok(())
 }
 
-/// Gives the cluster the CA key, encrypted to `recipients`, and the renewals of its servers.
+/// Stores the CA key in the cluster, encrypted to `recipients`, and signs the servers' renewals.
 pub(crate) async fn hand_over(
     client: &Client,
     ca: &CertificateAuthority,
@@ -126,7 +126,7 @@ pub(crate) async fn hand_over(
     renew_all(client, ca, status).await.map(drop)
 }
 
-/// Stores renewals for each answering server that has none. Returns the new status.
+/// Stores renewals for each responding server that has none. Returns the new status.
 pub(crate) async fn renew_all(
     client: &Client,
     ca: &CertificateAuthority,
@@ -149,8 +149,8 @@ pub(crate) async fn renew(
     certificate: &[u8],
 ) -> CommandResult<CertificateStatus> {
     let known = status.servers.iter().find(|server| server.server == name);
-    let signed = now_ms().max(known.map_or(0, |server| server.renewals_signed_ms + 1));
-    let renewals = ca.sign_renewals(name, &certificate.into(), Time(signed))?;
+    let signed_ms = now_ms().max(known.map_or(0, |server| server.renewals_signed_ms + 1));
+    let renewals = ca.sign_renewals(name, &certificate.into(), Time(signed_ms))?;
     if renewals.is_empty() {
         return Ok(status);
     }

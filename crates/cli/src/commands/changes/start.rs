@@ -7,7 +7,7 @@ use quorid_api::{Change, Error, Read, Reason};
 
 use crate::shared::{context::Context, errors::CommandResult, record::time};
 
-/// The place in the history at which a list begins.
+/// The point in the history at which the list starts.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Start {
     AfterRevision(u64),
@@ -26,7 +26,8 @@ impl FromStr for Start {
 }
 
 impl Start {
-    /// The revision after which the list begins. Warns if changes since the time may be missing.
+    /// Returns the revision after which the list starts. Warns if changes since the requested time
+    /// may no longer be retained.
     pub(super) async fn revision(self, read: Read, context: &Context) -> CommandResult<u64> {
         let start = match self {
             Self::AfterRevision(revision) => return Ok(revision),
@@ -35,7 +36,7 @@ impl Start {
         let is_earlier = |change: &Change| {
             change
                 .time
-                .is_some_and(|made| (made.seconds, made.nanos) < (start.seconds, start.nanos))
+                .is_some_and(|changed_at| (changed_at.seconds, changed_at.nanos) < (start.seconds, start.nanos))
         };
         let Some(oldest) = first_after(0, read, context).await? else {
             return Ok(0);
@@ -51,7 +52,7 @@ impl Start {
             }
             return Ok(0);
         }
-        // The last earlier change is at or between these revisions.
+        // Binary search for the last change before `start`, which is in `low..=high`.
         let mut low = oldest.revision;
         let mut high = context.client.session_revision();
         while low < high {

@@ -14,9 +14,9 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// Interval of the notes about the progress of a new server.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Adds a server to the cluster, and waits until it has caught up or `timeout` is over. A request
-/// for a learner is not repeated, because the leader would refuse it: the server is a learner
-/// already.
+/// Adds a server to the cluster, and waits until it has caught up or `timeout` expires. A request
+/// to add a learner is not retried: the leader would reject it, because the server is already a
+/// learner.
 pub(crate) async fn add(
     request: AddServerRequest,
     timeout: Option<Duration>,
@@ -30,13 +30,13 @@ pub(crate) async fn add(
         if request.learner {
             add(timeout.unwrap_or(REQUEST_TIMEOUT)).await
         } else {
-            repeated(&add, timeout).await
+            retry_while_catching_up(&add, timeout).await
         }
     };
     with_progress(added, &request.server_name, context).await
 }
 
-/// Replaces a lost server, and waits until the new server has taken its place or `timeout` is over.
+/// Replaces a lost server, and waits until the new server has taken its place or `timeout` expires.
 pub(crate) async fn replace(
     request: ReplaceServerRequest,
     timeout: Option<Duration>,
@@ -50,19 +50,19 @@ pub(crate) async fn replace(
         let client = context.client.with_deadline(time_left);
         client.replace_server(request.clone()).await
     };
-    with_progress(repeated(replace, timeout), name, context).await
+    with_progress(retry_while_catching_up(replace, timeout), name, context).await
 }
 
-/// Repeats a request while the leader answers that the new server is catching up, at most for
-/// `timeout`. The argument of `request` is its own time-out.
-async fn repeated(
+/// Retries a request for up to `timeout` while the leader reports that the new server is catching
+/// up. `request` is called with the timeout for one attempt.
+async fn retry_while_catching_up(
     request: impl AsyncFn(Duration) -> Result<ClusterView, Error>,
     timeout: Option<Duration>,
 ) -> Result<ClusterView, Error> {
-    let began = Instant::now();
+    let started = Instant::now();
     let time_left = || {
         timeout.map_or(REQUEST_TIMEOUT, |timeout| {
-            timeout.saturating_sub(began.elapsed())
+            timeout.saturating_sub(started.elapsed())
         })
     };
     loop {
@@ -73,7 +73,7 @@ async fn repeated(
     }
 }
 
-/// Whether a change of members was refused only because the new server, a learner by now, has not
+/// Whether a membership change was rejected only because the new server, now a learner, has not
 /// caught up yet.
 pub(crate) fn is_catching_up(error: &Error) -> bool {
     matches!(error, Error::Rejected(why) if why.metadata.contains_key("catching_up"))
@@ -96,8 +96,8 @@ async fn print_progress(name: &str, context: &Context) -> Infallible {
     }
 }
 
-/// Describes how far the learner `name` is. Its revision stands still during a snapshot, but its
-/// disk fills. `None` if the learner or the leader does not answer.
+/// Describes the progress of the learner `name`. Includes disk usage, because the revision does not
+/// advance during a snapshot transfer. `None` if the learner or the leader does not respond.
 async fn progress_note(client: &Client, name: &str) -> Option<String> {
     let view = client.cluster().await.ok()?;
     let learner = view
@@ -144,7 +144,7 @@ mod tests {
         for (last, succeeds) in [(Ok(ClusterView::default()), true), (not_ready(&[]), false)] {
             let catching_up = || not_ready(&["catching_up"]);
             let answers = RefCell::new(vec![last, catching_up(), catching_up()]);
-            let result = repeated(
+            let result = retry_while_catching_up(
                 async |_| answers.borrow_mut().pop().expect("an answer"),
                 None,
             )
@@ -156,7 +156,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_time_out_ends_the_wait() {
-        let waited = repeated(async |_| not_ready(&["catching_up"]), Some(Duration::ZERO)).await;
+        let waited = retry_while_catching_up(async |_| not_ready(&["catching_up"]), Some(Duration::ZERO)).await;
         assert!(waited.is_err_and(|error| is_catching_up(&error)));
     }
 }

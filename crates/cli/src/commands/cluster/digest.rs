@@ -18,8 +18,8 @@ use crate::shared::{
 /// Maximum number of times that all servers are asked for digests of the directory. A server that
 /// has just started does not know the digests of earlier revisions, so the next attempt asks for a
 /// later revision.
-const TRIES: u32 = 20;
-const PAUSE: Duration = Duration::from_millis(200);
+const ATTEMPTS_MAX: u32 = 20;
+const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Digests of the servers' copies of the directory at one revision.
 #[derive(Debug, PartialEq, Eq)]
@@ -29,10 +29,10 @@ pub(crate) struct DirectoryDigestsByServer {
     /// is the one that `quorid check` prints. If clients changed the directory during the
     /// comparison, it is a checksum over all rows instead, which servers remember for earlier
     /// revisions.
-    of: Vec<(String, String)>,
+    by_server: Vec<(String, String)>,
     /// Whether the servers were compared by checksums over all rows, and not by the digests that
     /// `quorid check` prints.
-    are_sums: bool,
+    uses_checksums: bool,
     /// Whether two servers that were both past the requested revision reported different digests
     /// for the same later revision.
     differ_later: bool,
@@ -47,35 +47,35 @@ pub(super) async fn compare(
     members: &[ClusterMemberStatus],
     context: &Context,
 ) -> CommandResult<DirectoryDigestsByServer> {
-    let mut revision = highest(members);
-    for attempt in 0..TRIES {
+    let mut revision = highest_applied(members);
+    for attempt in 0..ATTEMPTS_MAX {
         if attempt > 0 {
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
-        let asked = request_statuses(view, context, StatusQuery::Digest(revision)).await;
-        if answers(&asked).next().is_none() {
+        let statuses = request_statuses(view, context, StatusQuery::Digest(revision)).await;
+        if answers(&statuses).next().is_none() {
             break;
         }
-        if answers(&asked).all(|(_, status)| !status.row_sum.is_empty()) {
-            return Ok(collect(&asked, revision));
+        if answers(&statuses).all(|(_, status)| !status.row_sum.is_empty()) {
+            return Ok(collect(&statuses, revision));
         }
-        revision = highest(&asked);
+        revision = highest_applied(&statuses);
     }
-    let refused = refusal(view, context, revision).await;
-    Err(refused.unwrap_or_else(|| {
+    let rejection = first_rejection(view, context, revision).await;
+    Err(rejection.unwrap_or_else(|| {
         CommandFailure::unavailable(
             Cause::RevisionsDiffer,
             format!(
-                "the servers could not be compared: they did not report the same revision in {TRIES} attempts"
+                "the servers could not be compared: they did not report the same revision in {ATTEMPTS_MAX} attempts"
             ),
         )
         .hint("again, once all servers are up")
     }))
 }
 
-/// Asks the servers for their digests again and returns the first refusal, for example because the
-/// client is not an admin. None if a server sends its digest.
-async fn refusal(view: &ClusterView, context: &Context, revision: u64) -> Option<CommandFailure> {
+/// Requests the digests again and returns the first rejection, for example because the client is
+/// not an admin. `None` if a server sends its digest.
+async fn first_rejection(view: &ClusterView, context: &Context, revision: u64) -> Option<CommandFailure> {
     for server in &view.servers {
         let status = context
             .client
@@ -89,7 +89,7 @@ async fn refusal(view: &ClusterView, context: &Context, revision: u64) -> Option
     None
 }
 
-fn highest(members: &[ClusterMemberStatus]) -> u64 {
+fn highest_applied(members: &[ClusterMemberStatus]) -> u64 {
     let indexes = answers(members).map(|(_, status)| status.applied_index);
     indexes.max().unwrap_or(0)
 }
@@ -97,24 +97,24 @@ fn highest(members: &[ClusterMemberStatus]) -> u64 {
 fn collect(members: &[ClusterMemberStatus], revision: u64) -> DirectoryDigestsByServer {
     let mut digests = DirectoryDigestsByServer {
         revision,
-        of: Vec::new(),
-        are_sums: answers(members).any(|(_, status)| status.applied_index != revision),
+        by_server: Vec::new(),
+        uses_checksums: answers(members).any(|(_, status)| status.applied_index != revision),
         differ_later: false,
         missing: Vec::new(),
     };
-    let mut later = BTreeMap::new();
+    let mut digest_by_revision = BTreeMap::new();
     for member in members {
         let name = member.server.name.clone();
         match &member.status {
             Ok(status) => {
-                let digest = later.entry(status.applied_index).or_insert(&status.digest);
+                let digest = digest_by_revision.entry(status.applied_index).or_insert(&status.digest);
                 digests.differ_later |= **digest != status.digest;
-                let shown = if digests.are_sums {
+                let value = if digests.uses_checksums {
                     &status.row_sum
                 } else {
                     &status.digest
                 };
-                digests.of.push((name, shown.clone()));
+                digests.by_server.push((name, value.clone()));
             }
             Err(reason) => digests.missing.push((name, reason.clone())),
         }
@@ -123,11 +123,11 @@ fn collect(members: &[ClusterMemberStatus], revision: u64) -> DirectoryDigestsBy
 }
 
 impl DirectoryDigestsByServer {
-    fn equal(&self) -> bool {
-        let different: BTreeSet<_> = self.of.iter().map(|(_, digest)| digest).collect();
-        different.len() == 1
+    fn are_equal(&self) -> bool {
+        let distinct: BTreeSet<_> = self.by_server.iter().map(|(_, digest)| digest).collect();
+        distinct.len() == 1
             && !self.differ_later
-            && !self.of.iter().any(|(_, digest)| digest.is_empty())
+            && !self.by_server.iter().any(|(_, digest)| digest.is_empty())
     }
 
     /// Fails unless every server sent a digest and all digests are equal.
@@ -136,12 +136,12 @@ impl DirectoryDigestsByServer {
             let names: Vec<_> = list.iter().map(|(name, _)| name.as_str()).collect();
             names.join(", ")
         };
-        if !self.equal() {
+        if !self.are_equal() {
             return Err(CommandFailure::check_failed(
                 Cause::DigestsDiffer,
                 format!(
                     "the directories of {} differ at revision {}",
-                    names(&self.of),
+                    names(&self.by_server),
                     self.revision
                 ),
             ));
@@ -160,7 +160,7 @@ impl DirectoryDigestsByServer {
     }
 
     pub(super) fn to_text(&self) -> String {
-        let mut text = if self.are_sums {
+        let mut text = if self.uses_checksums {
             format!(
                 "checksums at revision {} (used instead of digests because the directory changed \
                  during the comparison):",
@@ -169,13 +169,13 @@ impl DirectoryDigestsByServer {
         } else {
             format!("digests at revision {}:", self.revision)
         };
-        for (name, digest) in &self.of {
+        for (name, digest) in &self.by_server {
             text.push_str(&format!("\n  {}  {}", escape(name), escape(digest)));
         }
         for (name, reason) in &self.missing {
             text.push_str(&format!("\n  {}  none: {}", escape(name), escape(reason)));
         }
-        text.push_str(match (self.equal(), self.missing.is_empty()) {
+        text.push_str(match (self.are_equal(), self.missing.is_empty()) {
             (true, true) => "\nall equal",
             (true, false) => "\nequal on all servers that could be compared",
             (false, _) => "\nNOT EQUAL",
@@ -184,10 +184,10 @@ impl DirectoryDigestsByServer {
     }
 
     pub(super) fn to_json(&self) -> Value {
-        let answered = self.of.iter().map(|(name, digest)| (name, Some(digest)));
+        let answered = self.by_server.iter().map(|(name, digest)| (name, Some(digest)));
         let missing = self.missing.iter().map(|(name, _)| (name, None));
         let servers: BTreeMap<_, _> = answered.chain(missing).collect();
-        json!({"revision": self.revision, "equal": self.equal(), "servers": servers})
+        json!({"revision": self.revision, "equal": self.are_equal(), "servers": servers})
     }
 }
 
@@ -199,8 +199,8 @@ mod tests {
     use super::*;
     use crate::{commands::cluster::status::tests::member, shared::errors::CliExitCode};
 
-    fn digests(of: &[Option<&str>]) -> DirectoryDigestsByServer {
-        let members: Vec<_> = of
+    fn digests(by_server: &[Option<&str>]) -> DirectoryDigestsByServer {
+        let members: Vec<_> = by_server
             .iter()
             .zip(1..)
             .map(|(digest, id)| {

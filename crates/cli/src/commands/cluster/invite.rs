@@ -1,8 +1,8 @@
 //! `quorid cluster invite` and `quorid admin invite`: print an invitation token, and sign a
-//! certificate for the machine that uses it.
+//! certificate for the host that uses it.
 //!
-//! The command runs until the invitation has been used, because only this machine has the key that
-//! signs certificates. See docs/decisions/certificates.md.
+//! The command runs until the invitation is used, because only this host has the CA key. See
+//! docs/decisions/certificates.md.
 
 mod inviter;
 
@@ -93,16 +93,16 @@ enum JoinMode {
 
 impl JoinMode {
     fn choose(args: &InviteServerArgs, view: &ClusterView) -> CommandResult<Self> {
-        let is_there = |name: &str| view.servers.iter().any(|server| server.name == name);
+        let is_member = |name: &str| view.servers.iter().any(|server| server.name == name);
         let name = &args.name;
         match &args.replace {
-            Some(lost) if !is_there(lost) => {
+            Some(lost) if !is_member(lost) => {
                 let why = format!("the cluster has no server named {lost}");
                 Err(CommandFailure::usage(why).hint("quorid cluster status"))
             }
-            Some(lost) if lost != name && is_there(name) => Err(taken(name)),
+            Some(lost) if lost != name && is_member(name) => Err(name_taken(name)),
             Some(lost) => Ok(Self::InPlaceOf(lost.clone())),
-            None if is_there(name) => Err(taken(name)),
+            None if is_member(name) => Err(name_taken(name)),
             None => Ok(Self::Added {
                 learner: args.learner,
             }),
@@ -121,7 +121,7 @@ impl JoinMode {
     }
 }
 
-fn taken(name: &str) -> CommandFailure {
+fn name_taken(name: &str) -> CommandFailure {
     let why = format!("the cluster already has a server named {name}");
     CommandFailure::usage(why).hint(format!(
         "another name; or, if that server is lost, --replace {name}"
@@ -130,8 +130,8 @@ fn taken(name: &str) -> CommandFailure {
 
 pub(crate) async fn server(args: InviteServerArgs, context: &Context) -> CommandResult {
     let view = context.client.cluster().await?;
-    let place = JoinMode::choose(&args, &view)?;
-    // An unsuitable server name is refused before the invitation is printed.
+    let mode = JoinMode::choose(&args, &view)?;
+    // Reject an invalid server name before printing the invitation.
     let hosts = ["localhost".to_owned()];
     certs::check_applicant(&NewCertificateSubject::Server {
         name: &args.name,
@@ -143,20 +143,20 @@ pub(crate) async fn server(args: InviteServerArgs, context: &Context) -> Command
     let name = args.name.clone();
     let mut inviter =
         InviterSession::new(Invited::Server(args.name), &args.invitation, &view, context).await?;
-    if let JoinMode::InPlaceOf(lost) = &place {
+    if let JoinMode::InPlaceOf(lost) = &mode {
         inviter.allow_hosts_of(lost);
     }
     loop {
         let request = inviter.certify().await?;
         if request.starts_later {
             inviter.confirm_joined().await;
-            let command = place.command(&name, &request);
+            let command = mode.command(&name, &request);
             let next = json!({ "server": name, "member": false, "next": command });
             let line =
                 format!("{name} has its certificate; after you start the server, run: {command}");
             return context.out.result(&next, escape(&line));
         }
-        let joined = inviter.while_held(join(&place, &name, &request, context));
+        let joined = inviter.while_held(join(&mode, &name, &request, context));
         let error = match joined.await {
             Ok(view) => {
                 inviter.add_renewals(&name).await;
@@ -194,14 +194,14 @@ pub(crate) async fn admin(args: InviteAdminArgs, context: &Context) -> CommandRe
 
 /// Adds a running server to the cluster. Returns when the server has received the whole directory.
 async fn join(
-    place: &JoinMode,
+    mode: &JoinMode,
     name: &str,
     request: &InvitedRequest,
     context: &Context,
 ) -> Result<ClusterView, Error> {
     let (client_address, peer_address) =
         (request.client_address.clone(), request.peer_address.clone());
-    match place {
+    match mode {
         JoinMode::Added { learner } => {
             let request = AddServerRequest {
                 server_name: name.to_owned(),

@@ -53,16 +53,16 @@ pub(super) async fn run(args: ShowLeaderArgs, context: &Context) -> CommandResul
 
 async fn watch(context: &Context) -> CommandResult {
     let mut changes = pin!(context.client.leader_changes());
-    let mut told_by = None;
+    let mut previous_reporter = None;
     while let Some(view) = changes.next().await {
-        let how = match told_by {
+        let source = match previous_reporter {
             None => LeaderInformationSource::Asked,
-            Some(before) if before == view.answered_by => LeaderInformationSource::Pushed,
-            Some(before) => LeaderInformationSource::AfterLossOf(server_name(&view, before)),
+            Some(previous) if previous == view.answered_by => LeaderInformationSource::Pushed,
+            Some(previous) => LeaderInformationSource::AfterLossOf(server_name(&view, previous)),
         };
-        told_by = Some(view.answered_by);
+        previous_reporter = Some(view.answered_by);
         // Milliseconds only: more digits would suggest a precision that the clock does not have.
-        let report = LeaderCommandOutputLine::new(&view, how, Some(time_of_ms(now_ms())));
+        let report = LeaderCommandOutputLine::new(&view, source, Some(time_of_ms(now_ms())));
         context.out.result(&report, report.to_text())?;
     }
     Ok(())
@@ -131,8 +131,8 @@ impl LeaderCommandOutputLine {
 }
 
 fn leader_of(view: &ClusterView) -> Option<&Server> {
-    let known = |server: &&Server| view.leader_id != 0 && server.id == view.leader_id;
-    view.servers.iter().find(known)
+    let is_leader = |server: &&Server| view.leader_id != 0 && server.id == view.leader_id;
+    view.servers.iter().find(is_leader)
 }
 
 fn server_name(view: &ClusterView, id: u64) -> String {

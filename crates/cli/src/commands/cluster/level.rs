@@ -44,7 +44,7 @@ pub(super) async fn run(args: RaiseFeatureLevelArgs, context: &Context) -> Comma
         let json = json!({ "dry_run": true, "affected": effects });
         return context.out.result(&json, lines.join("\n"));
     }
-    if would_rise(args.level, context).await? {
+    if would_raise_level(args.level, context).await? {
         for effect in effects(context).await? {
             context.out.note(&effect);
         }
@@ -64,8 +64,8 @@ async fn effects(context: &Context) -> CommandResult<Vec<String>> {
     Ok(level.flat_map(|check| check.details).collect())
 }
 
-/// Points out that users see all attributes, as in a cluster from before that setting. Only an
-/// admin knows whether apps depend on that.
+/// Prints a note if users can see all attributes, as in clusters that predate that setting. Only an
+/// admin knows whether apps depend on it.
 async fn note_visible_attributes(context: &Context) {
     let visible = DirectorySetting::VisibleAttributes;
     let settings = context.client.settings().await.unwrap_or_default();
@@ -80,18 +80,19 @@ async fn note_visible_attributes(context: &Context) {
     }
 }
 
-/// Whether the level of the directory is below the wanted one, and the leader supports that. True
-/// if that is unknown.
-async fn would_rise(wanted: Option<u32>, context: &Context) -> CommandResult<bool> {
-    let Some((level, supported)) = of_leader(&context.client).await? else {
+/// Whether the requested level is above the current one and the leader supports it. Returns true if
+/// that is unknown.
+async fn would_raise_level(requested: Option<u32>, context: &Context) -> CommandResult<bool> {
+    let Some((level, supported)) = leader_levels(&context.client).await? else {
         return Ok(true);
     };
-    Ok((level + 1..=supported).contains(&wanted.unwrap_or(supported)))
+    Ok((level + 1..=supported).contains(&requested.unwrap_or(supported)))
 }
 
-/// Returns the level of the directory, and the highest one that the leader supports. `None` if no
-/// leader answers, which is no error: it may have just stopped, and requests wait for the next one.
-async fn of_leader(client: &Client) -> CommandResult<Option<(u32, u32)>> {
+/// Returns the current feature level and the highest one that the leader supports. `None` if no
+/// leader responds. That is not an error: the leader may have just stopped, and requests wait for
+/// the next one.
+async fn leader_levels(client: &Client) -> CommandResult<Option<(u32, u32)>> {
     let view = client.cluster().await?;
     let Some(leader) = view
         .servers

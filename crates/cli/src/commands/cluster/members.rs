@@ -11,7 +11,7 @@ use quorid_lab::table::TextTable;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 
-use super::{catch_up, revoke::outwait_second};
+use super::{catch_up, revoke::wait_for_next_second};
 use crate::shared::{
     confirmation::ConfirmationOption,
     context::Context,
@@ -22,7 +22,7 @@ use crate::shared::{
 };
 
 /// Time after which a server that is to be replaced counts as lost.
-const ANSWERS_WITHIN: Duration = Duration::from_secs(1);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) const ADD_EXAMPLES: &str = "\
 Examples:
@@ -149,7 +149,7 @@ pub(super) async fn remove(args: RemoveServerArgs, context: &Context) -> Command
         args.confirmation.require(&consequence, context).await?;
     }
     let view = context.client.remove_server(&args.name).await?;
-    outwait_second(now_ms()).await;
+    wait_for_next_second(now_ms()).await;
     show(&view, context)
 }
 
@@ -173,16 +173,16 @@ pub(crate) async fn confirm_replacement(
     confirmation: &ConfirmationOption,
     context: &Context,
 ) -> CommandResult {
-    if confirmation.yes || !is_working(lost, context).await? {
+    if confirmation.yes || !is_running(lost, context).await? {
         return Ok(());
     }
     let consequence = format!("{lost} is still running, and will stop permanently");
     confirmation.require(&consequence, context).await
 }
 
-/// Whether a voter of this name answers under its server id. An empty server that waits at the same
-/// address does not.
-async fn is_working(name: &str, context: &Context) -> CommandResult<bool> {
+/// Whether the voter with this name responds with its own server ID. An empty replacement server at
+/// the same address does not.
+async fn is_running(name: &str, context: &Context) -> CommandResult<bool> {
     let view = context.client.cluster().await?;
     let Some(server) = view
         .servers
@@ -192,7 +192,7 @@ async fn is_working(name: &str, context: &Context) -> CommandResult<bool> {
         return Ok(false);
     };
     let status = timeout(
-        ANSWERS_WITHIN,
+        PROBE_TIMEOUT,
         context
             .client
             .server_status(&server.client_address, false, 0),

@@ -87,7 +87,7 @@ pub(super) async fn run(args: RevokeCertificatesArgs, context: &Context) -> Comm
                 issued_until_ms,
             };
             let revoked = context.client.revoke_certificates(revocation, None).await?;
-            outwait_second(issued_until_ms).await;
+            wait_for_next_second(issued_until_ms).await;
             revoked
         }
         (_, _) => context.client.revocations().await?,
@@ -95,12 +95,12 @@ pub(super) async fn run(args: RevokeCertificatesArgs, context: &Context) -> Comm
     show(&revoked, context)
 }
 
-/// Waits until the second of a revocation is over. Certificates state their time of issue in whole
-/// seconds, so one that is issued right after the command would otherwise be revoked too.
-pub(super) async fn outwait_second(revoked_ms: u64) {
+/// Waits until the clock has left the second of `revoked_ms`. Certificate issue times are whole
+/// seconds, so a certificate issued right after the command would otherwise be revoked too.
+pub(super) async fn wait_for_next_second(revoked_ms: u64) {
     while now_ms() / 1_000 == revoked_ms / 1_000 {
-        let left = 1_000 - now_ms() % 1_000;
-        tokio::time::sleep(Duration::from_millis(left)).await;
+        let remaining_ms = 1_000 - now_ms() % 1_000;
+        tokio::time::sleep(Duration::from_millis(remaining_ms)).await;
     }
 }
 

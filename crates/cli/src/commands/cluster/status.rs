@@ -29,14 +29,13 @@ Examples:
 LAG is the number of committed log entries that a server has not applied yet. The feature level determines which
 features are enabled: see `quorid cluster raise-level`.";
 
-/// Round-trip time from which read leases are suggested. They then take a tenth of a second off a
-/// login.
-const FAR_APART_MS: u64 = 20;
+/// Round-trip time at which read leases are suggested, because they then save 100 ms per login.
+const LEASE_ADVICE_ROUND_TRIP_MS: u64 = 20;
 
 /// Time after which an overview reports a server as starting. It may be waiting to be replaced.
-const STARTS_WITHIN: Duration = Duration::from_millis(1500);
+const OVERVIEW_TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// The request that each member gets.
+/// What to request from each member.
 #[derive(Clone, Copy)]
 pub(super) enum StatusQuery {
     /// Its status, unless it is still starting.
@@ -92,7 +91,7 @@ pub(super) async fn run(args: ClusterStatusArgs, context: &Context) -> CommandRe
 impl ClusterMemberStatus {
     /// Text in the ROLE column of `quorid cluster status` for a server that did not report its
     /// status.
-    fn silence(&self) -> &'static str {
+    fn unavailable_role(&self) -> &'static str {
         if self.is_untrusted {
             "untrusted"
         } else {
@@ -137,7 +136,7 @@ async fn request_status(
         StatusQuery::Digest(revision) => client.server_status(address, true, revision).await,
         StatusQuery::Started => client.server_status(address, false, 0).await,
         StatusQuery::Overview => {
-            let quick = client.with_deadline(STARTS_WITHIN);
+            let quick = client.with_deadline(OVERVIEW_TIMEOUT);
             match quick.server_status(address, false, 0).await {
                 // A slow server gets the full time.
                 Err(Error::Unavailable(why))
@@ -161,9 +160,9 @@ pub(super) fn explain_missing_leader(
         return None;
     }
     let voters = || members.iter().filter(|member| member.server.voter);
-    let silent = voters().filter(|member| member.status.is_err());
-    let silent: Vec<_> = silent.map(|member| member.server.name.as_str()).collect();
-    if 2 * silent.len() < voters().count() {
+    let unresponsive = voters().filter(|member| member.status.is_err());
+    let unresponsive: Vec<_> = unresponsive.map(|member| member.server.name.as_str()).collect();
+    if 2 * unresponsive.len() < voters().count() {
         let message = format!(
             "there is no leader in term {}, although a majority responds: an election is under way",
             view.term
@@ -175,9 +174,9 @@ pub(super) fn explain_missing_leader(
     }
     let message = format!(
         "no leader is known: {} of {} voters are not responding ({}); changes and linearizable reads need a majority",
-        silent.len(),
+        unresponsive.len(),
         voters().count(),
-        silent.join(", ")
+        unresponsive.join(", ")
     );
     Some(CommandFailure::unavailable(Reason::NoQuorum, message).hint(hints::STALE))
 }
@@ -241,8 +240,8 @@ pub(crate) fn to_text(
     let columns = [
         "server", "role", "term", "applied", "lag", "accounts", "disk", "address", "version",
     ];
-    let shown = columns.len() - usize::from(version.is_some());
-    let mut table = TextTable::new(&columns[..shown]);
+    let column_count = if version.is_some() { columns.len() - 1 } else { columns.len() };
+    let mut table = TextTable::new(&columns[..column_count]);
     for member in members {
         let (name, address) = (&*member.server.name, &*member.server.client_address);
         let row: [&str; 9] = match &member.status {
@@ -259,7 +258,7 @@ pub(crate) fn to_text(
             ],
             Err(_) => [
                 name,
-                member.silence(),
+                member.unavailable_role(),
                 "-",
                 "-",
                 "-",
@@ -269,7 +268,7 @@ pub(crate) fn to_text(
                 "-",
             ],
         };
-        table.row(&row[..shown]);
+        table.row(&row[..column_count]);
     }
     let levels = FeatureLevels::from_members(members);
     let level = levels.map(|levels| format!(", feature level {}", levels.level));
@@ -283,7 +282,7 @@ pub(crate) fn to_text(
     for member in members {
         if let Err(reason) = &member.status {
             let (name, reason) = (escape(&member.server.name), escape(reason));
-            lines.push(format!("{name} is {}: {reason}", member.silence()));
+            lines.push(format!("{name} is {}: {reason}", member.unavailable_role()));
         }
     }
     for (server, status) in answers(members).filter(|(_, status)| status.clock_is_wrong) {
@@ -304,7 +303,7 @@ pub(crate) fn to_text(
     lines.join("\n")
 }
 
-/// The holders of read leases, or the advice to switch them on where servers are far apart.
+/// Lists the holders of read leases, or suggests enabling leases if the servers are far apart.
 fn lease_line(members: &[ClusterMemberStatus]) -> Option<String> {
     let statuses = || answers(members).map(|(_, status)| status);
     let length_ms = statuses()
@@ -322,18 +321,17 @@ fn lease_line(members: &[ClusterMemberStatus]) -> Option<String> {
         };
         return Some(format!("read leases of {length_ms} ms are held by {names}"));
     }
-    let apart_ms = statuses().filter_map(|status| status.round_trip_ms).max()?;
-    (apart_ms >= FAR_APART_MS).then(|| {
+    let max_round_trip_ms = statuses().filter_map(|status| status.round_trip_ms).max()?;
+    (max_round_trip_ms >= LEASE_ADVICE_ROUND_TRIP_MS).then(|| {
         format!(
-            "round trips between the servers take up to {apart_ms} ms; read leases let each server \
+            "round trips between the servers take up to {max_round_trip_ms} ms; read leases let each server \
          answer reads locally, but make changes take longer; to enable them: quorid cluster \
          settings --set read_lease=2s"
         )
     })
 }
 
-/// Warning about time-outs that are too short for the distance between the servers, with the preset
-/// to take.
+/// Warns if the timeouts are too short for the round-trip time, and recommends a preset.
 fn timing_warning(members: &[ClusterMemberStatus]) -> Option<String> {
     let advising = answers(members).filter(|(_, status)| !status.advised_timing.is_empty());
     let (server, status) = advising.max_by_key(|(_, status)| status.round_trip_ms)?;
@@ -373,7 +371,7 @@ fn disk_warnings(members: &[ClusterMemberStatus]) -> Vec<String> {
 /// if no certificate expires soon.
 fn expiry_warnings(members: &[ClusterMemberStatus], ca_dir: &Path) -> Vec<String> {
     let mut warnings = Vec::new();
-    let mut ca_ends = None;
+    let mut ca_expiry_ms = None;
     for (server, status) in answers(members) {
         let name = escape(&server.name);
         if status.public_certificate_expires_soon {
@@ -388,16 +386,16 @@ fn expiry_warnings(members: &[ClusterMemberStatus], ca_dir: &Path) -> Vec<String
             continue;
         }
         if ca <= own {
-            ca_ends = Some(ca);
+            ca_expiry_ms = Some(ca);
             continue;
         }
         let at = time_of_ms(own);
         // `quorid cert server --force` takes the host names from the existing certificate. If that
         // file is missing, the suggested command must name the hosts.
-        let made = CertPaths::named(ca_dir, &server.name);
+        let server_files = CertPaths::named(ca_dir, &server.name);
         let ca = CertPaths::authority(ca_dir);
-        let is_first = ca.key.exists() && !made.certificate.exists();
-        let (hosts, others) = if is_first {
+        let needs_hosts = ca.key.exists() && !server_files.certificate.exists();
+        let (hosts, others) = if needs_hosts {
             (
                 format!(" --host {}", escape(&host_of(&server.client_address))),
                 ", and --host for each other name that clients use",
@@ -412,7 +410,7 @@ fn expiry_warnings(members: &[ClusterMemberStatus], ca_dir: &Path) -> Vec<String
             escape(&ca_dir.display().to_string())
         ));
     }
-    if let Some(at) = ca_ends.map(time_of_ms) {
+    if let Some(at) = ca_expiry_ms.map(time_of_ms) {
         warnings.push(format!(
             "the cluster's CA expires at {at}, and no certificate that it signs is valid after that; to replace it, \
              start with: quorid cert ca --out new-certs"

@@ -24,12 +24,12 @@ use crate::{
 };
 
 /// LDAP attribute that OpenLDAP knows only with an additional schema.
-const NEEDS_SCHEMA: &str = "sshPublicKey";
+const NEEDS_EXTRA_SCHEMA: &str = "sshPublicKey";
 /// LDAP attributes for which other LDAP servers accept only ASCII values.
-const ASCII: [&str; 3] = ["mail", "homeDirectory", "loginShell"];
+const ASCII_ONLY: [&str; 3] = ["mail", "homeDirectory", "loginShell"];
 /// LDAP attributes of the object class `posixAccount`. An account without a number for POSIX
 /// systems has the class `extensibleObject` instead, which allows them.
-const OF_POSIX: [&str; 3] = ["homeDirectory", "loginShell", "gecos"];
+const POSIX_ATTRIBUTES: [&str; 3] = ["homeDirectory", "loginShell", "gecos"];
 
 /// Writes accounts and groups as LDIF entries below a base DN.
 pub(super) struct LdifExporter<'a> {
@@ -69,7 +69,7 @@ impl<'a> LdifExporter<'a> {
             referenced: HashMap::new(),
             services: HashSet::new(),
         };
-        entries.units(base)?;
+        entries.write_parent_entries(base)?;
         Ok(entries)
     }
 
@@ -77,44 +77,44 @@ impl<'a> LdifExporter<'a> {
     /// groups.
     pub(super) async fn write(
         mut self,
-        to: &mut CliOutputDestination,
+        destination: &mut CliOutputDestination,
     ) -> Result<[u64; 2], CommandFailure> {
         let mut counts = [0, 0];
         let mut accounts = pin!(self.context.client.accounts(self.read));
         while let Some(account) = accounts.next().await {
             self.account(&account?).await?;
-            to.add(&self.text.take())?;
+            destination.add(&self.text.take())?;
             counts[0] += 1;
         }
         let mut groups = pin!(self.context.client.groups(self.read));
         while let Some(group) = groups.next().await {
             if let Some(group) = with_members(group?, self.read, self.context).await? {
                 self.group(&group).await?;
-                to.add(&self.text.take())?;
+                destination.add(&self.text.take())?;
                 counts[1] += 1;
             }
         }
-        to.add(&self.text.take())?;
+        destination.add(&self.text.take())?;
         Ok(counts)
     }
 
     /// Writes the LDIF entries of the base DN and of the organizational units, which LDAP servers
     /// need before the entries below them.
-    fn units(&mut self, base: &str) -> Result<(), CommandFailure> {
+    fn write_parent_entries(&mut self, base: &str) -> Result<(), CommandFailure> {
         let dn = Dn::parse(base).ok();
-        let own = dn.as_ref().and_then(|dn| dn.parts().first());
-        let class = own.and_then(|own| match own.attribute.as_str() {
+        let rdn = dn.as_ref().and_then(|dn| dn.parts().first());
+        let class = rdn.and_then(|rdn| match rdn.attribute.as_str() {
             "dc" => Some("domain"),
             "o" => Some("organization"),
             "ou" => Some("organizationalUnit"),
             _ => None,
         });
-        let (Some(class), Some(own)) = (class, own) else {
+        let (Some(class), Some(rdn)) = (class, rdn) else {
             let why = format!("`{base}` does not begin with dc=, o= or ou=");
             return Err(CommandFailure::usage(why).hint("--base dc=example,dc=org"));
         };
         self.entry(&self.tree.to_string(), &[class]);
-        self.text.attribute(&own.attribute, &own.value);
+        self.text.attribute(&rdn.attribute, &rdn.value);
         self.text.end();
         for unit in ["people", "services", "groups"] {
             self.entry(&format!("ou={unit},{}", self.tree), &["organizationalUnit"]);
@@ -144,18 +144,18 @@ impl<'a> LdifExporter<'a> {
         let attributes = account.attributes.iter();
         let attributes =
             attributes.map(|attribute| (attribute.name.as_str(), attribute.values.as_slice()));
-        let (said, own) = self.ldap_attributes(kind, attributes).await?;
-        let has = |name: &str| said.iter().any(|(there, _)| there == name);
+        let (standard, custom) = self.ldap_attributes(kind, attributes).await?;
+        let has = |name: &str| standard.iter().any(|(attribute, _)| attribute == name);
         let is_posix = has("uidNumber");
-        let is_extended = is_service && (has("mail") || has("manager"))
-            || !is_posix && OF_POSIX.into_iter().any(has);
+        let needs_extensible_object = (is_service && (has("mail") || has("manager")))
+            || (!is_posix && POSIX_ATTRIBUTES.into_iter().any(has));
         let mut classes = if is_service {
             vec!["account"]
         } else {
             vec!["inetOrgPerson"]
         };
         classes.extend(is_posix.then_some("posixAccount"));
-        classes.extend(is_extended.then_some("extensibleObject"));
+        classes.extend(needs_extensible_object.then_some("extensibleObject"));
         let username = &account.login_name;
         let mut filled_in = Vec::new();
         if !is_service && !has("sn") {
@@ -173,15 +173,15 @@ impl<'a> LdifExporter<'a> {
         if !is_service {
             self.text.attribute("cn", &account.real_name);
         }
-        self.end(&said, &own, &filled_in);
+        self.end(&standard, &custom, &filled_in);
         Ok(())
     }
 
     async fn group(&mut self, group: &ParsedGroup) -> Result<(), CommandFailure> {
         let attributes = group.attributes.iter();
         let attributes = attributes.map(|(name, values)| (name.as_str(), values.as_slice()));
-        let (mut said, own) = self.ldap_attributes(ObjectKind::Group, attributes).await?;
-        let is_posix = said.iter().any(|(name, _)| name == "gidNumber");
+        let (mut standard, custom) = self.ldap_attributes(ObjectKind::Group, attributes).await?;
+        let is_posix = standard.iter().any(|(name, _)| name == "gidNumber");
         let is_service = |name: &String| self.services.contains(name);
         let accounts = group.members.iter().map(|name| {
             if is_service(name) {
@@ -195,7 +195,7 @@ impl<'a> LdifExporter<'a> {
         let members = accounts.chain(groups).map(|dn| ("member".to_owned(), dn));
         let members: Vec<AttributeLine> = members.collect();
         let has_members = !members.is_empty();
-        said.extend(members);
+        standard.extend(members);
         let mut filled_in = Vec::new();
         // OpenLDAP does not accept the object classes `posixGroup` and `groupOfNames` in one entry.
         let classes = match (is_posix, has_members) {
@@ -205,7 +205,7 @@ impl<'a> LdifExporter<'a> {
         };
         if is_posix {
             let names = group.members.iter().filter(|name| name.is_ascii());
-            said.extend(names.map(|name| ("memberUid".to_owned(), name.clone())));
+            standard.extend(names.map(|name| ("memberUid".to_owned(), name.clone())));
         } else if !has_members {
             filled_in.push(("member", String::new()));
         }
@@ -214,18 +214,18 @@ impl<'a> LdifExporter<'a> {
             classes,
         );
         self.text.attribute("cn", &group.group_name);
-        self.end(&said, &own, &filled_in);
+        self.end(&standard, &custom, &filled_in);
         Ok(())
     }
 
-    fn end(&mut self, said: &[AttributeLine], own: &[AttributeLine], filled_in: &[(&str, String)]) {
-        for (name, value) in said {
+    fn end(&mut self, standard: &[AttributeLine], custom: &[AttributeLine], filled_in: &[(&str, String)]) {
+        for (name, value) in standard {
             self.text.attribute(name, value);
         }
         for (name, value) in filled_in {
             self.text.filled_in(name, value);
         }
-        for (name, value) in own {
+        for (name, value) in custom {
             self.text.own(name, value);
         }
         self.text.end();
@@ -238,7 +238,7 @@ impl<'a> LdifExporter<'a> {
         kind: ObjectKind,
         attributes: impl Iterator<Item = (&'v str, &'v [String])>,
     ) -> Result<(Vec<AttributeLine>, Vec<AttributeLine>), CommandFailure> {
-        let (mut said, mut own) = (Vec::new(), Vec::new());
+        let (mut standard, mut custom) = (Vec::new(), Vec::new());
         for (name, values) in attributes {
             // An attribute that only newer servers know has no syntax in this program's schema, so
             // the LDIF export leaves it out.
@@ -258,18 +258,18 @@ impl<'a> LdifExporter<'a> {
                     continue;
                 };
                 for name in &names {
-                    let is_known = !row.ldap.is_empty() && name != NEEDS_SCHEMA;
-                    let is_taken = value.is_ascii() || !ASCII.contains(&name.as_ref());
-                    let said = if is_known && is_taken {
-                        &mut said
+                    let is_known = !row.ldap.is_empty() && name != NEEDS_EXTRA_SCHEMA;
+                    let is_accepted = value.is_ascii() || !ASCII_ONLY.contains(&name.as_ref());
+                    let target = if is_known && is_accepted {
+                        &mut standard
                     } else {
-                        &mut own
+                        &mut custom
                     };
-                    said.push((name.to_string(), value.clone()));
+                    target.push((name.to_string(), value.clone()));
                 }
             }
         }
-        Ok((said, own))
+        Ok((standard, custom))
     }
 
     /// Converts an attribute value to its form in LDAP. None if the value refers to an account that

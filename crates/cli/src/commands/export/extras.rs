@@ -1,4 +1,4 @@
-//! The option `--with` of `quorid export`: groups, second factors and last logins.
+//! The option `--with` of `quorid export`: groups, MFA methods and last logins.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -47,11 +47,11 @@ impl Cell {
 
 /// The source of the extra columns.
 pub(super) struct Extras<'a> {
-    wanted: BTreeSet<Extra>,
+    requested: BTreeSet<Extra>,
     /// Names of groups, by username.
     groups: BTreeMap<String, Vec<String>>,
     memberships: Memberships,
-    /// Name of the attribute with the second factors.
+    /// Name of the attribute that lists the MFA methods.
     factors: &'a str,
     read: Read,
     context: &'a Context,
@@ -59,21 +59,20 @@ pub(super) struct Extras<'a> {
 
 impl<'a> Extras<'a> {
     pub(super) async fn read(
-        wanted: Vec<Extra>,
+        requested: Vec<Extra>,
         is_csv: bool,
         schema: &'a Schema,
         read: Read,
         context: &'a Context,
     ) -> CommandResult<Self> {
         let mut groups = BTreeMap::<_, Vec<_>>::new();
-        if wanted.contains(&Extra::Groups) {
+        if requested.contains(&Extra::Groups) {
             let mut all = pin!(context.client.groups(read));
             while let Some(group) = all.try_next().await? {
                 let group = with_members(group, read, context)
                     .await?
                     .unwrap_or_default();
-                // An import would add the members to the groups that the parts of the name stand
-                // for.
+                // An import would split the name at `;` and add the members to the wrong groups.
                 if is_csv && group.group_name.contains(';') {
                     let name = escape(&group.group_name);
                     context.out.warn(&format!(
@@ -90,14 +89,14 @@ impl<'a> Extras<'a> {
             }
         }
         let mut memberships = Memberships::default();
-        if wanted.contains(&Extra::ExpiringGroups) {
+        if requested.contains(&Extra::ExpiringGroups) {
             memberships = Memberships::read(schema, read, context).await?;
         }
         let factors = schema
             .by_number(SECOND_FACTORS)
             .map_or("second_factors", |row| &row.name);
         Ok(Self {
-            wanted: wanted.into_iter().collect(),
+            requested: requested.into_iter().collect(),
             groups,
             memberships,
             factors,
@@ -107,7 +106,7 @@ impl<'a> Extras<'a> {
     }
 
     pub(super) fn columns(&self) -> impl Iterator<Item = &str> {
-        self.wanted.iter().map(|extra| match extra {
+        self.requested.iter().map(|extra| match extra {
             Extra::Groups => "groups",
             Extra::Factors => self.factors,
             Extra::LastLogin => LAST_LOGIN_DAY,
@@ -117,7 +116,7 @@ impl<'a> Extras<'a> {
 
     pub(super) async fn cells(&self, account: &Account) -> Result<Vec<Cell>, Error> {
         let mut cells = Vec::new();
-        for extra in &self.wanted {
+        for extra in &self.requested {
             cells.push(match extra {
                 Extra::Groups => Cell::Many(
                     self.groups

@@ -8,14 +8,14 @@ use quorid_formats::groups::ParsedGroup;
 
 use crate::shared::{context::Context, errors::CommandFailure, record, terminal::escape};
 
-/// Reads the permanent members of a group: an import would make the others permanent too. None if
-/// the group was deleted meanwhile.
+/// Reads a group's permanent members. Expiring ones are left out, because an import would make them
+/// permanent. `None` if the group has been deleted in the meantime.
 pub(crate) async fn with_members(
     group: Group,
     read: Read,
     context: &Context,
 ) -> Result<Option<ParsedGroup>, CommandFailure> {
-    let mut line = ParsedGroup {
+    let mut exported = ParsedGroup {
         group_name: group.group_name,
         attributes: record::by_name(group.attributes),
         id: group.id.clone(),
@@ -28,21 +28,22 @@ pub(crate) async fn with_members(
         );
         return Err(CommandFailure::fault(why));
     };
-    let (mut members, mut timed) = (pin!(context.client.members(GroupName::Id(id), read)), 0);
+    let mut members = pin!(context.client.members(GroupName::Id(id), read));
+    let mut expiring = 0;
     while let Some(member) = members.next().await {
         match member {
-            Ok(member) if member.end_time.is_some() => timed += 1,
-            Ok(member) if member.group_name.is_empty() => line.members.push(member.login_name),
-            Ok(member) => line.member_groups.push(member.group_name),
+            Ok(member) if member.end_time.is_some() => expiring += 1,
+            Ok(member) if member.group_name.is_empty() => exported.members.push(member.login_name),
+            Ok(member) => exported.member_groups.push(member.group_name),
             Err(Error::Rejected(why)) if why.reason == Reason::GroupNotFound => return Ok(None),
             Err(error) => return Err(error.into()),
         }
     }
-    if timed > 0 {
-        let name = escape(&line.group_name);
+    if expiring > 0 {
+        let name = escape(&exported.group_name);
         context.out.warn(&format!(
-            "{name}: {timed} expiring memberships are left out; only a backup keeps them"
+            "{name}: {expiring} expiring memberships are left out; only a backup keeps them"
         ));
     }
-    Ok(Some(line))
+    Ok(Some(exported))
 }

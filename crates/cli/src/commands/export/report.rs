@@ -51,10 +51,10 @@ const COLUMNS: [&str; 13] = [
 /// All direct memberships of the directory.
 #[derive(Default)]
 pub(super) struct Memberships {
-    /// The name and the roles of each group, with its id.
+    /// The ID, name and roles of each group.
     groups: Vec<(String, String, Vec<String>)>,
-    /// By the id of an account or a group: the index of each of its groups, with the end of the
-    /// membership, which is empty if it has none.
+    /// Maps the ID of an account or group to its memberships. Each is an index into `groups` and
+    /// the expiry time, which is empty for a permanent membership.
     direct: HashMap<String, Vec<(usize, String)>>,
 }
 
@@ -91,7 +91,7 @@ impl Memberships {
         let expiring = self
             .direct_groups(account)
             .iter()
-            .filter(|(_, end)| !end.is_empty());
+            .filter(|(_, expiry)| !expiry.is_empty());
         expiring
             .map(|membership| self.describe(membership))
             .collect()
@@ -101,31 +101,31 @@ impl Memberships {
         self.direct.get(member).map_or(&[], Vec::as_slice)
     }
 
-    fn describe(&self, (group, end): &(usize, String)) -> String {
+    fn describe(&self, (group, expiry): &(usize, String)) -> String {
         let (_, name, _) = &self.groups[*group];
-        if end.is_empty() {
+        if expiry.is_empty() {
             name.clone()
         } else {
-            format!("{name} (until {end})")
+            format!("{name} (until {expiry})")
         }
     }
 
     /// The cells with an account's direct groups, inherited groups and roles.
     fn cells(&self, account: &str) -> [String; 3] {
         let direct = self.direct_groups(account);
-        let mut open: Vec<_> = direct.iter().map(|(group, _)| *group).collect();
-        let mut reached: BTreeSet<_> = open.iter().copied().collect();
+        let mut to_visit: Vec<_> = direct.iter().map(|(group, _)| *group).collect();
+        let mut visited: BTreeSet<_> = to_visit.iter().copied().collect();
         let (mut inherited, mut roles) = (BTreeSet::new(), BTreeSet::new());
-        while let Some(group) = open.pop() {
+        while let Some(group) = to_visit.pop() {
             let (id, _, own_roles) = &self.groups[group];
             roles.extend(own_roles.iter().cloned());
-            for (outer, _) in self
+            for (parent, _) in self
                 .direct_groups(id)
                 .iter()
-                .filter(|(outer, _)| reached.insert(*outer))
+                .filter(|(parent, _)| visited.insert(*parent))
             {
-                inherited.insert(self.groups[*outer].1.clone());
-                open.push(*outer);
+                inherited.insert(self.groups[*parent].1.clone());
+                to_visit.push(*parent);
             }
         }
         let direct = direct
@@ -137,8 +137,8 @@ impl Memberships {
 }
 
 pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> CommandResult {
-    // Others cannot see statuses and roles, so their report would be wrong. The server rejects them
-    // here.
+    // Check permissions with a one-row access query. A caller who is denied it cannot see statuses
+    // and roles, so the report would be wrong.
     let query = Some(AccessQuery {
         page_size: 1,
         ..AccessQuery::default()
@@ -150,44 +150,44 @@ pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> 
     Table::read(&context.client, question, 1).await?;
     let schema = schema::load_schema(context).await?;
     let memberships = Memberships::read(schema, read, context).await?;
-    let mut to = CliOutputDestination::open(out, true).await?;
-    to.add(&csv_line(&COLUMNS))?;
+    let mut destination = CliOutputDestination::open(out, true).await?;
+    destination.add(&csv_line(&COLUMNS))?;
     let users = context.client.accounts_of(AccountKinds::Persons, "", read);
     let users = users.map_ok(async |user| Ok((last_login(&user, read, context).await?, user)));
     let mut users = pin!(users.try_buffered(IN_FLIGHT));
     while let Some((last_login, user)) = users.try_next().await? {
-        let all = |number| values(&user.attributes, &schema.name(number).name).join("; ");
+        let joined = |number| values(&user.attributes, &schema.name(number).name).join("; ");
         let [groups, inherited, roles] = memberships.cells(&user.id);
         let cells = [
             user.login_name.clone(),
             user.real_name.clone(),
-            all(MAIL),
+            joined(MAIL),
             status(&user, schema),
-            all(DEPARTMENT),
-            all(TITLE),
+            joined(DEPARTMENT),
+            joined(TITLE),
             groups,
             inherited,
             roles,
-            all(SECOND_FACTORS),
+            joined(SECOND_FACTORS),
             last_login.split('T').take(1).collect(),
             time(user.create_time),
             user.id.clone(),
         ];
-        to.add(&csv_line(&cells))?;
+        destination.add(&csv_line(&cells))?;
     }
-    to.finish().map(drop)
+    destination.finish().map(drop)
 }
 
 fn status(user: &Account, schema: &Schema) -> String {
-    let all = |number| values(&user.attributes, &schema.name(number).name);
-    let text = |number| all(number).first().map_or("", String::as_str);
+    let values_of = |number| values(&user.attributes, &schema.name(number).name);
+    let text = |number| values_of(number).first().map_or("", String::as_str);
     match AccountBar::evaluate(text, SystemClock.now()) {
         None if text(EXPIRES).is_empty() => "active".to_owned(),
         None => format!("active (until {})", text(EXPIRES)),
         Some(AccountBar::Expired) => "expired".to_owned(),
         Some(AccountBar::NotYetValid) => "not started".to_owned(),
         Some(AccountBar::Disabled) => {
-            let holds = Hold::list(is_set(all(DISABLED)), all(HOLDS).iter().map(String::as_str));
+            let holds = Hold::list(is_set(values_of(DISABLED)), values_of(HOLDS).iter().map(String::as_str));
             let holds: Vec<_> = holds.iter().map(Hold::to_string).collect();
             format!("disabled ({})", holds.join(", "))
         }

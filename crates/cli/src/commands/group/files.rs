@@ -60,10 +60,10 @@ pub(super) async fn export(
         }
     };
     let fields: Vec<_> = GroupField::all(schema).collect();
-    let mut to = CliOutputDestination::open(args.out.as_deref(), true).await?;
+    let mut destination = CliOutputDestination::open(args.out.as_deref(), true).await?;
     if format == AccountFileFormat::Csv {
         let names: Vec<_> = fields.iter().map(|field| field.name()).collect();
-        to.add(&csv_line(&names))?;
+        destination.add(&csv_line(&names))?;
     }
     let mut groups = pin!(context.client.groups(read));
     let mut count = 0;
@@ -71,7 +71,7 @@ pub(super) async fn export(
         let Some(line) = with_members(group?, read, context).await? else {
             continue;
         };
-        to.add(&match format {
+        destination.add(&match format {
             AccountFileFormat::Csv => {
                 let texts: Vec<_> = fields.iter().map(|field| field.text(&line)).collect();
                 csv_line(&texts)
@@ -80,7 +80,7 @@ pub(super) async fn export(
         })?;
         count += 1;
     }
-    if let Some(path) = to.finish()? {
+    if let Some(path) = destination.finish()? {
         let text = format!("exported {count} groups to {}", path.display());
         context.out.note(&text);
     }

@@ -1,4 +1,4 @@
-//! `quorid group rule`: lets attributes decide which users are in a group.
+//! `quorid group rule`: sets the attribute-based rule that determines a group's members.
 
 use clap::Args;
 use quorid_api::GroupName;

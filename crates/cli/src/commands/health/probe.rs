@@ -1,5 +1,5 @@
-//! Asks the server on this machine over its client port whether it is ready. Containers and service
-//! managers run this for their health checks.
+//! Checks the readiness of the server on this host via its client port. Containers and service
+//! managers use this as their health check.
 
 use std::{
     io,
@@ -25,13 +25,13 @@ use tokio_rustls::TlsConnector;
 use crate::shared::errors::{Cause, CommandFailure, CommandResult};
 
 /// Time-out for a whole health check, with connection and answer.
-const PATIENCE: Duration = Duration::from_secs(4);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(4);
 /// Time for a server that is no longer ready to answer its pending requests, before keepalived
 /// removes the address that those responses come from.
-const ANSWERS_LEAVE_WITHIN: Duration = Duration::from_millis(300);
+const DRAIN_DELAY: Duration = Duration::from_millis(300);
 /// Maximum size of a server's answer to a health check in bytes. The reasons that a server gives
 /// are shorter.
-const ANSWER_MAX: usize = 4096;
+const RESPONSE_BYTES_MAX: usize = 4096;
 
 /// What a health check asks.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -42,8 +42,8 @@ pub(super) enum Probe {
     Browsers(Option<Ipv4Addr>),
 }
 
-/// Asks the server with this configuration on this machine for its health. Succeeds if it is ready,
-/// as `/readyz` reports. Returns whether keepalived checks it, which only `Probe::Browsers` learns.
+/// Succeeds if `/readyz` reports that the local server is ready. Returns whether keepalived
+/// monitors the server, which only `Probe::Browsers` can detect.
 pub(super) async fn check(config: &ValidatedServerConfig, probe: Probe) -> CommandResult<bool> {
     let floating_ip = match probe {
         Probe::Clients => None,
@@ -52,7 +52,7 @@ pub(super) async fn check(config: &ValidatedServerConfig, probe: Probe) -> Comma
     let tls = load_tls(config).and_then(|tls| tls.client_config_own(probe != Probe::Clients));
     let tls = tls.map_err(|error| CommandFailure::usage(error.to_string()))?;
     let not_ready = |why| CommandFailure::unavailable(Cause::NotReady, why);
-    let why = match timeout(PATIENCE, ask(config, &TlsConnector::from(tls), floating_ip)).await {
+    let why = match timeout(CHECK_TIMEOUT, get_readyz(config, &TlsConnector::from(tls), floating_ip)).await {
         Ok(Ok((head, _))) if head.status == StatusCode::OK => {
             return Ok(head
                 .headers
@@ -61,12 +61,12 @@ pub(super) async fn check(config: &ValidatedServerConfig, probe: Probe) -> Comma
         }
         Ok(Ok((_, reason))) => {
             if floating_ip.is_some() {
-                sleep(ANSWERS_LEAVE_WITHIN).await;
+                sleep(DRAIN_DELAY).await;
             }
             return Err(not_ready(reason));
         }
         Ok(Err(error)) => format!("{error:#}"),
-        Err(_) => format!("timed out after {PATIENCE:?}"),
+        Err(_) => format!("timed out after {CHECK_TIMEOUT:?}"),
     };
     let (name, address) = (&config.own.name, &config.client_listen);
     Err(
@@ -75,7 +75,7 @@ pub(super) async fn check(config: &ValidatedServerConfig, probe: Probe) -> Comma
     )
 }
 
-async fn ask(
+async fn get_readyz(
     config: &ValidatedServerConfig,
     tls: &TlsConnector,
     floating_ip: Option<Ipv4Addr>,
@@ -84,7 +84,7 @@ async fn ask(
         .await?
         .next()
         .ok_or_else(|| io::Error::other("its address has no host"))?;
-    let stream = TcpStream::connect(&reachable(address)[..]).await?;
+    let stream = TcpStream::connect(&local_addresses(address)[..]).await?;
     // Every server's certificate has this DNS name, which contains the server's name, in addition
     // to its host names.
     let name = peer_server_name(&config.own.name);
@@ -98,10 +98,10 @@ async fn ask(
         .body(Empty::<bytes::Bytes>::new())?;
     let answer = async {
         let (head, body) = requests.send_request(request).await?.into_parts();
-        let body = Limited::new(body, ANSWER_MAX).collect().await;
+        let body = Limited::new(body, RESPONSE_BYTES_MAX).collect().await;
         let body = body.map_err(|error| anyhow::anyhow!(error))?.to_bytes();
-        let said = String::from_utf8_lossy(&body).trim().to_owned();
-        Ok((head, said))
+        let text = String::from_utf8_lossy(&body).trim().to_owned();
+        Ok((head, text))
     };
     tokio::select! {
         answer = answer => answer,
@@ -112,9 +112,9 @@ async fn ask(
     }
 }
 
-/// Addresses at which a server can be reached from its own machine: loopback, if it listens on all
-/// addresses. A server that listens on `[::]` may be on a host without IPv6.
-fn reachable(address: SocketAddr) -> Vec<SocketAddr> {
+/// Returns the addresses at which a server is reachable from its own host: loopback, if it listens
+/// on all interfaces. A server that listens on `[::]` may be on a host without IPv6.
+fn local_addresses(address: SocketAddr) -> Vec<SocketAddr> {
     let ipv4 = (Ipv4Addr::LOCALHOST, address.port()).into();
     match address {
         _ if !address.ip().is_unspecified() => vec![address],
@@ -135,7 +135,7 @@ mod tests {
             ("10.0.0.1:7400", "10.0.0.1:7400"),
         ] {
             let listens: SocketAddr = listens.parse().expect("an address");
-            assert_eq!(reachable(listens)[0].to_string(), asked);
+            assert_eq!(local_addresses(listens)[0].to_string(), asked);
         }
     }
 }

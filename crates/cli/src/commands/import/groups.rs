@@ -102,12 +102,12 @@ pub(crate) async fn import_groups(
                 line,
                 members: Vec::new(),
             }),
-            Err(bad) => {
-                let name = format!("{GROUP}{}", bad.login_name);
-                report.rejected(position, Rejection::invalid(&name, bad.message))?;
+            Err(invalid) => {
+                let name = format!("{GROUP}{}", invalid.login_name);
+                report.rejected(position, Rejection::invalid(&name, invalid.message))?;
             }
         }
     }
-    let ended = import.run_groups(groups, &mut report).await;
-    report.into_report().finish(&origin.name, ended.err())
+    let result = import.run_groups(groups, &mut report).await;
+    report.into_report().finish(&origin.name, result.err())
 }

@@ -1,9 +1,9 @@
 //! `quorid migrate keycloak`: copies a realm from the files of `kc.sh export`.
 //!
-//! It reads the users three times, and keeps only their names and groups: to find the realm, to
-//! check them against the directory, and to import them. What restricts comes first: users are
-//! disabled and leave groups, then groups and clients change, and only then do users arrive and
-//! join.
+//! Only the users' names and groups are kept in memory, so the users are read three times: to find
+//! the realm, to check them against the directory, and to import them. Changes that remove access
+//! come first: users are disabled and removed from groups, then groups and clients are updated, and
+//! only then are users imported and added to groups.
 
 mod files;
 mod memberships;
@@ -127,7 +127,8 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     let other_passkey_hosts = other_passkey_hosts(&args, &export, survey.passkey_kinds, &issuer)?;
     let owner = format!("{KEYCLOAK_SOURCE}{}", export.realm.name);
     let mut import = Import {
-        // No draft: without the realm's groups and clients, its effects on access would be wrong.
+        // Do not record a draft: without the realm's groups and clients, the reported effects on
+        // access would be wrong.
         client: if args.how.dry_run {
             context.client.dry_run()
         } else {
@@ -153,7 +154,7 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
             .hint("use a separate cluster for each realm, or --merge-realms"));
     }
     site.notes.iter().for_each(|note| context.out.warn(note));
-    warn_of_sessions(&site, context).await?;
+    warn_about_session_limits(&site, context).await?;
     let claimed_attributes = add_attributes(&site, schema, args.how.dry_run, context).await?;
     let rules = UserRules {
         columns: args
@@ -181,11 +182,11 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     report.hides_unchanged = true;
     report.begin_sync();
     let mut report = Recorder::new(report, &import);
-    let ended = tokio::select! {
-        ended = Box::pin(migrate(export, rules, planner, (&args, &import, context), &mut report)) => ended,
+    let result = tokio::select! {
+        result = Box::pin(migrate(export, rules, planner, (&args, &import, context), &mut report)) => result,
         () = interrupted() => Err(CommandFailure::interrupted()),
     };
-    report.into_report().finish(&origin.name, ended.err())
+    report.into_report().finish(&origin.name, result.err())
 }
 
 async fn migrate(
@@ -257,7 +258,7 @@ async fn migrate(
     Ok(())
 }
 
-/// Passes the users to the planner, and notes their groups. Returns whether any must set up MFA.
+/// Passes the users to the planner, and records their groups. Returns whether any must set up MFA.
 fn add_users(
     export: &Export,
     rules: &UserRules,
@@ -314,7 +315,7 @@ async fn write_users(
     Ok(())
 }
 
-/// Prints the results of groups, clients and providers. Those that fail are in the report.
+/// Prints the results for groups, clients and identity providers. Failures go to the import report.
 struct Results<'a> {
     context: &'a Context,
     report: &'a mut Report,
@@ -346,10 +347,11 @@ impl Progress for Results<'_> {
     }
 }
 
-/// The cluster's feature level, as far as it matters here. Only a dry run tells every admin.
+/// Detects whether the cluster is at `SAFE_DEFAULTS` or below it. Uses a dry run, because that is
+/// the only method available to every admin.
 async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<FeatureLevel> {
     // The lower level accepts http:// URLs without this flag, so a migration loses nothing.
-    let sample = NewAccount {
+    let probe_account = NewAccount {
         login_name: "keycloak".to_owned(),
         service: true,
         attributes: vec![Attribute {
@@ -358,7 +360,7 @@ async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<Feat
         }],
         ..NewAccount::default()
     };
-    match context.client.dry_run().create_account(sample).await {
+    match context.client.dry_run().create_account(probe_account).await {
         Err(quorid_api::Error::Rejected(why))
             if [Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason) =>
         {
@@ -369,7 +371,8 @@ async fn feature_level(schema: &Schema, context: &Context) -> CommandResult<Feat
     }
 }
 
-/// An export without users may lack their files. It must not pass for a realm that all have left.
+/// Guards against an export whose user files are missing, which would otherwise look as if all
+/// users had been removed from the realm.
 fn check_users(
     args: &KeycloakArgs,
     survey: &Survey,
@@ -390,14 +393,15 @@ fn check_users(
     }
 }
 
-/// The times of sessions are settings of the whole site, which no migration changes.
-async fn warn_of_sessions(site: &Site, context: &Context) -> CommandResult {
+/// Warns if sessions last longer here than in Keycloak. Session limits are cluster-wide settings,
+/// so the migration does not change them.
+async fn warn_about_session_limits(site: &Site, context: &Context) -> CommandResult {
     let settings = context.client.settings().await?;
-    let own = [
+    let session_settings = [
         DirectorySetting::SessionIdle,
         DirectorySetting::SessionLifetime,
     ];
-    for (setting, limit_s) in own.into_iter().zip(site.session_limits_s) {
+    for (setting, limit_s) in session_settings.into_iter().zip(site.session_limits_s) {
         let Some(limit_ms) =
             limit_s.map(|seconds| seconds.saturating_mul(1_000).max(setting.min_value()))
         else {
@@ -424,7 +428,7 @@ async fn add_attributes(
     dry_run: bool,
     context: &Context,
 ) -> CommandResult<BTreeMap<String, String>> {
-    let mut present = site.claimed_attributes.clone();
+    let mut available = site.claimed_attributes.clone();
     for (source, name) in &site.claimed_attributes {
         if schema.by_name(name).is_ok() {
             continue;
@@ -438,13 +442,13 @@ async fn add_attributes(
             kinds: vec!["account".to_owned()],
             syntax: "line".to_owned(),
             values_max: CLAIMED_VALUES_MAX as u32,
-            // Apps may decide by it.
+            // Apps may base access decisions on the claim, so users must not edit it.
             changed_by: "operator".to_owned(),
             read_by: "staff".to_owned(),
             ..AttributeDefinition::default()
         };
         if dry_run {
-            present.remove(source);
+            available.remove(source);
         } else {
             context
                 .client
@@ -455,11 +459,11 @@ async fn add_attributes(
                 .await?;
         }
     }
-    Ok(present)
+    Ok(available)
 }
 
-/// The hosts for which security keys and passkeys were registered, unless they are that of the
-/// issuer.
+/// Returns the domains for which security keys and passkeys, in that order, were registered. Each
+/// is `None` if it is unknown or is the issuer's domain.
 fn other_passkey_hosts(
     args: &KeycloakArgs,
     export: &Export,
@@ -473,13 +477,13 @@ fn other_passkey_hosts(
             .unwrap_or_default()
             .to_ascii_lowercase()
     };
-    let parties = [false, true].map(|is_passwordless| {
+    let relying_parties = [false, true].map(|is_passwordless| {
         export
             .realm
             .relying_party(is_passwordless)
             .or(args.keycloak_host.as_deref())
     });
-    if parties
+    if relying_parties
         .iter()
         .zip(are_used)
         .any(|(party, is_used)| is_used && party.is_none())
@@ -488,5 +492,5 @@ fn other_passkey_hosts(
             that domain";
         return Err(CommandFailure::usage(why).hint("--keycloak-host HOST"));
     }
-    Ok(parties.map(|party| party.map(host).filter(|party| *party != host(issuer))))
+    Ok(relying_parties.map(|party| party.map(host).filter(|party| *party != host(issuer))))
 }

@@ -81,7 +81,7 @@ struct SyncResults {
 pub(super) struct ImportProgressReporter {
     out: CliOutputWriter,
     progress: ProgressBar,
-    began: Instant,
+    started: Instant,
     /// Duration of the import in seconds, once it has ended.
     seconds: Option<f64>,
     /// Accounts of the lines that were not rejected. `None` unless they are to be invited.
@@ -126,7 +126,7 @@ impl ImportProgressReporter {
         Ok(Self {
             out,
             progress: progress(origin.bytes),
-            began: Instant::now(),
+            started: Instant::now(),
             seconds: None,
             imported: None,
             accounts: ImportOutcomeCounts::default(),
@@ -146,12 +146,12 @@ impl ImportProgressReporter {
         })
     }
 
-    fn counted(&mut self) -> &mut ImportOutcomeCounts {
+    fn current_counts(&mut self) -> &mut ImportOutcomeCounts {
         self.groups.as_mut().unwrap_or(&mut self.accounts)
     }
 
     fn count(&mut self, position: FilePosition, effect: Effect) {
-        let counts = self.counted();
+        let counts = self.current_counts();
         match effect {
             Effect::Created => counts.created += 1,
             Effect::Updated => counts.updated += 1,
@@ -179,7 +179,7 @@ impl ImportProgressReporter {
     }
 
     pub(super) fn end_sync(&mut self, outcome: Outcome) {
-        // A run that waits for approval has nobody to invite.
+        // A run that is waiting for approval has no users to invite.
         self.imported
             .take_if(|accounts| accounts.is_empty() && outcome.failure.is_some());
         let sync = self.sync.get_or_insert_default();
@@ -188,14 +188,14 @@ impl ImportProgressReporter {
     }
 
     /// Writes a rejection to the file of `--rejected`, or to standard error.
-    fn list(&mut self, position: FilePosition, line: &Listed) -> Result<(), CommandFailure> {
+    fn list(&mut self, position: FilePosition, line: &ReportLine) -> Result<(), CommandFailure> {
         let file = self.files.iter().find(|(_, end)| position.bytes <= *end);
         let place = match file {
             Some((name, _)) if position != NO_LINE => format!(" (in {name})"),
             _ => String::new(),
         };
-        // With shifted columns, any value may be a hash.
-        let line = &Listed {
+        // If the columns are misaligned, any value may be a password hash.
+        let line = &ReportLine {
             login_name: without_hashes(&line.login_name),
             cause: line.cause.clone(),
             message: without_hashes(&line.message) + &place,
@@ -235,10 +235,10 @@ impl ImportProgressReporter {
     /// The result of a sync, for its stored source.
     pub(super) fn source_run(
         &self,
-        stopped: Option<&CommandFailure>,
+        abort_error: Option<&CommandFailure>,
     ) -> quorid_api::proto::SourceRun {
         let partial = self.sync.as_ref().and_then(|sync| sync.failure.as_ref());
-        let error = stopped.or(partial).map(|failure| failure.message.clone());
+        let error = abort_error.or(partial).map(|failure| failure.message.clone());
         quorid_api::proto::SourceRun {
             error: error.unwrap_or_default(),
             summary: self.counts(),
@@ -264,7 +264,7 @@ impl ImportProgressReporter {
     }
 
     /// Tells the user about entries and values of the import source that were ignored.
-    fn note_passed_over(&self) {
+    fn report_ignored(&self) {
         if !self.ignored.is_empty() {
             self.out
                 .note(&format!("ignored: {}", self.ignored.join(", ")));
@@ -311,7 +311,7 @@ impl ImportProgressReporter {
     /// seconds.
     pub(super) fn stop_clock(&mut self) -> f64 {
         self.progress.finish_and_clear();
-        let seconds = self.began.elapsed().as_secs_f64();
+        let seconds = self.started.elapsed().as_secs_f64();
         *self.seconds.get_or_insert(seconds)
     }
 
@@ -319,24 +319,24 @@ impl ImportProgressReporter {
     pub(super) fn finish(
         self,
         source: &str,
-        stopped: Option<CommandFailure>,
+        abort_error: Option<CommandFailure>,
     ) -> Result<(), CommandFailure> {
-        self.finish_with(source, stopped, None)
+        self.finish_with(source, abort_error, None)
     }
 
     /// Like [`finish`](Self::finish), with the result of the invitations in the summary.
     pub(super) fn finish_with(
         mut self,
         source: &str,
-        stopped: Option<CommandFailure>,
+        abort_error: Option<CommandFailure>,
         invited: Option<&invitation::Report>,
     ) -> Result<(), CommandFailure> {
         let dry_run = self.is_dry_run;
         let seconds = self.stop_clock();
-        self.note_passed_over();
+        self.report_ignored();
         let incomplete = self.sync.as_mut().and_then(|sync| sync.failure.take());
         let summary = if self.out.is_json() {
-            let mut summary = self.summary(stopped.is_none() && incomplete.is_none(), seconds);
+            let mut summary = self.summary(abort_error.is_none() && incomplete.is_none(), seconds);
             if let Some(invited) = invited {
                 summary["invitations"] = json!(invited);
             }
@@ -352,7 +352,7 @@ impl ImportProgressReporter {
             format!("{counts} in {seconds:.1} s ({rate:.0} created/s){invited}")
         };
         self.show(&summary)?;
-        let listed = match self.file.take() {
+        let rejected_file = match self.file.take() {
             Some(file) => file.finish()?,
             None => None,
         };
@@ -361,7 +361,7 @@ impl ImportProgressReporter {
         }
         let counts = self.counts();
         let rejected = self.accounts.rejected + self.groups.map_or(0, |groups| groups.rejected);
-        match stopped {
+        match abort_error {
             Some(failure) => {
                 let done = if self.last_line == 0 {
                     format!("{source}: nothing was imported")
@@ -376,16 +376,17 @@ impl ImportProgressReporter {
                         self.unit.one, self.last_line
                     )
                 };
-                // The same input would be refused again.
-                if dry_run || self.last_line == 0 && failure.cause == Cause::Input {
+                // Do not suggest a retry after a dry run, or if the same input would be rejected
+                // again.
+                if dry_run || (self.last_line == 0 && failure.cause == Cause::Input) {
                     return Err(failure.after(&done));
                 }
-                let again = if failure.cause == Cause::TruncatedFile {
+                let retry_hint = if failure.cause == Cause::TruncatedFile {
                     "correct the file and import it again; existing accounts are not created twice"
                 } else {
                     "run the same import again; existing accounts are not created twice"
                 };
-                Err(failure.after(&done).hint(again))
+                Err(failure.after(&done).hint(retry_hint))
             }
             None if rejected + self.invalid_values > 0 => {
                 let clause = |(count, one, many, done)| match (dry_run, count) {
@@ -404,7 +405,7 @@ impl ImportProgressReporter {
                     Cause::LinesRejected,
                     format!("{source}: {}", clauses.join(", and ")),
                 );
-                Err(match listed {
+                Err(match rejected_file {
                     Some(path) => failure.hint(format!("see {} for the list", path.display())),
                     None => failure,
                 })
@@ -420,7 +421,7 @@ impl Report for ImportProgressReporter {
     /// A dry run also prints what importing the line would do.
     fn done(&mut self, position: FilePosition, object: Imported) -> Result<(), CommandFailure> {
         self.count(position, object.effect);
-        if !self.is_dry_run || self.hides_unchanged && object.effect == Effect::Unchanged {
+        if !self.is_dry_run || (self.hides_unchanged && object.effect == Effect::Unchanged) {
             return Ok(());
         }
         let text = if self.out.is_json() {
@@ -471,7 +472,8 @@ impl Report for ImportProgressReporter {
         self.progress.suspend(|| self.show(&text))
     }
 
-    /// JSON has these users in the summary, because scripts may not expect new kinds of lines.
+    /// JSON output lists these users in the summary only, because new kinds of lines could break
+    /// scripts.
     fn gains(&mut self, username: &str, gain: Gain) -> Result<(), CommandFailure> {
         let sync = self.sync.get_or_insert_default();
         let mut steps = Vec::new();
@@ -491,10 +493,10 @@ impl Report for ImportProgressReporter {
     }
 
     fn rejected(&mut self, position: FilePosition, line: Rejection) -> Result<(), CommandFailure> {
-        self.counted().rejected += 1;
+        self.current_counts().rejected += 1;
         self.advance(position);
         let failure = CommandFailure::from(line.error);
-        let line = Listed {
+        let line = ReportLine {
             login_name: line.login_name,
             cause: failure.cause,
             message: failure.message,
@@ -509,7 +511,7 @@ impl Report for ImportProgressReporter {
         message: String,
     ) -> Result<(), CommandFailure> {
         self.invalid_values += 1;
-        let line = Listed {
+        let line = ReportLine {
             login_name: name.to_owned(),
             cause: Cause::ValueLeftOut,
             message,
@@ -543,7 +545,7 @@ impl Report for ImportProgressReporter {
 }
 
 /// A rejected line or a value that was left out, as the report lists it.
-struct Listed {
+struct ReportLine {
     login_name: String,
     cause: Cause,
     message: String,
@@ -564,7 +566,7 @@ fn planned_text(unit: Noun, number: u64, object: &Imported) -> String {
     )
 }
 
-fn rejected_text(unit: Noun, number: u64, line: &Listed) -> String {
+fn rejected_text(unit: Noun, number: u64, line: &ReportLine) -> String {
     let name = if ["", GROUP].contains(&line.login_name.as_str()) {
         String::new()
     } else {
@@ -607,8 +609,8 @@ mod tests {
         }
     }
 
-    fn bad(username: &str) -> Listed {
-        Listed {
+    fn bad(username: &str) -> ReportLine {
+        ReportLine {
             login_name: username.to_owned(),
             cause: Reason::InvalidLoginName.into(),
             message: "it has a\u{7}".to_owned(),
@@ -656,8 +658,8 @@ mod tests {
             ImportProgressReporter::new(CliOutputWriter::default(), &origin(None), None, false)
                 .unwrap();
         report.count(FilePosition { line: 2, bytes: 5 }, Effect::Created);
-        let stopped = CommandFailure::partly_done(Cause::TruncatedFile, "line 3: cut off");
-        let failure = report.finish("`x.csv`", Some(stopped)).unwrap_err();
+        let abort_error = CommandFailure::partly_done(Cause::TruncatedFile, "line 3: cut off");
+        let failure = report.finish("`x.csv`", Some(abort_error)).unwrap_err();
         assert_eq!(failure.exit as u8, 7);
         assert!(
             failure.message.contains("up to line 2, 1 created"),

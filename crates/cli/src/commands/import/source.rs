@@ -43,10 +43,10 @@ pub(crate) struct ImportInputStream {
 }
 
 /// Opens an import file. The format is the given one, or else the one of the file's extension, or
-/// else the one of its content. An empty file has the format `usual`.
+/// else the one of its content. An empty file has the format `default_format`.
 pub(super) fn open(
     args: &SourceArgs,
-    usual: AccountFileFormat,
+    default_format: AccountFileFormat,
 ) -> Result<ImportInputStream, CommandFailure> {
     let path = &args.file;
     let (input, bytes, name) = if path.as_os_str() == "-" {
@@ -61,7 +61,7 @@ pub(super) fn open(
         Some(format) => format,
         None => format_of(&mut input)
             .or_failure(CommandFailure::input, format_args!("cannot read {name}"))?
-            .unwrap_or(usual),
+            .unwrap_or(default_format),
     };
     Ok(ImportInputStream {
         input,
@@ -71,7 +71,7 @@ pub(super) fn open(
     })
 }
 
-/// Prints what a reader has found about lines that it did not reject.
+/// Prints the reader's warnings about lines that it accepted.
 pub(super) fn show_warnings(warnings: &[(u64, String)], out: CliOutputWriter) {
     for (line, text) in warnings.iter().take(WARNINGS_MAX) {
         out.warn(&format!("line {line}: {text}"));
@@ -88,9 +88,9 @@ type OpenedImportFile = (Box<dyn BufRead + Send>, Option<u64>, String);
 
 fn open_file(path: &Path) -> Result<OpenedImportFile, CommandFailure> {
     let name = format!("`{}`", path.display());
-    let doing = format!("cannot read {name}");
-    let file = File::open(path).or_failure(CommandFailure::input, &doing)?;
-    let metadata = file.metadata().or_failure(CommandFailure::input, &doing)?;
+    let error_prefix = format!("cannot read {name}");
+    let file = File::open(path).or_failure(CommandFailure::input, &error_prefix)?;
+    let metadata = file.metadata().or_failure(CommandFailure::input, &error_prefix)?;
     if metadata.is_dir() {
         return Err(CommandFailure::usage(format!("{name} is a directory")));
     }

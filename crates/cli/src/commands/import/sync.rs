@@ -1,4 +1,4 @@
-//! `quorid import --sync`: the options, and the run of the planner.
+//! `quorid import --sync`: its options, and the code that plans and applies a sync.
 
 use std::{io::BufRead, panic::resume_unwind, time::Duration};
 
@@ -80,8 +80,8 @@ impl SyncOptions {
     }
 }
 
-/// Makes the directory follow a file, or the entries of a migration. The servers store the result
-/// for a file, so that they notice when its syncs stop succeeding.
+/// Syncs the directory with a file, or with the entries of a migration. For a file, the result is
+/// recorded on the servers, so that they can detect when its syncs stop succeeding.
 pub(super) async fn run(
     source: Source,
     options: &SyncOptions,
@@ -91,18 +91,18 @@ pub(super) async fn run(
     out: CliOutputWriter,
 ) -> CommandResult {
     let name = source.id.strip_prefix("import:").map(str::to_owned);
-    let result = follow(source, options, lines, import, report, out).await;
+    let result = plan_and_apply(source, options, lines, import, report, out).await;
     if let Some(name) = name
         && !import.client.is_dry_run()
     {
         let run = report.source_run(result.as_ref().err());
-        // A failure to record the run makes the source overdue.
+        // Ignore a failure: the source is then reported as overdue.
         let _ = timeout(RECORD_TIMEOUT, import.client.record_file_sync(&name, run)).await;
     }
     result
 }
 
-async fn follow(
+async fn plan_and_apply(
     source: Source,
     options: &SyncOptions,
     mut lines: Reader,
@@ -116,7 +116,7 @@ async fn follow(
     if mode == Mode::Migration {
         planner.read_groups(lines.others.take().unwrap_or_default());
     }
-    // A thread of its own, so that an interrupted program does not wait for standard input.
+    // Read in a separate thread, so that Ctrl-C works even while standard input blocks.
     let (running, ended) = oneshot::channel::<()>();
     let reader = std::thread::spawn(move || {
         let _running = running;

@@ -15,9 +15,9 @@ use crate::{
 
 pub(super) struct ClusterCa {
     pub(super) authority: CertificateAuthority,
-    /// Whether an earlier cluster had it.
-    pub(super) is_kept: bool,
-    /// Whether its key is not written to a file.
+    /// Whether the CA comes from an earlier cluster.
+    pub(super) is_reused: bool,
+    /// Whether the key is stored only in the cluster, and not in `ca.key`.
     pub(super) is_only_in_cluster: bool,
     pub(super) files: CertPaths,
 }
@@ -41,25 +41,25 @@ impl ClusterCa {
             }
             return Ok(Self {
                 authority: CertificateAuthority::read(&admin.dir)?,
-                is_kept: true,
+                is_reused: true,
                 is_only_in_cluster: false,
                 files,
             });
         }
         let restored = source.and_then(|source| source.authority(out));
-        let is_kept = restored.is_some();
-        let had_no_file = is_kept && source.is_some_and(Source::is_only_ca_key);
+        let is_reused = restored.is_some();
+        let had_no_file = is_reused && source.is_some_and(Source::is_only_ca_key);
         let ca = restored.map_or_else(|| CertificateAuthority::generate(CA_DAYS), Ok)?;
-        let is_other = pem::authorities(&files.certificate)
+        let is_another_ca = pem::authorities(&files.certificate)
             .is_ok_and(|known| !known.contains(ca.certificate()));
-        if is_other && !admin.replaces {
+        if is_another_ca && !admin.replaces {
             let why = format!("{} belongs to another CA", files.certificate.display());
             return Err(CommandFailure::usage(why).hint("another --client-dir"));
         }
         Ok(Self {
             authority: ca,
-            is_kept,
-            is_only_in_cluster: had_no_file || can_seal && prefers_no_file,
+            is_reused,
+            is_only_in_cluster: had_no_file || (can_seal && prefers_no_file),
             files,
         })
     }
@@ -81,7 +81,7 @@ impl ClusterCa {
         )?)
     }
 
-    /// Gives the running cluster the encrypted key, and the renewals of its first server.
+    /// Stores the encrypted key and the first server's certificate renewals in the running cluster.
     pub(super) async fn hand_over(&self, client: &Client, recipients: &[String]) -> CommandResult {
         manage::hand_over(client, &self.authority, recipients, self.is_only_in_cluster).await
     }

@@ -87,7 +87,7 @@ impl HttpsOptions {
             &request.eab_key,
         )
         .map_err(|error| CommandFailure::usage(error.to_string()))?;
-        // Without port 80, only the redirect is missing.
+        // Port 80 is not checked, because it only serves the redirect.
         if env::var_os("QUORID_ACME_HTTPS_LISTEN").is_none()
             && let Err(error) = TcpListener::bind((Ipv4Addr::UNSPECIFIED, url.port()))
         {
@@ -102,7 +102,7 @@ impl HttpsOptions {
         Ok(request)
     }
 
-    /// Returns the floating IP, if this host can have it.
+    /// Returns the floating IP, if one is given. Fails if this host cannot use it.
     pub(super) fn floating_ip(&self) -> CommandResult<Option<FloatingIp>> {
         let Some(address) = self.floating_ip else {
             return Ok(None);
@@ -119,7 +119,7 @@ impl HttpsOptions {
     }
 }
 
-/// Starts keepalived, and waits for the address, at which the CA will look for this server.
+/// Starts keepalived, and waits until this host has the floating IP, which the ACME CA connects to.
 pub(super) async fn take_floating_ip(floating: &FloatingIp, config: &Path, out: CliOutputWriter) {
     let address = floating.address;
     if let Err(failure) = floating.install(config) {
@@ -128,9 +128,9 @@ pub(super) async fn take_floating_ip(floating: &FloatingIp, config: &Path, out: 
             failure.message
         ));
     }
-    let until = Instant::now() + FLOATING_IP_TIMEOUT;
+    let deadline = Instant::now() + FLOATING_IP_TIMEOUT;
     while !is_local(address) {
-        if Instant::now() >= until {
+        if Instant::now() >= deadline {
             return out.warn(&format!(
                 "keepalived has not assigned {address} to this host; see the \
                 keepalived log, and check that no other host has the address"
@@ -140,7 +140,8 @@ pub(super) async fn take_floating_ip(floating: &FloatingIp, config: &Path, out: 
     }
 }
 
-/// With `ip_nonlocal_bind`, any address can be bound, so this asks for the route instead.
+/// Whether this host has the address. Checks the route's source address, because with
+/// `ip_nonlocal_bind` any address can be bound.
 fn is_local(address: Ipv4Addr) -> bool {
     let socket = std::net::UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0));
     let source = socket.and_then(|socket| {

@@ -1,4 +1,4 @@
-//! Finds this machine's IPv4 address in the kernel's routing tables, without any network traffic.
+//! Finds this host's IPv4 address in the kernel's routing tables, without any network traffic.
 
 use std::{fs, net::Ipv4Addr};
 

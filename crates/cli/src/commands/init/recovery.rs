@@ -1,5 +1,4 @@
-//! Options of `quorid init` for the loss of a machine: backups and an audit log, and the start from
-//! a backup.
+//! Disaster recovery options of `quorid init`: backups, the audit log, and restoring from a backup.
 
 use std::path::{Path, PathBuf};
 
@@ -75,7 +74,7 @@ pub(super) struct RecoveryOptions {
     pub(super) no_audit_log: bool,
 }
 
-/// A verified backup from which the cluster begins.
+/// The verified backup from which the cluster is restored.
 pub(super) struct Source<'a> {
     file: &'a Path,
     keys: BackupDecryptionKeys,
@@ -91,7 +90,7 @@ pub(super) struct Source<'a> {
 pub(super) struct BackupKeys {
     /// Empty if there are no scheduled backups.
     pub(super) recipients: Vec<String>,
-    /// The private key, if it was made just now.
+    /// The private key, if it was just generated.
     pub(super) new: Option<Zeroizing<String>>,
 }
 
@@ -100,7 +99,7 @@ impl RecoveryOptions {
     /// is given.
     pub(super) fn source(
         &self,
-        place: &ServerInstallOptions,
+        install_options: &ServerInstallOptions,
         out: CliOutputWriter,
     ) -> CommandResult<Option<Source<'_>>> {
         let Some(file) = &self.from_backup else {
@@ -128,9 +127,9 @@ impl RecoveryOptions {
             wants_new_ca: self.new_ca,
         };
         if let Some(chosen) = self.archive.choose(file)? {
-            place.refuse_another()?;
+            install_options.refuse_another()?;
             let keys = self.keys.keys_or_ask()?.unwrap_or_default();
-            let rebuilt = chosen.rebuild(&keys, &place.data_dir, out)?;
+            let rebuilt = chosen.rebuild(&keys, &install_options.data_dir, out)?;
             return Ok(Some(source(keys, rebuilt.summary.clone(), Some(rebuilt))));
         }
         if file.is_dir() {
@@ -158,9 +157,9 @@ impl RecoveryOptions {
             return Ok(BackupKeys::default());
         }
         let source = if self.new_ca { None } else { source };
-        // These win over the keys in a server's `[fallback]`.
-        let of_site = source.map_or(&[][..], |source| &source.summary.recipients);
-        if !of_site.is_empty() {
+        // Recipients stored in the backup take precedence over those in a server's `[fallback]`.
+        let stored_recipients = source.map_or(&[][..], |source| &source.summary.recipients);
+        if !stored_recipients.is_empty() {
             if !self.recipients.is_empty() {
                 return Err(CommandFailure::usage(
                     "the backup already specifies the keys for scheduled backups",
@@ -168,7 +167,7 @@ impl RecoveryOptions {
                 .hint("omit --backup-recipient, then run: quorid backup set --recipient AGE1..."));
             }
             return Ok(BackupKeys {
-                recipients: of_site.to_vec(),
+                recipients: stored_recipients.to_vec(),
                 new: None,
             });
         }
@@ -177,11 +176,11 @@ impl RecoveryOptions {
                 "post-quantum recipients cannot be combined with others",
             ));
         }
-        let of_source = source
+        let identity_recipients = source
             .map(|source| source.keys.public.as_slice())
             .filter(|keys| BackupPublicKey::can_combine(keys));
         let given = if self.recipients.is_empty() {
-            of_source.unwrap_or_default()
+            identity_recipients.unwrap_or_default()
         } else {
             &self.recipients
         };
@@ -235,17 +234,17 @@ impl Source<'_> {
         None
     }
 
-    /// `old_servers` is the time up to which a kept CA issued the certificates of the lost servers.
+    /// If the CA is reused, server certificates issued up to `revoke_servers_until` are revoked.
     pub(super) fn restore(
         &self,
         directory: &Path,
         server: NamedServer,
-        old_servers: Option<Time>,
+        revoke_servers_until: Option<Time>,
         keys: &BackupKeys,
     ) -> CommandResult<BackupRestoreSummary> {
         let revocations = Revocations {
-            servers: old_servers,
-            drops_ca: old_servers.is_none(),
+            servers: revoke_servers_until,
+            drops_ca: revoke_servers_until.is_none(),
             recipients: self.wants_new_ca.then(|| keys.recipients.clone()),
         };
         let options = RestoreOptions {
@@ -260,7 +259,8 @@ impl Source<'_> {
         restored.map_err(|error| failure(&error))
     }
 
-    /// Says what is not back, and what to do about the other servers and the old certificates.
+    /// Reports what was not restored, and what to do about the other servers and the old
+    /// certificates.
     pub(super) fn advise(&self, has_email: bool, keeps_ca: bool, out: CliOutputWriter) {
         if self.summary.lacks_secret {
             out.warn(&format!("the backup does not contain the cluster secret, so users cannot log in to apps or use \

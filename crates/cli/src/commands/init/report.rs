@@ -87,25 +87,25 @@ impl Report<'_> {
         );
         lines.push(format!(
             "admin      credentials for `{ADMIN}` saved to {}",
-            shown(&self.admin_dir.join("client.toml"))
+            display_path(&self.admin_dir.join("client.toml"))
         ));
         lines.push(format!("browser    {}", self.browser()));
         lines.push(match ca_key {
-            Some(path) => format!("CA key     {}: anyone with this file can issue server and admin certificates", shown(&path)),
+            Some(path) => format!("CA key     {}: anyone with this file can issue server and admin certificates", display_path(&path)),
             None => "CA key     stored in the cluster; decrypt it with the backup key to add a server or recover \
                 admin access".to_owned(),
         });
         lines.extend(backup_dir.map(|dir| {
             format!(
                 "backups    {}: encrypted; run `quorid backup show` to see what is left to set up",
-                shown(&dir)
+                display_path(&dir)
             )
         }));
         lines.extend(backup_key.map(|key| format!("backup key {key}\n           {KEY_ADVICE}")));
         lines.extend(self.key_file.as_ref().map(|path| {
             format!(
                 "backup key {}: move it off this host with `quorid admin take-backup-key`",
-                shown(path)
+                display_path(path)
             )
         }));
         lines.push(format!("next       {}", self.next()));
@@ -122,7 +122,7 @@ impl Report<'_> {
         Ok(())
     }
 
-    /// Shows a new key after a failure, because the configuration that names it is written.
+    /// Prints a new backup key after a failure, because the configuration already written uses it.
     pub(super) fn save_key(&self, out: CliOutputWriter) {
         if let Some(key) = &self.keys.new {
             out.warn(&format!(
@@ -136,7 +136,7 @@ impl Report<'_> {
         match &self.started {
             None => format!(
                 "start it with: quorid serve --config {}",
-                shown(&self.installed.config())
+                display_path(&self.installed.config())
             ),
             Some(started) => format!(
                 "serves clients at {}{}",
@@ -178,6 +178,6 @@ impl Report<'_> {
     }
 }
 
-fn shown(path: &Path) -> String {
+fn display_path(path: &Path) -> String {
     escape(&path.display().to_string()).into_owned()
 }

@@ -1,4 +1,4 @@
-//! Options of `quorid init` for a server that users use: its domain, and email.
+//! Options of `quorid init` for the public URL and for email.
 
 use clap::{ArgGroup, Args};
 use quorid_api::{
@@ -33,8 +33,8 @@ pub(super) struct DomainOptions {
     site_name: Option<String>,
 }
 
-/// The value of `--url`. An empty one is rejected only when it is needed, because a Compose file
-/// passes that for a server that is already installed.
+/// The value of `--url`. An empty value is rejected only when the URL is needed, because a Compose
+/// file passes an empty value if the server is already installed.
 #[derive(Clone, Debug)]
 struct GivenUrl(Option<OidcIssuerUrl>);
 
@@ -113,14 +113,14 @@ impl EmailOptions {
     /// Validates the options as the server will. Returns none without an SMTP server.
     pub(super) fn settings(
         &self,
-        place: &ServerInstallOptions,
+        install_options: &ServerInstallOptions,
     ) -> CommandResult<Option<SharedMailSettings>> {
         let section = MailConfigSection {
             server: self.mail_server.clone(),
             from: self.mail_from.clone(),
             tls: self.mail_tls,
             user: self.mail_user.clone(),
-            password_file: place.files.mail_password_file.clone(),
+            password_file: install_options.files.mail_password_file.clone(),
             ..MailConfigSection::default()
         };
         Ok(section.validated()?.as_ref().map(quorid_grpc::shared_email))

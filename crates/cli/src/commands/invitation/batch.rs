@@ -23,7 +23,7 @@ pub(crate) struct SendOptions {
     /// Whether the command waits for the emails.
     pub(crate) waits: bool,
     pub(crate) dry_run: bool,
-    /// Whether the user has named each account. Then a skipped one is a failure.
+    /// Whether each account was named explicitly, in which case skipping one is a failure.
     pub(crate) is_named: bool,
 }
 
@@ -77,7 +77,7 @@ impl Report {
         let Progress {
             failed, waiting, ..
         } = self.progress;
-        let (message, hint) = if let Some(why) = self.progress.hold {
+        let (message, hint) = if let Some(why) = self.progress.smtp_error {
             let message =
                 format!("{waiting} not sent yet: {why}; the servers keep retrying automatically");
             (message, "quorid invitation list")
@@ -105,7 +105,7 @@ impl fmt::Display for Report {
     }
 }
 
-/// The accounts to which a call has applied, and the numbers of the others.
+/// The accounts for which a request succeeded, and the counts of those skipped.
 #[derive(Default)]
 pub(super) struct Tally {
     /// Ids of the accounts.
@@ -141,7 +141,7 @@ impl Tally {
     }
 }
 
-/// Number of skipped accounts and the text for people, by the reason's name.
+/// Maps each reason to the number of skipped accounts and a human-readable message.
 #[derive(Default)]
 pub(super) struct Skipped(BTreeMap<String, (usize, String)>);
 

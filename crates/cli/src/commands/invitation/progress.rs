@@ -16,15 +16,14 @@ use tokio::time::{Instant, sleep};
 
 use crate::shared::{context::Context, errors::CommandResult};
 
-/// Number of invitations that one look examines. The leader sends in the order of ids, and so do
-/// the looks.
-const WINDOW: usize = 100;
-const LOOK: Duration = Duration::from_millis(250);
+/// Number of invitations checked per poll. Polling goes in ID order, as the leader's sending does.
+const POLL_BATCH_SIZE: usize = 100;
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// Time without progress after which the command stops waiting for deferred emails, unless
 /// `--timeout` is given.
-const PATIENCE: Duration = Duration::from_secs(30);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Numbers of emails. Invitations that were cancelled meanwhile are in none.
+/// Email counts by state. Invitations canceled in the meantime are not counted.
 #[derive(Default, Serialize)]
 pub(super) struct Progress {
     sent: usize,
@@ -32,7 +31,7 @@ pub(super) struct Progress {
     pub(super) waiting: usize,
     /// Error of the SMTP server, if the wait has ended because of it.
     #[serde(skip)]
-    pub(super) hold: Option<String>,
+    pub(super) smtp_error: Option<String>,
 }
 
 impl Progress {
@@ -51,20 +50,21 @@ impl fmt::Display for Progress {
     }
 }
 
-/// Waits until the accounts with these ids have left the queue, or the SMTP server holds it up.
-/// Warns of each failure.
+/// Waits until the invitations for these accounts have left the queue, or an SMTP error stalls it.
+/// Warns about each failure.
 pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandResult<Progress> {
     let style = ProgressStyle::with_template("{bar:30} {percent:>3}%  {msg}  {eta} left");
     let bar = ProgressBar::new(ids.len() as u64).with_style(style.expect("the template is valid"));
     let warn = |text: String| bar.suspend(|| context.out.warn(&text));
     let mut pending: VecDeque<_> = ids.iter().map(|id| AccountName::meant_by(id)).collect();
     let mut progress = Progress::queued(pending.len());
-    let (mut moved, mut has_warned) = (Instant::now(), false);
-    while !pending.is_empty() && progress.hold.is_none() {
-        let window: Vec<_> = pending.drain(..WINDOW.min(pending.len())).collect();
-        let found = context.client.invitations_of(&window, Read::Linearizable);
+    let mut last_progress = Instant::now();
+    let mut has_warned = false;
+    while !pending.is_empty() && progress.smtp_error.is_none() {
+        let batch: Vec<_> = pending.drain(..POLL_BATCH_SIZE.min(pending.len())).collect();
+        let invitations = context.client.invitations_of(&batch, Read::Linearizable);
         let (mut queued, mut deferral) = (Vec::new(), None);
-        for invitation in found.await? {
+        for invitation in invitations.await? {
             let account = AccountName::meant_by(&invitation.account_id);
             match InvitationStage::parse_unanswered(&invitation.state) {
                 Some(InvitationStage::Waiting) => queued.push(account),
@@ -87,7 +87,7 @@ pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandR
             pending.push_front(account);
         }
         if pending.len() < progress.waiting {
-            moved = Instant::now();
+            last_progress = Instant::now();
         }
         progress.waiting = pending.len();
         bar.set_position((ids.len() - pending.len()) as u64);
@@ -96,21 +96,21 @@ pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandR
             warn(format!("{why}; the servers will retry"));
             has_warned = true;
         }
-        if moved.elapsed() >= context.timeout.unwrap_or(PATIENCE) {
-            progress.hold = hold(context).await?;
-            moved = Instant::now();
+        if last_progress.elapsed() >= context.timeout.unwrap_or(STALL_TIMEOUT) {
+            progress.smtp_error = smtp_error(context).await?;
+            last_progress = Instant::now();
         }
         if is_behind {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
     bar.finish_and_clear();
     Ok(progress)
 }
 
-/// The error of a deferred email, which may be somebody else's; `None` if the queue is only long or
-/// slow.
-async fn hold(context: &Context) -> CommandResult<Option<String>> {
+/// Returns the error of any deferred email, even one from another batch. `None` if the queue is
+/// merely long or slow.
+async fn smtp_error(context: &Context) -> CommandResult<Option<String>> {
     let stage = InvitationStage::Deferred.as_str();
     let deferred = context.client.invitations(stage, Read::Linearizable);
     Ok(pin!(deferred)

@@ -28,8 +28,7 @@ pub(super) struct Selection {
     pub(super) unanswered: bool,
 }
 
-/// Refuses an empty condition, such as an unset variable of the shell, which would select
-/// everybody.
+/// Rejects an empty condition, as from an unset shell variable, because it would select all users.
 fn condition(text: &str) -> Result<String, &'static str> {
     if text.trim().is_empty() {
         return Err("the condition is empty; --all selects all users");

@@ -1,4 +1,4 @@
-//! `quorid mfa require` and `quorid mfa waive`: set and end requirements for the logins of users.
+//! `quorid mfa require` and `quorid mfa waive`: set and remove login requirements.
 
 use clap::{ArgGroup, Args};
 use quorid_api::{
@@ -152,7 +152,7 @@ impl StoredLoginRequirement {
             let mut app = client.get_account(&app, Read::Linearizable).await?;
             names.normalize(&mut app.attributes);
             let service = to_service(&app);
-            let applies = is_app(&service) || is_api(&service) && !options.fresh_login;
+            let applies = is_app(&service) || (is_api(&service) && !options.fresh_login);
             if !applies {
                 let why = format!("`{name}` is not an app, because it has no redirect URI");
                 return Err(CommandFailure::usage(why).hint("quorid app list"));
@@ -195,7 +195,7 @@ impl StoredLoginRequirement {
         }
     }
 
-    /// Sets or ends the requirement in the directory.
+    /// Sets or removes the requirement.
     async fn change(&self, is_required: bool, client: &Client) -> Result<(), Error> {
         let attribute = self.names.by_number(self.requirement.attribute());
         let edits = vec![if is_required {
@@ -219,7 +219,7 @@ impl StoredLoginRequirement {
                 client.update_account(change).await.map(drop)
             }
             LoginRequirementHolder::Roles(setting) | LoginRequirementHolder::Everybody(setting) => {
-                // Servers cannot validate a change of settings.
+                // Settings have no server-side dry run.
                 if client.is_dry_run() {
                     return Ok(());
                 }
@@ -232,7 +232,7 @@ impl StoredLoginRequirement {
         }
     }
 
-    /// Describes the requirement, as in "a second factor for the group staff".
+    /// Describes the requirement, as in "MFA for the group staff".
     fn description(&self) -> String {
         let what = match self.requirement {
             LoginRequirement::SecondFactor => "MFA",
@@ -246,7 +246,7 @@ impl StoredLoginRequirement {
         }
     }
 
-    /// JSON output of a command that has set or ended the requirement.
+    /// JSON output after the requirement was set or removed.
     fn json(&self, is_required: bool, dry_run: bool, client: &Client) -> Value {
         let (kind, name) = match &self.holder {
             LoginRequirementHolder::Group(name) => ("group", name.as_str()),

@@ -81,7 +81,7 @@ pub(super) async fn certificates(args: &CertificatesArgs, out: CliOutputWriter) 
     let config = args.server.load()?;
     let admin = args.admin.begin_or_replace(true)?;
     let store = Store::open(&args.bucket, &admin.dir)?;
-    let own = format!("servers/{}/", config.own.name);
+    let own_prefix = format!("servers/{}/", config.own.name);
     let files = [
         (CA_CERT, &config.tls.ca),
         (SERVER_CERT, &config.tls.cert),
@@ -89,12 +89,12 @@ pub(super) async fn certificates(args: &CertificatesArgs, out: CliOutputWriter) 
     ];
     let mut poll = Poll::new(out);
     loop {
-        // A new role can take a minute to work, so errors do not end the wait.
+        // A new IAM role can take a minute to become effective, so keep waiting after errors.
         let status = match store.names().await {
             Ok(names)
                 if files
                     .iter()
-                    .all(|(name, _)| names.contains(&format!("{own}{name}"))) =>
+                    .all(|(name, _)| names.contains(&format!("{own_prefix}{name}"))) =>
             {
                 break;
             }
@@ -103,7 +103,7 @@ pub(super) async fn certificates(args: &CertificatesArgs, out: CliOutputWriter) 
                 out.note("created the CA and the certificates");
                 continue;
             }
-            Ok(_) => format!("waiting for {own} in the bucket"),
+            Ok(_) => format!("waiting for {own_prefix} in the bucket"),
             Err(failure) => failure.message,
         };
         poll.pause(status).await;
@@ -111,7 +111,7 @@ pub(super) async fn certificates(args: &CertificatesArgs, out: CliOutputWriter) 
     for (name, path) in files {
         write_file(
             path,
-            &store.get(&format!("{own}{name}")).await?,
+            &store.get(&format!("{own_prefix}{name}")).await?,
             0o600,
             true,
         )?;
@@ -120,7 +120,8 @@ pub(super) async fn certificates(args: &CertificatesArgs, out: CliOutputWriter) 
     out.result(&json!({ "server": config.own.name }), text)
 }
 
-/// Whether this server has begun to create the certificates, or there is no sign of a cluster.
+/// Whether this server should create the certificates: it must be the first initial server, and
+/// either it has already started creating them or there is no sign of an existing cluster.
 fn may_create(
     config: &ValidatedServerConfig,
     admin: &AdminCredentialsFolder,
@@ -147,7 +148,7 @@ fn is_listening(server: &NamedServer) -> bool {
     addresses.any(|address| std::net::TcpStream::connect_timeout(&address, CONNECT_TIMEOUT).is_ok())
 }
 
-/// Uploads what is missing. This server's own certificate comes last, and so marks the end.
+/// Uploads the missing files. This server's own certificate goes last, and so marks completion.
 async fn create(
     store: &Store<'_>,
     config: &ValidatedServerConfig,

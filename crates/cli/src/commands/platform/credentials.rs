@@ -1,7 +1,7 @@
-//! Creates the certificates of an admin and of servers, as named texts for a Secret or a bucket.
+//! Creates admin and server certificates, as files to store in a Secret or a bucket.
 //!
-//! They last as long as the CA. Renewals are stored on a server's volume, and a server that has
-//! lost its volume must be able to start with its original certificate.
+//! They are valid as long as the CA is. Renewals are stored on a server's volume, and a server that
+//! has lost its volume must be able to start with its original certificate.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
@@ -57,15 +57,15 @@ pub(super) fn is_current(pem: &str, dir: &Path, hosts: &[String]) -> bool {
         return false;
     };
     let cas = certs::inspect(&CertPaths::authority(dir).certificate).unwrap_or_default();
-    let has = |host: &String| {
+    let covers_host = |host: &String| {
         leaf.hosts
             .iter()
             .any(|named| named.eq_ignore_ascii_case(host))
     };
-    // Each CA has a random name.
+    // Comparing names is enough, because each CA has a random name.
     cas.iter()
         .any(|ca| ca.name == leaf.issuer && ca.not_after <= leaf.not_after)
-        && hosts.iter().all(has)
+        && hosts.iter().all(covers_host)
 }
 
 fn options(ca_dir: &Path, out_dir: &Path) -> CertOptions {

@@ -43,8 +43,8 @@ See docs/operations/kubernetes.md.";
 
 /// Number of servers that form the cluster, and that the operator never removes.
 const SERVERS_MIN: usize = 3;
-/// A StatefulSet stops all surplus pods at once. From more than five, three would not be a
-/// majority.
+/// Scaling down stops all excess pods at once. With more than five servers, the remaining three
+/// would not be a majority.
 const SERVERS_MAX: usize = 5;
 /// Interval at which the setup is checked, such as for a backup key that an admin has replaced.
 const SETUP_INTERVAL: Duration = Duration::from_secs(20);
@@ -166,7 +166,8 @@ impl Operator<'_> {
         let view = match session.client.cluster().await {
             Ok(view) => view,
             Err(error) => {
-                // A client sticks to its first cluster, but a restore creates another one.
+                // Drop the client: it is bound to the first cluster it saw, and a restore creates a
+                // new one.
                 self.session = None;
                 return Ok(format!("waiting for the servers: {error}"));
             }

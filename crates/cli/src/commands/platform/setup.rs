@@ -35,9 +35,9 @@ pub(super) struct SiteOptions {
     pub(super) recipients: Vec<BackupPublicKey>,
 }
 
-/// The place of the private backup key.
+/// Storage for the private backup key.
 pub(super) trait KeyStore {
-    /// Returns the key. Without one, it creates and stores a new one if `may_create` is set.
+    /// Returns the key. If there is none and `may_create` is set, generates and stores a new one.
     async fn backup_key(&self, may_create: bool) -> CommandResult<Option<String>>;
 }
 
@@ -77,25 +77,25 @@ pub(super) async fn run(
 
     let site = client.site().await?;
     let current = quorid_plans::backups::recipients(&site);
-    let known = known_recipients(options, keys, current.is_empty()).await?;
-    let recipients = if current.is_empty() { &known } else { &current };
-    // A compromised server could report a key of its own.
-    let is_known = recipients.iter().all(|key| known.contains(key));
-    if !is_known && !known.is_empty() {
-        let note = if known.iter().any(|key| recipients.contains(key)) {
+    let trusted = trusted_recipients(options, keys, current.is_empty()).await?;
+    let recipients = if current.is_empty() { &trusted } else { &current };
+    // Encrypt the CA key only to trusted keys: a compromised server could report an attacker's key.
+    let is_trusted = recipients.iter().all(|key| trusted.contains(key));
+    if !is_trusted && !trusted.is_empty() {
+        let note = if trusted.iter().any(|key| recipients.contains(key)) {
             "backups are also encrypted to a key that was not passed to this command"
         } else {
             "the stored backup key is outdated, and does not decrypt new backups"
         };
         notes.push(format!("{note}; see: quorid backup show"));
     }
-    if is_known && CertPaths::authority(dir).key.exists() {
+    if is_trusted && CertPaths::authority(dir).key.exists() {
         seal_ca(client, &CertificateAuthority::read(dir)?, recipients).await?;
     }
-    // This comes last, because `wait` looks for it.
+    // Do this last, because `quorid platform wait` takes it as the sign that setup is complete.
     if current.is_empty() {
         let backups = BackupSettings {
-            recipients: known,
+            recipients: trusted,
             ..site.backups.unwrap_or_default()
         };
         let change = ChangeSiteRequest {
@@ -108,8 +108,8 @@ pub(super) async fn run(
     Ok(notes)
 }
 
-/// The public backup keys that do not come from the servers.
-async fn known_recipients(
+/// Returns the public backup keys from the options or the key store, never from the servers.
+async fn trusted_recipients(
     options: &SiteOptions,
     keys: &impl KeyStore,
     is_needed: bool,

@@ -1,5 +1,5 @@
-//! `quorid platform wait`: lets later commands of a script or a job start only once the cluster can
-//! take them.
+//! `quorid platform wait`: blocks until the cluster is ready for the next commands of a script or
+//! job.
 
 use clap::Args;
 use quorid_api::Client;
@@ -40,8 +40,8 @@ pub(super) async fn run(args: WaitArgs, context: &Context) -> CommandResult {
             poll.pause(format!("waiting: {}", failure.message)).await;
         }
     };
-    let ended = timeout(context.deadline(), set_up).await;
-    ended.map_err(|_| not_ready("the cluster is not set up yet"))?;
+    let result = timeout(context.deadline(), set_up).await;
+    result.map_err(|_| not_ready("the cluster is not set up yet"))?;
     let json = json!({ "ready": true });
     context.out.result(&json, "the cluster is set up")
 }

@@ -101,7 +101,8 @@ fn quirk_names() -> PossibleValuesParser {
 }
 
 impl AddArgs {
-    /// The preset to store. An unchanged issuer keeps the stored one, on which its links depend.
+    /// Chooses the preset to store. If the issuer is unchanged, the stored preset is kept, because
+    /// existing links depend on it.
     fn preset(&self, stored: &ProviderSettings) -> Preset {
         let issuer = self
             .issuer
@@ -134,8 +135,8 @@ impl AddArgs {
         .collect()
     }
 
-    /// Returns the stored settings with the given ones in their place.
-    fn over(self, stored: ProviderSettings, preset: Preset) -> CommandResult<ProviderSettings> {
+    /// Returns the stored settings, overridden by the given options.
+    fn merge_into(self, stored: ProviderSettings, preset: Preset) -> CommandResult<ProviderSettings> {
         if self.tenant.is_some() && preset != Preset::Entra {
             return Err(CommandFailure::usage("only Entra ID uses --tenant").hint("--preset entra"));
         }
@@ -148,7 +149,8 @@ impl AddArgs {
             )
             .chain(self.admits)
             .collect();
-        // A new domain must not lift the restriction to an organisation.
+        // Replace only the rules for the given claims, so that a new domain does not lift a
+        // restriction to an organization.
         let claim = |mapping: &str| {
             mapping
                 .split('=')
@@ -161,7 +163,7 @@ impl AddArgs {
             .filter(|old| admits.iter().all(|new| claim(new) != claim(old)))
             .collect();
         admits.extend(kept);
-        let or = |given: Vec<String>, stored| if given.is_empty() { stored } else { given };
+        let given_or_stored = |given: Vec<String>, stored| if given.is_empty() { stored } else { given };
         Ok(ProviderSettings {
             name: self.name,
             label: self.display_name.unwrap_or(stored.label),
@@ -171,11 +173,11 @@ impl AddArgs {
                 .or(self.tenant.as_deref().map(Preset::tenant_issuer))
                 .unwrap_or(stored.issuer),
             client_id: self.client_id.unwrap_or(stored.client_id),
-            scopes: or(self.scopes, stored.scopes),
+            scopes: given_or_stored(self.scopes, stored.scopes),
             admits,
             creates: self.create_accounts || stored.creates,
             links_by: self.link_by.unwrap_or(stored.links_by),
-            trusted_amr: or(self.trusted_amr, stored.trusted_amr),
+            trusted_amr: given_or_stored(self.trusted_amr, stored.trusted_amr),
             keys: self
                 .keys_file
                 .as_deref()
@@ -187,13 +189,13 @@ impl AddArgs {
 }
 
 fn read_keys(path: &Path) -> CommandResult<String> {
-    let doing = format!("cannot read the keys in `{}`", path.display());
+    let error_prefix = format!("cannot read the keys in `{}`", path.display());
     let text = File::open(path)
         .and_then(read_text)
-        .or_failure(CommandFailure::input, &doing)?;
-    // Empty keys would mean discovery.
+        .or_failure(CommandFailure::input, &error_prefix)?;
+    // Reject an empty file, because empty keys would turn on discovery.
     if text.trim().is_empty() {
-        return Err(CommandFailure::input(format!("{doing}: the file is empty")));
+        return Err(CommandFailure::input(format!("{error_prefix}: the file is empty")));
     }
     Ok(text)
 }
@@ -216,21 +218,21 @@ pub(super) async fn add(
         )
         .hint("quorid sso init --help"));
     }
-    let before = if expected == Expectation::Existing {
+    let existing = if expected == Expectation::Existing {
         Some(find(&args.name, &context.client).await?)
     } else {
         let found = context.client.providers(Some(&args.name)).await?.pop();
         if args.name.is_empty() { None } else { found }
     };
-    if expected == Expectation::New && before.is_some() {
+    if expected == Expectation::New && existing.is_some() {
         return Err(expectation::exists("provider", &args.name));
     }
-    let stored = before
+    let stored = existing
         .as_ref()
         .and_then(|provider| provider.settings.clone())
         .unwrap_or_default();
     let preset = args.preset(&stored);
-    if before.is_none()
+    if existing.is_none()
         && args.client_id.is_none()
         && args.issuer.is_none()
         && args.tenant.is_none()
@@ -240,12 +242,12 @@ pub(super) async fn add(
             preset.registration(),
             redirect_uri(&issuer, &args.name)
         );
-        let place = match preset {
+        let issuer_option = match preset {
             Preset::Oidc | Preset::Adfs | Preset::Okta | Preset::Keycloak => " --issuer URL",
             Preset::Entra => " --tenant UUID",
             Preset::Google | Preset::Gitlab | Preset::Github => "",
         };
-        let hint = format!("the same command with{place} --client-id ID --secret-file FILE");
+        let hint = format!("the same command with{issuer_option} --client-id ID --secret-file FILE");
         return Err(CommandFailure::usage(format!(
             "the identity provider needs a client ID. {why}"
         ))
@@ -260,7 +262,7 @@ pub(super) async fn add(
             args.quirks.clone(),
         ));
     }
-    let settings = args.over(stored, preset)?;
+    let settings = args.merge_into(stored, preset)?;
     let saved = context
         .client
         .save_provider(
@@ -276,17 +278,17 @@ pub(super) async fn add(
         context.client.update_account(update).await?;
     }
     let output = Output::read(saved, &names, context).await?;
-    if let Some(before) = before
+    if let Some(existing) = existing
         .as_ref()
         .filter(|provider| provider.links > 0 && former_issuer != output.settings().issuer)
     {
         context.out.warn(&format!(
             "{} linked accounts work only with the previous issuer, {}",
-            before.links,
+            existing.links,
             escape(&former_issuer)
         ));
     }
-    let done = if before.is_some() {
+    let done = if existing.is_some() {
         "updated"
     } else {
         "created"

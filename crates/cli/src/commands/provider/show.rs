@@ -48,8 +48,8 @@ struct Exceptions {
 }
 
 impl Exceptions {
-    /// Reads all accounts: no index has their creators, and a user with a password may have removed
-    /// the link.
+    /// Scans all accounts: creators are not indexed, and a user with a password may have removed
+    /// their link to the provider.
     async fn read(provider_id: &str, names: &Names, context: &Context) -> CommandResult<Self> {
         let creator = format!("account {provider_id}");
         let mut exceptions = Self::default();

@@ -92,7 +92,7 @@ impl Secret {
         })
     }
 
-    /// Prints the target that has got the secret, or the secret if it was generated.
+    /// Prints the secret if it was generated, and otherwise the updated target.
     fn show(self, target: Receiver, context: &Context) -> CommandResult {
         if !self.is_generated {
             return show::summary(target, context);

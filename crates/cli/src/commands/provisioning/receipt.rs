@@ -1,5 +1,5 @@
-//! Receipts: which apps have confirmed the present state of an account, and what is left to do by
-//! hand.
+//! Deprovisioning status: which apps have confirmed an account's current state, and which manual
+//! steps remain.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ use crate::shared::{
 };
 
 /// Time for which a command waits for confirmations, unless `--timeout` is given.
-const PATIENCE: Duration = Duration::from_secs(30);
+const DEFAULT_WAIT: Duration = Duration::from_secs(30);
 
 #[derive(Args, Debug)]
 pub(crate) struct ReceiptArgs {
@@ -47,7 +47,7 @@ pub(crate) struct TickArgs {
     undo: bool,
 }
 
-/// The lines of the targets, and those of the other apps.
+/// An account's status in provisioned apps (`receipt`) and in all other apps (`by_hand`).
 #[derive(Serialize)]
 pub(crate) struct Receipt {
     pub(crate) receipt: Vec<Line>,
@@ -72,11 +72,12 @@ pub(crate) struct Line {
 #[serde(rename_all = "snake_case")]
 enum Status {
     Confirmed,
-    /// Searches found nothing, and the user had no access. That is no proof.
+    /// No account was found in the app, and the user had no access to it. This does not prove that
+    /// there is none.
     NoAccountFound,
     MarkedDone,
     ManualStep,
-    /// The app may still confirm without anybody's help.
+    /// The app may still confirm without intervention.
     Pending,
     NotConfirmed,
 }
@@ -114,12 +115,12 @@ impl Line {
             Status::Confirmed => with_remark("has confirmed", &self.remark),
             Status::NoAccountFound => with_remark("no account found", &self.remark),
             Status::MarkedDone => {
-                let tick = format!("marked as done by {} at {}", self.ticked_by, self.tick_time);
-                // A target may say otherwise by now.
+                let done_note = format!("marked as done by {} at {}", self.ticked_by, self.tick_time);
+                // A provisioned app has still not confirmed, so show its reason too.
                 if self.protocol.is_empty() {
-                    tick
+                    done_note
                 } else {
-                    format!("{tick}, though not confirmed: {}", self.reason)
+                    format!("{done_note}, though not confirmed: {}", self.reason)
                 }
             }
             Status::ManualStep => format!("manual step: {}", self.reason),
@@ -142,15 +143,15 @@ impl Receipt {
         }
     }
 
-    /// Waits for the confirmations. Unless the account `has_just_left`, the apps are asked anew.
+    /// Waits for the confirmations. Checks the apps again, unless the account `was_just_disabled`.
     pub(crate) async fn wait(
         account: &AccountName,
         username: &str,
-        has_just_left: bool,
+        was_just_disabled: bool,
         context: &Context,
     ) -> CommandResult<Self> {
-        let wait = context.timeout.unwrap_or(PATIENCE);
-        let receipt = if has_just_left {
+        let wait = context.timeout.unwrap_or(DEFAULT_WAIT);
+        let receipt = if was_just_disabled {
             context.client.receipt(account, wait).await?
         } else {
             context.client.fresh_receipt(account, wait).await?
@@ -208,11 +209,11 @@ pub(super) async fn show(args: ReceiptArgs, context: &Context) -> CommandResult 
     };
     context.show(&receipt, receipt.to_text())?;
     receipt.check()?;
-    let left = receipt.apps_with(&[Status::ManualStep]);
-    if args.strict && !left.is_empty() {
+    let manual_steps = receipt.apps_with(&[Status::ManualStep]);
+    if args.strict && !manual_steps.is_empty() {
         return Err(CommandFailure::partly_done(
             Cause::NotDelivered,
-            format!("not marked as done: {}", left.join(", ")),
+            format!("not marked as done: {}", manual_steps.join(", ")),
         ));
     }
     Ok(())

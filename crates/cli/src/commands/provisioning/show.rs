@@ -1,4 +1,4 @@
-//! Prints targets, and what they would get.
+//! Prints provisioning targets and the changes planned for them.
 
 use std::{collections::BTreeMap, pin::pin};
 

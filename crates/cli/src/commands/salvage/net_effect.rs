@@ -24,12 +24,12 @@ pub(super) struct NetEffect {
     pub(super) is_purged: bool,
     /// Values before the first change and after the last one, by attribute name.
     pub(super) attributes: BTreeMap<String, AttributeChange>,
-    pub(super) has_other_password: bool,
+    pub(super) has_new_password: bool,
     /// The last change of each member, by id.
     pub(super) members: BTreeMap<String, MemberChange>,
-    /// Whether each member whose end has changed has one now, by id.
+    /// For each member whose expiry changed, by ID: whether the membership now expires.
     pub(super) ends: BTreeMap<String, bool>,
-    /// The last change of each token or second factor, by id.
+    /// The last change of each token or MFA method, by ID.
     pub(super) tokens: BTreeMap<String, TokenChange>,
 }
 
@@ -58,7 +58,7 @@ impl NetEffect {
         if !change.display_name.is_empty() {
             self.name.clone_from(&change.display_name);
         }
-        // A deletion and a restoration list all values, but the deleted object keeps them.
+        // Ignore the values listed in a deletion or restoration: a deleted object keeps them.
         match change.done() {
             Done::Deleted => self.is_deleted = true,
             Done::Purged => (self.is_deleted, self.is_purged) = (true, true),
@@ -70,15 +70,15 @@ impl NetEffect {
 
     fn add_edits(&mut self, schema: &Schema, change: &Change) {
         self.is_created |= change.done() == Done::Created;
-        self.has_other_password |= matches!(change.password(), Password::Set | Password::Removed);
+        self.has_new_password |= matches!(change.password(), Password::Set | Password::Removed);
         for values in &change.attributes {
             let row = schema.by_name(&values.attribute);
             if row.is_ok_and(SchemaAttribute::is_read_only) {
                 continue;
             }
-            let known = self.attributes.entry(values.attribute.clone());
-            let known = known.or_insert_with(|| values.clone());
-            known.after.clone_from(&values.after);
+            let combined = self.attributes.entry(values.attribute.clone());
+            let combined = combined.or_insert_with(|| values.clone());
+            combined.after.clone_from(&values.after);
         }
         let members = change.members.iter();
         self.members

@@ -1,5 +1,5 @@
-//! Makes lost changes again, by ordinary requests. Values that have changed in the cluster since
-//! are left alone.
+//! Reapplies lost changes with ordinary requests. Values that have since changed in the cluster are
+//! left alone.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -14,7 +14,7 @@ use quorid_server::salvage::DirectoryCopy;
 use uuid::Uuid;
 
 use super::{
-    HistoryDifference, LaterChanges, READING,
+    HistoryDifference, LaterChanges, READ_ERROR,
     net_effect::{self, NetEffect},
 };
 use crate::{
@@ -26,8 +26,7 @@ const LOGIN_NAME: &str = "login_name";
 const REAL_NAME: &str = "real_name";
 const GROUP_NAME: &str = "group_name";
 
-/// Makes the lost changes in the cluster. Returns a description of each part that was not brought
-/// back.
+/// Reapplies the lost changes. Returns a warning for each part that could not be reapplied.
 pub(super) async fn redo(
     client: &Client,
     copy: &DirectoryCopy,
@@ -35,30 +34,30 @@ pub(super) async fn redo(
 ) -> CommandResult<Vec<String>> {
     let effects = net_effect::combine(copy.schema(), &difference.lost);
     let created = effects.iter().filter(|effect| effect.is_created);
-    let of_directory = difference.lost.iter().filter(|change| change.id.is_empty());
+    let directory_changes = difference.lost.iter().filter(|change| change.id.is_empty());
     let mut redo = LostChangeWriter {
         client,
         copy,
         difference,
         new_ids: created.map(|effect| (effect.id.clone(), None)).collect(),
-        warnings: of_directory
+        warnings: directory_changes
             .map(|change| format!("{}: repeat this manually", changes::what(change)))
             .collect(),
     };
-    // Deletions and renames free names that new objects may need. References and members need the
-    // new objects' ids.
+    // Order matters. Deletions and renames come first, to free names that new objects may need.
+    // References and members come last, because they need the new objects' IDs.
     let (new, old): (Vec<_>, Vec<_>) = effects.iter().partition(|effect| effect.is_created);
     for effect in old {
-        let done = redo.delete_restore_or_rename(effect).await;
-        redo.warn_if_refused(effect, done)?;
+        let result = redo.delete_restore_or_rename(effect).await;
+        redo.warn_if_rejected(effect, result)?;
     }
     for effect in new {
-        let done = redo.create(effect).await;
-        redo.warn_if_refused(effect, done)?;
+        let result = redo.create(effect).await;
+        redo.warn_if_rejected(effect, result)?;
     }
     for effect in effects.iter().filter(|effect| !effect.is_deleted) {
-        let done = redo.change(effect).await;
-        redo.warn_if_refused(effect, done)?;
+        let result = redo.change(effect).await;
+        redo.warn_if_rejected(effect, result)?;
     }
     Ok(redo.warnings)
 }
@@ -73,15 +72,15 @@ struct LostChangeWriter<'a> {
 }
 
 /// An account or a group as the cluster has it.
-struct PresentObject {
+struct ClusterObject {
     id: Uuid,
     etag: String,
     values: BTreeMap<String, Vec<String>>,
 }
 
 impl<'a> LostChangeWriter<'a> {
-    /// Records a refusal that concerns one object. Any other failure ends the command.
-    fn warn_if_refused(&mut self, effect: &NetEffect, result: CommandResult) -> CommandResult {
+    /// Turns a rejection that affects only one object into a warning. Other failures are returned.
+    fn warn_if_rejected(&mut self, effect: &NetEffect, result: CommandResult) -> CommandResult {
         match result {
             Err(failure) if failure.concerns_one_object() => {
                 self.warn(effect, &failure.message);
@@ -133,11 +132,11 @@ impl<'a> LostChangeWriter<'a> {
             );
         }
         if !effect.is_deleted
-            && let Some(present) = self.find(&name).await?
+            && let Some(current) = self.find(&name).await?
         {
-            let (mut edits, _) = self.edits(effect, &present);
+            let (mut edits, _) = self.edits(effect, &current);
             edits.retain(|(attribute, _)| [LOGIN_NAME, GROUP_NAME].contains(&attribute.as_str()));
-            self.update(effect, &present, edits, PasswordChange::Keep)
+            self.update(effect, &current, edits, PasswordChange::Keep)
                 .await?;
         }
         Ok(())
@@ -160,10 +159,10 @@ impl<'a> LostChangeWriter<'a> {
 
     /// Creates an object again, without its references to other new objects.
     async fn create(&mut self, effect: &NetEffect) -> CommandResult {
-        let is_plain =
+        let has_no_new_reference =
             |values: &[String]| !values.iter().any(|value| self.new_ids.contains_key(value));
         let values: BTreeMap<_, _> = (effect.attributes.iter())
-            .filter(|(_, change)| !change.after.is_empty() && is_plain(&change.after))
+            .filter(|(_, change)| !change.after.is_empty() && has_no_new_reference(&change.after))
             .map(|(attribute, change)| (attribute.clone(), change.after.clone()))
             .collect();
         // Each run of the command derives the same request ids, so it gets the object that an
@@ -175,8 +174,8 @@ impl<'a> LostChangeWriter<'a> {
             .create_with_free_number(effect, values.clone(), derived)
             .await?
         {
-            // The derived request ids may have expired, or lead to a refusal of an earlier run. So
-            // try new ones.
+            // The derived request IDs may have expired, or may replay a rejection from an earlier
+            // run, so retry with new ones.
             Err(Error::Rejected(_)) => {
                 self.create_with_free_number(effect, values, [None, None])
                     .await??
@@ -187,8 +186,8 @@ impl<'a> LostChangeWriter<'a> {
         Ok(())
     }
 
-    /// Creates an object. If both sides have assigned its POSIX number, a second request asks for
-    /// another one.
+    /// Creates an object. If its POSIX number is taken in the cluster, retries with the next free
+    /// one.
     async fn create_with_free_number(
         &self,
         effect: &NetEffect,
@@ -199,8 +198,8 @@ impl<'a> LostChangeWriter<'a> {
             .send_create(effect, values.clone(), false, first_id)
             .await?
         {
-            Err(Error::Rejected(no))
-                if no.reason == Reason::ValueTaken
+            Err(Error::Rejected(rejection))
+                if rejection.reason == Reason::ValueTaken
                     && values.remove(POSIX_NUMBER_NAME).is_some() =>
             {
                 self.send_create(effect, values, true, second_id).await
@@ -209,7 +208,7 @@ impl<'a> LostChangeWriter<'a> {
         }
     }
 
-    /// The outer error is one of the copy, the inner one the cluster's answer.
+    /// The outer error is a failure to read the copy. The inner one is the cluster's response.
     async fn send_create(
         &self,
         effect: &NetEffect,
@@ -230,13 +229,13 @@ impl<'a> LostChangeWriter<'a> {
                 request_id,
             };
             let created = self.client.create_group(new).await;
-            return Ok(created.map(|group| PresentObject::of_group(group).id));
+            return Ok(created.map(|group| ClusterObject::from_group(group).id));
         }
         let service = self.copy.is_service(&object_id(effect)?);
         let new = NewAccount {
             login_name: effect.name.clone(),
             real_name: full_name.unwrap_or_default().concat(),
-            service: service.or_failure(CommandFailure::input, READING)?,
+            service: service.or_failure(CommandFailure::input, READ_ERROR)?,
             attributes,
             assign_posix_number,
             password_hash: self.password_hash(effect)?,
@@ -244,12 +243,12 @@ impl<'a> LostChangeWriter<'a> {
             ..NewAccount::default()
         };
         let created = self.client.create_account(new).await;
-        Ok(created.map(|account| PresentObject::of_account(account).id))
+        Ok(created.map(|account| ClusterObject::from_account(account).id))
     }
 
     fn password_hash(&self, effect: &NetEffect) -> CommandResult<Option<Password>> {
         let hash = self.copy.password_hash(&object_id(effect)?);
-        let hash = hash.or_failure(CommandFailure::input, READING)?;
+        let hash = hash.or_failure(CommandFailure::input, READ_ERROR)?;
         Ok(hash.map(|hash| hash.as_str().into()))
     }
 
@@ -258,11 +257,11 @@ impl<'a> LostChangeWriter<'a> {
         let Some(id) = self.id_of(&effect.id) else {
             return Ok(());
         };
-        let Some(present) = self.find(&object_name(effect, id)).await? else {
+        let Some(current) = self.find(&object_name(effect, id)).await? else {
             self.warn(effect, "it was deleted in the cluster");
             return Ok(());
         };
-        let (edits, conflicts) = self.edits(effect, &present);
+        let (edits, conflicts) = self.edits(effect, &current);
         for attribute in conflicts {
             self.warn(
                 effect,
@@ -273,7 +272,7 @@ impl<'a> LostChangeWriter<'a> {
             );
         }
         let mut password = PasswordChange::Keep;
-        if effect.has_other_password && !effect.is_created {
+        if effect.has_new_password && !effect.is_created {
             if self.later(id).is_some_and(|later| later.has_new_password) {
                 self.warn(
                     effect,
@@ -285,37 +284,37 @@ impl<'a> LostChangeWriter<'a> {
                 password = hash.map_or(PasswordChange::Remove, PasswordChange::SetHash);
             }
         }
-        let updated = self.update(effect, &present, edits, password).await;
-        self.warn_if_refused(effect, updated.map_err(CommandFailure::from))?;
+        let updated = self.update(effect, &current, edits, password).await;
+        self.warn_if_rejected(effect, updated.map_err(CommandFailure::from))?;
         self.change_tokens(effect).await?;
         self.change_members(effect, id).await
     }
 
-    /// The new values of attributes that nobody has changed in the cluster since, and the names of
-    /// the attributes that cannot get theirs.
+    /// Returns the edits for attributes that have not changed in the cluster since, and the names
+    /// of the conflicting attributes.
     fn edits(
         &self,
         effect: &NetEffect,
-        present: &PresentObject,
+        current: &ClusterObject,
     ) -> (Vec<(String, Vec<String>)>, Vec<String>) {
         let in_cluster = |value: &String| match self.new_ids.get(value) {
             Some(new_id) => new_id.map(|id| id.to_string()),
             None => Some(value.clone()),
         };
         let (mut edits, mut conflicts) = (Vec::new(), Vec::new());
-        let later = self.later(present.id);
+        let later = self.later(current.id);
         let is_untouched =
             |attribute| !later.is_some_and(|later| later.attributes.contains(attribute));
         for (attribute, values) in &effect.attributes {
-            let now = present.values.get(attribute).cloned().unwrap_or_default();
+            let current_values = current.values.get(attribute).cloned().unwrap_or_default();
             match values
                 .after
                 .iter()
                 .map(in_cluster)
                 .collect::<Option<Vec<_>>>()
             {
-                Some(after) if after == now || after == values.before => {}
-                Some(after) if now == values.before && is_untouched(attribute) => {
+                Some(after) if after == current_values || after == values.before => {}
+                Some(after) if current_values == values.before && is_untouched(attribute) => {
                     edits.push((attribute.clone(), after))
                 }
                 Some(_) | None => conflicts.push(attribute.clone()),
@@ -327,7 +326,7 @@ impl<'a> LostChangeWriter<'a> {
     async fn update(
         &self,
         effect: &NetEffect,
-        present: &PresentObject,
+        current: &ClusterObject,
         edits: Vec<(String, Vec<String>)>,
         password: PasswordChange,
     ) -> Result<(), Error> {
@@ -343,9 +342,9 @@ impl<'a> LostChangeWriter<'a> {
         };
         let (edits, etag) = (
             edits.into_iter().map(edit).collect(),
-            Some(present.etag.clone()),
+            Some(current.etag.clone()),
         );
-        match object_name(effect, present.id) {
+        match object_name(effect, current.id) {
             HistoryOf::Group(group) => {
                 let request_id = None;
                 let update = UpdateGroup {
@@ -381,12 +380,12 @@ impl<'a> LostChangeWriter<'a> {
             }
             let name = TokenName::Id(token.id.clone());
             let revoked = absent_is_none(self.client.revoke_tokens(&name, None).await);
-            self.warn_if_refused(effect, revoked.map(drop).map_err(CommandFailure::from))?;
+            self.warn_if_rejected(effect, revoked.map(drop).map_err(CommandFailure::from))?;
         }
         Ok(())
     }
 
-    /// Changes members one by one, so that a member that is gone does not keep the others out.
+    /// Changes members one at a time, so that a deleted member does not block the others.
     async fn change_members(&mut self, effect: &NetEffect, group: Uuid) -> CommandResult {
         for (id, _) in effect
             .ends
@@ -452,30 +451,30 @@ impl<'a> LostChangeWriter<'a> {
                 request_id: None,
             };
             let changed = self.client.change_members(change).await;
-            self.warn_if_refused(effect, changed.map(drop).map_err(CommandFailure::from))?;
+            self.warn_if_rejected(effect, changed.map(drop).map_err(CommandFailure::from))?;
         }
         Ok(())
     }
 
-    async fn find(&self, name: &HistoryOf) -> Result<Option<PresentObject>, Error> {
+    async fn find(&self, name: &HistoryOf) -> Result<Option<ClusterObject>, Error> {
         let read = Read::Linearizable;
         absent_is_none(match name {
             HistoryOf::Account(name) => self
                 .client
                 .get_account(name, read)
                 .await
-                .map(PresentObject::of_account),
+                .map(ClusterObject::from_account),
             HistoryOf::Group(name) => self
                 .client
                 .get_group(name, read)
                 .await
-                .map(PresentObject::of_group),
+                .map(ClusterObject::from_group),
         })
     }
 }
 
-impl PresentObject {
-    fn of_account(account: Account) -> Self {
+impl ClusterObject {
+    fn from_account(account: Account) -> Self {
         let names = [
             (LOGIN_NAME, account.login_name),
             (REAL_NAME, account.real_name),
@@ -483,7 +482,7 @@ impl PresentObject {
         Self::new(&account.id, account.etag, names, account.attributes)
     }
 
-    fn of_group(group: Group) -> Self {
+    fn from_group(group: Group) -> Self {
         Self::new(
             &group.id,
             group.etag,
@@ -521,7 +520,7 @@ fn object_name(effect: &NetEffect, id: Uuid) -> HistoryOf {
 
 /// The id of an object in the copy.
 fn object_id(effect: &NetEffect) -> CommandResult<ObjectId> {
-    let id = Uuid::try_parse(&effect.id).or_failure(CommandFailure::input, READING)?;
+    let id = Uuid::try_parse(&effect.id).or_failure(CommandFailure::input, READ_ERROR)?;
     Ok(ObjectId::from_bytes(id.into_bytes()))
 }
 

@@ -169,9 +169,9 @@ async fn save(
 }
 
 fn with_hint(error: Error) -> CommandFailure {
-    let lacks_password = matches!(&error, Error::Rejected(why)
+    let is_password_missing = matches!(&error, Error::Rejected(why)
         if why.metadata.get("setting").is_some_and(|setting| setting == "bind_password"));
-    CommandFailure::from(error).hints(lacks_password.then_some(PASSWORD_OPTIONS))
+    CommandFailure::from(error).hints(is_password_missing.then_some(PASSWORD_OPTIONS))
 }
 
 impl SourceOptions {
@@ -199,7 +199,7 @@ impl SourceOptions {
         })
     }
 
-    /// Asks on the terminal only for the password of a new bind DN.
+    /// Reads the bind password. Prompts for it only if the bind DN is new.
     fn bind_password(&self, stored_bind_dn: &str) -> CommandResult<Option<Password>> {
         if let Some(file) = &self.bind_password_file {
             return password::from_file(file).map(Some);

@@ -13,8 +13,8 @@ use crate::shared::{
     run::NoArgs,
 };
 
-/// Number of users without a stored password that the text names.
-const NAMED_MAX: usize = 20;
+/// Maximum number of users without a stored password that text output lists.
+const LISTED_USERS_MAX: usize = 20;
 
 pub(super) async fn list(_: NoArgs, context: &Context) -> CommandResult {
     let sources = context.client.sources().await?;
@@ -64,11 +64,11 @@ pub(super) async fn show(args: NameArgs, context: &Context) -> CommandResult {
     context.out.result(&json, rows.to_text())
 }
 
-/// The number of users without a stored password, and the first of them.
+/// Formats the number of users without a stored password, and the first few usernames.
 pub(super) fn unstored(list: &SourceList) -> String {
     let count = list.unstored_count;
-    let named = &list.unstored_users[..list.unstored_users.len().min(NAMED_MAX)];
-    let rest = if count > named.len() as u64 {
+    let names = &list.unstored_users[..list.unstored_users.len().min(LISTED_USERS_MAX)];
+    let rest = if count > names.len() as u64 {
         ", ..."
     } else {
         ""
@@ -76,7 +76,7 @@ pub(super) fn unstored(list: &SourceList) -> String {
     if count == 0 {
         "0".to_owned()
     } else {
-        format!("{count} ({}{rest})", named.join(", "))
+        format!("{count} ({}{rest})", names.join(", "))
     }
 }
 

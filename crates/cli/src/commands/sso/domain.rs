@@ -1,5 +1,5 @@
-//! A new domain: the question before `quorid sso init --replace`, and `quorid sso reinvite` after
-//! it.
+//! Changing the domain: the confirmation for `quorid sso init --replace`, and `quorid sso
+//! reinvite`.
 
 use std::time::Duration;
 
@@ -39,32 +39,32 @@ pub(crate) struct ReinviteArgs {
     confirmation: ConfirmationOption,
 }
 
-/// States the consequences of a new issuer, and asks at a terminal. Returns how many users must be
-/// reinvited; `None` if it replaces none.
+/// Reports the consequences of a new issuer, and asks for confirmation on a terminal. Returns the
+/// number of users to reinvite, or `None` if no existing issuer is being replaced.
 pub(super) async fn confirm(
     url: &str,
     dry_run: bool,
     yes: bool,
     context: &Context,
 ) -> CommandResult<Option<usize>> {
-    let present = match context.client.sso().await {
+    let current_issuer = match context.client.sso().await {
         Ok(sso) => sso.issuer,
-        // The servers refuse the change too, with a reason that fits it.
+        // The servers will reject the change itself too, with a more specific reason.
         Err(Error::Rejected(_)) if !dry_run => return Ok(None),
         Err(error) => return Err(error.into()),
     };
     let new = OidcIssuerUrl::normalize(url).ok();
-    if !dry_run && (present.is_empty() || new.as_ref().is_none_or(|new| new.as_str() == present)) {
+    if !dry_run && (current_issuer.is_empty() || new.as_ref().is_none_or(|new| new.as_str() == current_issuer)) {
         return Ok(None);
     }
     let stranded = Stranded::at(url, &context.client).await?;
     context.out.warn_all(stranded.warnings());
-    let asks = !yes && can_ask();
+    let should_prompt = !yes && can_ask();
     if let Some(new) = new
-        && (dry_run || asks)
+        && (dry_run || should_prompt)
     {
-        let found = timeout(LOOKUP_TIMEOUT, lookup_host((new.host(), new.port()))).await;
-        if !matches!(found, Ok(Ok(_))) {
+        let lookup = timeout(LOOKUP_TIMEOUT, lookup_host((new.host(), new.port()))).await;
+        if !matches!(lookup, Ok(Ok(_))) {
             context
                 .out
                 .warn(&format!("{} does not resolve on this host", new.host()));
@@ -84,7 +84,7 @@ pub(super) async fn confirm(
                 names.len()
             ),
         )?;
-    } else if asks && !(names.is_empty() && stranded.without_password.is_empty()) {
+    } else if should_prompt && !(names.is_empty() && stranded.without_password.is_empty()) {
         let is_confirmed = ask_interruptibly("Change the public URL?".to_owned()).await?;
         require_confirmation(is_confirmed, "nothing was changed")?;
     }
@@ -110,7 +110,7 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
         );
         args.confirmation.require(&consequence, context).await?;
     }
-    let mut left = 0;
+    let mut failed_count = 0;
     let mut report = |name: &str, invited: Result<(), String>| -> CommandResult {
         let text = match &invited {
             Ok(()) if args.dry_run => format!("would invite {name}"),
@@ -119,7 +119,7 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
         };
         let json = json!({ "login_name": name, "dry_run": args.dry_run, "error": invited.as_ref().err().map_or("", String::as_str) });
         context.out.result(&json, escape(&text))?;
-        left += usize::from(invited.is_err());
+        if invited.is_err() { failed_count += 1; }
         Ok(())
     };
     if args.dry_run {
@@ -144,9 +144,9 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
         };
         report(&resent.login_name, invited)?;
     }
-    if left > 0 {
+    if failed_count > 0 {
         let failure =
-            CommandFailure::partly_done(Cause::CheckFailed, format!("{left} could not be invited"));
+            CommandFailure::partly_done(Cause::CheckFailed, format!("{failed_count} could not be invited"));
         return Err(failure.hint("quorid mfa reset NAME --link, then give the link to the user"));
     }
     Ok(())

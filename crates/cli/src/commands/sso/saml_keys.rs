@@ -1,4 +1,4 @@
-//! `quorid sso saml-key`: adds the successor of the key for SAML, and removes the old one.
+//! `quorid sso saml-key`: rotates the SAML key by adding a new one and removing the old one.
 
 use std::process::ExitCode;
 
@@ -81,19 +81,19 @@ async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResu
         read,
     );
     let apps: Vec<_> = apps.try_collect().await?;
-    let uses_it = |app: &&Account| {
+    let uses_key = |app: &&Account| {
         let chosen = values(&app.attributes, names.by_number(SAML_KEY))
             .iter()
             .find(|value| ids.contains(value));
         *chosen.unwrap_or(&ids[0]) == id
     };
-    let users: Vec<_> = apps
+    let app_names: Vec<_> = apps
         .iter()
-        .filter(uses_it)
+        .filter(uses_key)
         .map(|app| app.login_name.as_str())
         .collect();
-    if let (Some(first), Some(other)) = (users.first(), ids.iter().find(|other| **other != id)) {
-        let why = format!("the key is still used by {}", users.join(", "));
+    if let (Some(first), Some(other)) = (app_names.first(), ids.iter().find(|other| **other != id)) {
+        let why = format!("the key is still used by {}", app_names.join(", "));
         return Err(CommandFailure::usage(why)
             .hint(format!("quorid app modify {first} --saml-key {other}")));
     }

@@ -54,7 +54,7 @@ pub(crate) struct CreateAccountArgs {
 }
 
 impl CreateAccountArgs {
-    /// Arguments of `quorid create` that create a service account, for a program.
+    /// Arguments of `quorid create` for a service account.
     pub(crate) fn service(
         username: String,
         password: PasswordInputCliOptions,
@@ -138,8 +138,8 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
         let report = invitation::invite(&account, options, context).await?;
         report.into_result()
     };
-    let failed = |failure: CommandFailure| failure.after("the account was created");
-    invited.await.map_err(failed)?;
+    let add_context = |failure: CommandFailure| failure.after("the account was created");
+    invited.await.map_err(add_context)?;
     context.out.note("the invitation was sent");
     Ok(())
 }

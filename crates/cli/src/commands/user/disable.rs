@@ -1,4 +1,4 @@
-//! `quorid disable` and `quorid enable`: end the access of an account, and give it back.
+//! `quorid disable` and `quorid enable`: revoke and restore an account's access.
 
 use clap::Args;
 use quorid_api::{Account, AccountName, AttributeEdit, Client, Read, UpdateAccount};
@@ -55,8 +55,8 @@ pub(crate) struct DisableArgs {
     dry_run: bool,
 }
 
-/// Disables an account. Prints from when its logins are refused, and which apps may still treat it
-/// as logged in.
+/// Disables an account. Prints the revision from which access is denied, and the apps that may
+/// still treat the account as logged in.
 pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResult {
     let name = context.user(&args.account.login_name).await?;
     if args.dry_run {
@@ -67,19 +67,19 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
     let apps = connected_apps(&name, &context.client).await?;
     let account = set_disabled(name, "true", &context.client).await?;
     let revision = context.client.session_revision();
-    let until = time_of_ms(now_ms().saturating_add(longest_token_lifetime_ms(&apps)));
+    let tokens_expire_time = time_of_ms(now_ms().saturating_add(longest_token_lifetime_ms(&apps)));
     let username = escape(&account.login_name);
     let receipt = async || {
-        let has_just_left = account.etag == Revision(revision).etag();
+        let was_just_disabled = account.etag == Revision(revision).etag();
         let id = AccountName::meant_by(&account.id);
-        let receipt = Receipt::wait(&id, &account.login_name, has_just_left, context).await;
+        let receipt = Receipt::wait(&id, &account.login_name, was_just_disabled, context).await;
         receipt.map_err(|failure| failure.after(&format!("{username} is disabled")))
     };
     if context.out.is_json() {
         let mut json = json!({
             "disabled": account.login_name,
             "apps": apps,
-            "tokens_expire_time": if apps.is_empty() { "" } else { &until },
+            "tokens_expire_time": if apps.is_empty() { "" } else { &tokens_expire_time },
             "revision": revision,
         });
         if !args.wait {
@@ -102,7 +102,7 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
     }
     if !apps.is_empty() {
         context.out.line(format!(
-            "these apps may accept previously issued tokens until {until}"
+            "these apps may accept previously issued tokens until {tokens_expire_time}"
         ))?;
     }
     if !args.wait {
@@ -114,14 +114,14 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
     receipt.check()
 }
 
-/// Lets an account log in again, and names the writers that may disable it again.
+/// Enables an account, and warns about sources or SCIM clients that may disable it again.
 pub(crate) async fn enable(args: ActivationArgs, context: &Context) -> CommandResult {
     let client = &context.client;
     let name = context.user(&args.login_name).await?;
     let before = client.get_account(&name, Read::Linearizable).await;
     let account = set_disabled(name, "false", client).await?;
     let revision = client.session_revision();
-    // The report is a courtesy: a client that cannot read must still be able to enable.
+    // The warning is best effort: a client without read access must still be able to enable.
     let holds = match (before, Names::read(client, Read::Linearizable).await) {
         (Ok(before), Ok(names)) => {
             let stored = names.values(&before.attributes, HOLDS).iter();

@@ -12,14 +12,14 @@ struct OperatingSystemUser {
     full_name: String,
 }
 
-/// Default full name for a new account: the full name of the operating system's user who runs
-/// `quorid`. If the client authenticates (`known`) and `username` is not that user's, the account
-/// is for somebody else, so its username becomes the full name.
-pub(crate) fn full_name(username: &str, known: bool) -> CommandResult<String> {
+/// Returns the default full name for a new account: that of the operating system user who runs
+/// `quorid`. If the client is authenticated and `username` is not that user's, the account is for
+/// someone else, so the username is used.
+pub(crate) fn full_name(username: &str, is_authenticated: bool) -> CommandResult<String> {
     let uid = rustix::process::getuid().as_raw();
     match operating_user(uid) {
-        Some(user) if !known || user.login.eq_ignore_ascii_case(username) => Ok(user.full_name),
-        Some(_) | None if known => Ok(username.to_owned()),
+        Some(user) if !is_authenticated || user.login.eq_ignore_ascii_case(username) => Ok(user.full_name),
+        Some(_) | None if is_authenticated => Ok(username.to_owned()),
         Some(_) | None => Err(CommandFailure::usage(format!(
             "cannot find a name for user {uid} on this system, so a full name is required"
         ))
@@ -33,8 +33,8 @@ pub(crate) fn full_name(username: &str, known: bool) -> CommandResult<String> {
 fn operating_user(uid: u32) -> Option<OperatingSystemUser> {
     fs::read_to_string("/etc/passwd")
         .ok()
-        .and_then(|passwd| user_of(uid, &passwd))
-        .or_else(|| user_of(uid, &getent(uid)?))
+        .and_then(|passwd| parse_passwd(uid, &passwd))
+        .or_else(|| parse_passwd(uid, &getent(uid)?))
         .or_else(|| {
             let login = ["LOGNAME", "USER"]
                 .into_iter()
@@ -58,7 +58,7 @@ fn getent(uid: u32) -> Option<String> {
 /// Finds a user of the operating system in lines of the form
 /// `login:password:uid:gid:gecos:home:shell`. The full name is the text before the first comma of
 /// the gecos field, in which `&` stands for the username.
-fn user_of(uid: u32, passwd: &str) -> Option<OperatingSystemUser> {
+fn parse_passwd(uid: u32, passwd: &str) -> Option<OperatingSystemUser> {
     passwd.lines().find_map(|line| {
         let fields: Vec<_> = line.split(':').collect();
         let [login, _, id, _, gecos, ..] = fields[..] else {
@@ -106,7 +106,7 @@ cy:x:1002:1002:& Young:/home/cy:/bin/sh
             (1002, Some("Cy Young")),
             (1003, None),
         ] {
-            let user = user_of(uid, PASSWD);
+            let user = parse_passwd(uid, PASSWD);
             assert_eq!(user.map(|user| user.full_name).as_deref(), name, "{uid}");
         }
     }

@@ -58,7 +58,7 @@ pub(crate) async fn run(args: PasswordLinkArgs, context: &Context) -> CommandRes
                 ..NewPasswordLink::of(user.clone())
             };
             let link = context.client.create_password_link(new).await?;
-            warn_of_factors(&user, context).await;
+            note_if_mfa_required(&user, context).await;
             link
         }
         None => context.client.create_operator_link(lifetime).await?,
@@ -88,8 +88,8 @@ pub(crate) fn show(link: &CreatePasswordLinkResponse, context: &Context) -> Comm
     context.out.line(escape(&link.url))
 }
 
-/// The link is made, so a failure here only costs the advice.
-async fn warn_of_factors(user: &AccountName, context: &Context) {
+/// Errors are ignored, because the link has already been created and this is only advice.
+async fn note_if_mfa_required(user: &AccountName, context: &Context) {
     let listed = context.client.list_factors(user, Read::Linearizable).await;
     if let Ok(listed) = listed
         && !listed.factors.is_empty()

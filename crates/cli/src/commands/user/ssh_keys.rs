@@ -32,10 +32,11 @@ pub(crate) async fn run(args: ShowSshKeysArgs, context: &Context) -> CommandResu
     let name = AccountName::meant_by(&args.login_name);
     let account = context.client.get_account(&name, read).await?;
     let now = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
-    // To the machine, `admin` and `admİn` are two users.
-    let is_namesake =
+    // The host treats `admin` and `admİn` as different users, so return no keys for another
+    // spelling that finds the same account.
+    let is_other_spelling =
         matches!(&name, AccountName::Login(login) if normal_name(login) != account.login_name);
-    let keys = if may_log_in(&account, &now) && !is_namesake {
+    let keys = if may_log_in(&account, &now) && !is_other_spelling {
         values(&account.attributes, "ssh_public_key")
     } else {
         &[]
@@ -49,13 +50,13 @@ pub(crate) async fn run(args: ShowSshKeysArgs, context: &Context) -> CommandResu
 /// Whether the account is not disabled, not expired and already valid at the time `now`. Times are
 /// compared as texts, because all are in UTC with whole seconds.
 fn may_log_in(account: &Account, now: &str) -> bool {
-    let any = |name, fits: &dyn Fn(&str) -> bool| {
+    let any_value = |name, predicate: &dyn Fn(&str) -> bool| {
         values(&account.attributes, name)
             .iter()
-            .any(|value| fits(value))
+            .any(|value| predicate(value))
     };
-    let disabled = any("disabled", &is_true);
-    let early = any("valid_from", &|from| now < from);
-    let late = any("expires", &|end| end <= now);
-    !(disabled || early || late)
+    let disabled = any_value("disabled", &is_true);
+    let not_yet_valid = any_value("valid_from", &|from| now < from);
+    let expired = any_value("expires", &|end| end <= now);
+    !(disabled || not_yet_valid || expired)
 }

@@ -1,4 +1,4 @@
-//! Instructions for a machine: how it gets scopes, and a command that gets a token.
+//! Instructions for an M2M app: how it gets scopes, and a command that requests a token.
 
 use quorid_api::Account;
 use quorid_directory::app::App;
@@ -15,7 +15,7 @@ use crate::shared::{record::if_empty, terminal::escape};
 const ASSERTION: &str = " -d client_assertion_type=urn:ietf:params:oauth:client-assertion-type:jwt-bearer \
                          -d \"client_assertion=$ASSERTION\"";
 
-/// `secret` is empty unless it was just made.
+/// `secret` is empty unless it was just generated.
 pub(crate) fn snippet(
     machine: &Account,
     apis: &[Account],
@@ -26,11 +26,11 @@ pub(crate) fn snippet(
     let name = &machine.login_name;
     let mut notes: Vec<_> = apis
         .iter()
-        .flat_map(|api| joins(name, api, access))
+        .flat_map(|api| membership_hints(name, api, access))
         .collect();
     if !notes.is_empty() {
-        let lead = "An M2M app gets its scopes from its groups, just like a user.";
-        notes.insert(0, lead.to_owned());
+        let intro = "An M2M app gets its scopes from its groups, just like a user.";
+        notes.insert(0, intro.to_owned());
     }
     let mut curl = "curl".to_owned();
     if let Some(ca) = &issuer.private_ca {
@@ -67,13 +67,13 @@ pub(crate) fn snippet(
     }
 }
 
-/// A line for each membership that gives the machine access to an API, or one of its scopes.
-fn joins(machine: &str, api: &Account, access: &AppGroups) -> Vec<String> {
+/// Returns the commands that give the M2M app access to an API and to each of its scopes.
+fn membership_hints(machine: &str, api: &Account, access: &AppGroups) -> Vec<String> {
     let join = |group: &str| format!("quorid group add {} {machine}", quoted(group));
     let name = &api.login_name;
-    let opener = access.groups_of(&api.id).next();
-    let opener =
-        opener.map(|group| format!("To get any token for {name}: {}", join(&group.group_name)));
+    let api_access = access.groups_of(&api.id).next();
+    let api_access =
+        api_access.map(|group| format!("To get any token for {name}: {}", join(&group.group_name)));
     let scopes = Grants::read(api, access)
         .api_scopes
         .into_iter()
@@ -88,7 +88,7 @@ fn joins(machine: &str, api: &Account, access: &AppGroups) -> Vec<String> {
             );
             format!("For {} of {name}: {command}", scope.name)
         });
-    opener.into_iter().chain(scopes).collect()
+    api_access.into_iter().chain(scopes).collect()
 }
 
 /// Quotes a word for a POSIX shell, if it needs that.

@@ -48,15 +48,15 @@ pub(crate) struct SsoAppCliOutput {
     /// Name of the algorithm that signs the app's tokens. Empty for the default.
     signing_algorithm: String,
     disabled: bool,
-    /// Names of the groups whose members may open the app. Empty if everybody may, or nobody.
+    /// Names of the assigned groups. Empty if everyone or nobody has access.
     groups: Vec<String>,
-    /// Whether everybody may open it.
+    /// Whether everyone has access.
     everybody: bool,
-    /// Its parts: `app`, `agent`, `api`, `machine` and `provider`.
+    /// What the service account acts as: `app`, `agent`, `api`, `machine` and `provider`.
     kinds: Vec<&'static str>,
     /// The flows by which it can get tokens.
     flows: Vec<&'static str>,
-    /// Further client ids.
+    /// Additional client IDs.
     client_ids: Vec<String>,
     /// Audience of the tokens, if the service is an API.
     pub(crate) api: String,
@@ -64,7 +64,7 @@ pub(crate) struct SsoAppCliOutput {
     grants: Grants,
     /// Names of the APIs that it calls.
     calls: Vec<String>,
-    /// Attributes by the names of their claims.
+    /// Maps each claim name to its source attribute.
     claims: BTreeMap<String, String>,
     staff_claims: BTreeMap<String, String>,
     group_filter: Vec<String>,
@@ -89,16 +89,16 @@ pub(crate) struct SsoAppCliOutput {
     keys_url: String,
     /// `keycloak`, or empty.
     token_format: String,
-    /// Patterns of an earlier identity server. They accept nothing.
+    /// Redirect URI patterns imported from a previous identity server. They never allow a redirect.
     redirect_patterns: Vec<String>,
-    /// Refused addresses that a pattern matches, for an admin to accept.
+    /// Rejected redirect URIs that match one of the patterns, which an admin can then allow.
     tried_redirect_uris: Vec<String>,
     tried_logout_uris: Vec<String>,
 }
 
-/// The feature level, which decides an app's default flows. A server's status needs neither a role
-/// nor a majority. If no server answers, returns the level that allows more, so that no flow is
-/// hidden.
+/// Returns the feature level, which determines an app's default flows. It is read from a server's
+/// status, which requires neither a role nor a quorum. If no server responds, returns the most
+/// permissive level, so that no flow is hidden.
 pub(crate) async fn feature_level(client: &Client) -> FeatureLevel {
     let client = client.with_deadline(Duration::from_secs(5));
     let addresses = client.known_servers();
@@ -183,11 +183,11 @@ impl SsoAppCliOutput {
         }
     }
 
-    /// The advice for the addresses that the app has tried, if there are any.
-    pub(crate) fn acceptance(&self) -> Option<String> {
+    /// Explains how to allow the rejected URIs that the app has tried, if there are any.
+    pub(crate) fn tried_uri_advice(&self) -> Option<String> {
         let name = &self.name;
         let tried = [&self.tried_redirect_uris, &self.tried_logout_uris];
-        let full = if tried
+        let full_hint = if tried
             .iter()
             .any(|list| list.len() == TriedAddress::LISTED_MAX)
         {
@@ -200,11 +200,11 @@ impl SsoAppCliOutput {
         };
         tried.iter().any(|list| !list.is_empty()).then(|| {
             format!("anyone can add a URL to this list, so accept only URLs that belong to the app: quorid app \
-                modify {name} --redirect-uri URI, or --logout-uri URI{full}")
+                modify {name} --redirect-uri URI, or --logout-uri URI{full_hint}")
         })
     }
 
-    /// Describes who may open the app.
+    /// Describes who has access to the app.
     pub(crate) fn open_to(&self) -> String {
         if self.redirect_uris.is_empty() && !self.redirect_patterns.is_empty() {
             return "nobody: it has no redirect URI yet".to_owned();
@@ -288,7 +288,7 @@ impl SsoAppCliOutput {
     }
 }
 
-/// Describes who may open an app with these groups.
+/// Describes who has access to an app with these groups.
 pub(crate) fn open_to(everybody: bool, groups: &[String], needs_scope: bool) -> String {
     match groups {
         [] if !everybody => "nobody: no group is assigned".to_owned(),

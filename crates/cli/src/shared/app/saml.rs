@@ -7,11 +7,11 @@ use serde::Serialize;
 
 use crate::shared::record::Fields;
 
-/// The identity provider, as one app needs to know it.
+/// The identity provider settings for one app.
 #[derive(Debug, Serialize)]
 pub(crate) struct Settings {
     entity_id: String,
-    /// Metadata with the app's present certificate alone.
+    /// Metadata with only the app's current certificate.
     metadata_url: String,
     /// Metadata with the app's settings, and with the next certificate too.
     app_metadata_url: String,

@@ -38,7 +38,7 @@ pub(crate) struct SsoAppSettingsOutput {
     outcome: &'static str,
     /// Names of the changed properties of an app that existed already.
     changed: Vec<String>,
-    /// Names of the groups whose members may open the app. Empty if everybody may, or nobody.
+    /// Names of the assigned groups. Empty if everyone or nobody has access.
     groups: Vec<String>,
     everybody: bool,
     issuer: String,
@@ -51,7 +51,7 @@ pub(crate) struct SsoAppSettingsOutput {
     pub(crate) client_secret: String,
     /// Whether the app is a public OAuth client, which cannot store a client secret safely.
     public: bool,
-    /// Scopes for a login. Empty for an API or a machine.
+    /// Scopes for a login. Empty for an API or an M2M app.
     scopes: &'static str,
     redirect_uris: Vec<String>,
     /// Hosts of the redirect URIs, if they come from a metadata document.
@@ -69,7 +69,7 @@ pub(crate) struct SsoAppSettingsOutput {
     /// The settings of an app that uses SAML. Those for OpenID Connect do not apply to it.
     #[serde(skip_serializing_if = "Option::is_none")]
     saml: Option<saml::Settings>,
-    /// One line that says what was done and who may open the app.
+    /// One line that says what was done and who has access to the app.
     #[serde(skip)]
     pub(crate) summary: String,
     #[serde(skip)]
@@ -140,7 +140,7 @@ fn changed(plan: &Plan) -> Vec<String> {
         .collect()
 }
 
-/// Describes in one line what was done or would be done, and who may open the app.
+/// Describes in one line what was or would be done, and who has access to the app.
 fn summary(plan: &Plan, dry_run: bool) -> String {
     let name = &plan.spec.name;
     let changed = changed(plan).join(", ");

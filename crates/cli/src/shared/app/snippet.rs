@@ -18,7 +18,7 @@ use crate::shared::{
 /// The issuer, as apps reach it.
 pub(crate) struct Issuer {
     pub(crate) url: String,
-    /// File of the cluster's CA, if that most likely verifies the issuer's certificate.
+    /// Path of the cluster's CA certificate, if that CA probably issued the issuer's certificate.
     pub(crate) private_ca: Option<String>,
 }
 
@@ -46,7 +46,7 @@ impl Issuer {
         format!("{}/oauth2/token", self.url)
     }
 
-    /// `url` and the app's name must be validated. `secret` is empty unless it was just made.
+    /// `url` and the app's name must be validated. `secret` is empty unless it was just generated.
     pub(crate) fn fill(
         &self,
         preset: &SsoAppPreset,
@@ -68,16 +68,16 @@ impl Issuer {
     }
 }
 
-/// Whether an issuer's host is not a public name, so that its certificate is probably the
-/// cluster's.
+/// Whether the issuer's host is not a public domain, in which case the cluster's CA probably issued
+/// its certificate.
 fn is_private(url: &str) -> bool {
     let host = url.trim_start_matches("https://").split(':').next();
     let host = host.unwrap_or_default();
-    let private = ["arpa", "internal", "lan", "local", "localhost", "test"];
+    let private_tlds = ["arpa", "internal", "lan", "local", "localhost", "test"];
     host.parse::<Ipv4Addr>().is_ok()
         || host
             .rsplit_once('.')
-            .is_none_or(|(_, top)| private.contains(&top))
+            .is_none_or(|(_, tld)| private_tlds.contains(&tld))
 }
 
 /// Returns paragraphs to append to the description of an app.

@@ -1,5 +1,4 @@
-//! Reasons of failures, which programs match on: those that servers send, and those that only the
-//! command line uses.
+//! Machine-readable failure reasons: those that servers send, and those specific to the CLI.
 
 use std::fmt;
 
@@ -8,8 +7,8 @@ use quorid_frontend::metrics::code_name;
 
 macro_rules! causes {
     ($($(#[$doc:meta])+ $cause:ident = $text:literal,)+) => {
-        /// Reason of a failure, which programs match on: `reason` in JSON. docs/reference/command-line.md lists the
-        /// reasons that no server sends.
+        /// Machine-readable failure reason: `reason` in JSON. docs/reference/command-line.md lists
+        /// the reasons that no server sends.
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub(crate) enum Cause {
             /// A failure reason that servers send. The command line uses it too, if it detects the same problem itself.

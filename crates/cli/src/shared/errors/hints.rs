@@ -19,7 +19,7 @@ pub(crate) const SERVER_CONFIG: &str =
 pub(crate) const NEW_DIRECTORY: &str = "another directory, or one that does not exist yet";
 pub(crate) const ACCOUNTS: &str = "quorid bench create --count 10000";
 
-/// Hint for a request that a server refused. None if the command line has no suggestion.
+/// Hint for a request that a server rejected, if there is one.
 #[allow(
     clippy::wildcard_enum_match_arm,
     reason = "most reasons need no hint, because the message says what to do"
@@ -127,10 +127,8 @@ pub(crate) fn of_unavailable(obstacle: Obstacle) -> &'static [&'static str] {
 pub(crate) fn of_address(given: &str) -> String {
     let host = given.split_once("://").map_or(given, |(_, host)| host);
     let host = host.split('/').next().unwrap_or_default();
-    let meant = [host.to_owned(), format!("{host}:7400")];
-    let mut meant = meant.into_iter();
-    let meant = meant.find(|address| address.parse::<Endpoint>().is_ok());
-    meant.unwrap_or_else(|| ADDRESS.to_owned())
+    let candidates = [host.to_owned(), format!("{host}:7400")];
+    candidates.into_iter().find(|address| address.parse::<Endpoint>().is_ok()).unwrap_or_else(|| ADDRESS.to_owned())
 }
 
 pub(crate) fn of_tls(error: &TlsError) -> &'static str {

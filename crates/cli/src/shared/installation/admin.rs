@@ -1,5 +1,4 @@
-//! Files that make a user of this machine an admin: certificates, and `client.toml`, which contains
-//! their paths.
+//! An admin's credentials on this host: certificates, and `client.toml`, which points to them.
 
 use std::{env, path::PathBuf};
 
@@ -32,7 +31,7 @@ impl ClientDirOption {
         self.begin_or_replace(false)
     }
 
-    /// Like [`begin`](Self::begin), but accepts that configuration with `replaces`.
+    /// Like [`begin`](Self::begin), but allows an existing configuration if `replaces` is set.
     pub(crate) fn begin_or_replace(&self, replaces: bool) -> CommandResult<AdminCredentialsFolder> {
         let usual = || settings::usual_dir(&|name| env::var_os(name));
         let Some(dir) = self.client_dir.clone().or_else(usual) else {

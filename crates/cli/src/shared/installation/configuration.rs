@@ -30,16 +30,16 @@ const BACKUP_EXAMPLE: &str = "\
 ";
 
 impl LocalServerInstallation {
-    /// Text of the server's configuration file. `beginning` is the line for a new cluster
+    /// Text of the server's configuration file. `bootstrap_line` is the line for a new cluster
     /// (`initial_servers`) or for joining an existing cluster (`join`).
     pub(crate) fn configuration(
         &self,
         server: &NamedServer,
-        beginning: &str,
+        bootstrap_line: &str,
         shared: &SharedSettings,
     ) -> String {
         let listen = ListenAddresses::for_server(server);
-        let (client_port, peer_port) = (self.place.client_port(), self.place.peer_port);
+        let (client_port, peer_port) = (self.options.client_port(), self.options.peer_port);
         let SharedSettings {
             access,
             self_rename,
@@ -81,20 +81,19 @@ impl LocalServerInstallation {
                         .map(|port| format!("{}:{port}", listen.any))
                         .collect()
                 } else {
-                    listen.like_all(ldap_listen)
+                    listen.counterparts(ldap_listen)
                 };
                 let (listen, base) = (toml::Value::from(addresses), quoted(base));
                 format!("\n[ldap]\nlisten = {listen}\nbase = {base}\n")
             }
         };
-        let http_listen = match (http_listen.rsplit_once(':'), self.place.proxy_port) {
+        let http_listen = match (http_listen.rsplit_once(':'), self.options.proxy_port) {
             (Some((host, _)), Some(port)) => format!("{host}:{port}"),
             _ => http_listen.clone(),
         };
         let http = match http_listen.as_str() {
             "" => HTTP_EXAMPLE.to_owned(),
-            // This port has no TLS, so it is never opened to more networks than at the other
-            // server.
+            // This port has no TLS, so never expose it to more networks than the other server does.
             theirs if listen.would_widen(theirs) => format!(
                 "# The other servers have a port for reverse proxies. Enter this host's address in http_listen.\n# \
                  http_listen = {}\n# http_proxies = {}\n",
@@ -103,12 +102,12 @@ impl LocalServerInstallation {
             ),
             theirs => format!(
                 "http_listen = {}\nhttp_proxies = {}\n",
-                quoted(&listen.like(theirs)),
+                quoted(&listen.counterpart(theirs)),
                 toml::Value::from(http_proxies.clone())
             ),
         };
-        let client_listen = quoted(&listen.reachable_like(client_listen, client_port));
-        let peer_listen = quoted(&listen.reachable_like(peer_listen, peer_port));
+        let client_listen = quoted(&listen.reachable_counterpart(client_listen, client_port));
+        let peer_listen = quoted(&listen.reachable_counterpart(peer_listen, peer_port));
         let timing = timing(shared);
         let password = password_table(shared);
         let url = match url.as_str() {
@@ -120,7 +119,7 @@ impl LocalServerInstallation {
             "" | "en" => "# language = \"de\"\n".to_owned(),
             tag => format!("language = {}\n", quoted(tag)),
         };
-        let public = match self.place.files.public_cert {
+        let public = match self.options.files.public_cert {
             Some(_) => format!("public_cert = \"{PUBLIC_CERT}\"\npublic_key = \"{PUBLIC_KEY}\"\n"),
             None => String::new(),
         };
@@ -130,8 +129,8 @@ impl LocalServerInstallation {
         } else {
             "metrics_from = [\"127.0.0.0/8\", \"::1\"]\n"
         };
-        // These are no keys of their own, so that a script can add those without making a
-        // duplicate.
+        // Keep these in a separate table, so that a script can add the regular keys without
+        // creating duplicates.
         let fallback = if fallback == FallbackConfigSection::default() {
             String::new()
         } else {
@@ -152,7 +151,7 @@ impl LocalServerInstallation {
              peer_address = {}\n\
              client_listen = {client_listen}\n\
              peer_listen = {peer_listen}\n\
-             {beginning}\n\n\
+             {bootstrap_line}\n\n\
              # Public URL for browsers and apps, and the port for a reverse proxy that serves it.\n\
              {url}{http}{metrics}\n\
              # Must be the same on all servers.\n\
@@ -166,14 +165,15 @@ impl LocalServerInstallation {
              key = \"tls/{name}.key\"\n\
              {public}{password}{ldap}{fallback}\n{mail}\n{BACKUP_EXAMPLE}",
             quoted(name),
-            quoted(&self.place.data_dir.to_string_lossy()),
+            quoted(&self.options.data_dir.to_string_lossy()),
             quoted(&server.client_address),
             quoted(&server.peer_address),
             quoted(access),
         )
     }
 
-    /// The email table. It is a comment if the server would not start with it.
+    /// Returns the `[mail]` table, commented out if a missing file would prevent the server from
+    /// starting.
     fn email_table(&self, email: &SharedMailSettings) -> String {
         let password_file = if email.user.is_empty() {
             ""
@@ -185,12 +185,12 @@ impl LocalServerInstallation {
         } else {
             "client_secret_file"
         };
-        let sign = if self.lacks_email_file(email) {
+        let comment_prefix = if self.is_email_file_missing(email) {
             "# "
         } else {
             ""
         };
-        let mut table = format!("{sign}[mail]\n");
+        let mut table = format!("{comment_prefix}[mail]\n");
         for (key, value) in [
             ("server", &*email.server),
             ("from", &email.from),
@@ -204,35 +204,35 @@ impl LocalServerInstallation {
         ] {
             // A line break would end the comment.
             if !value.is_empty() && !value.contains(char::is_control) {
-                table += &format!("{sign}{key} = {}\n", quoted(value));
+                table += &format!("{comment_prefix}{key} = {}\n", quoted(value));
             }
         }
         table
     }
 
-    fn lacks_email_file(&self, email: &SharedMailSettings) -> bool {
-        !email.user.is_empty() && self.place.files.mail_password_file.is_none()
-            || !email.authorities.is_empty() && !Path::new(&email.authorities).is_file()
+    fn is_email_file_missing(&self, email: &SharedMailSettings) -> bool {
+        (!email.user.is_empty() && self.options.files.mail_password_file.is_none())
+            || (!email.authorities.is_empty() && !Path::new(&email.authorities).is_file())
     }
 
-    /// Warnings about what the other servers do, and a joining one cannot do yet.
+    /// Returns warnings about features that the other servers have and this one is still missing.
     pub(crate) fn gaps(&self, shared: &SharedSettings) -> Vec<String> {
         let (mut gaps, config) = (Vec::new(), self.config());
         let config = config.display();
         if shared
             .mail
             .as_ref()
-            .is_some_and(|email| self.lacks_email_file(email))
+            .is_some_and(|email| self.is_email_file_missing(email))
         {
             gaps.push(format!(
                 "this server cannot send email yet: copy the files listed in the [mail] table of {config} from \
                  another server, uncomment the table, and restart the server"
             ));
         }
-        let has_way_in = shared.has_acme
+        let has_public_endpoint = shared.has_acme
             || !shared.http_listen.is_empty()
-            || self.place.files.public_cert.is_some();
-        if !shared.url.is_empty() && !has_way_in {
+            || self.options.files.public_cert.is_some();
+        if !shared.url.is_empty() && !has_public_endpoint {
             gaps.push(format!(
                 "this server has no public certificate for {}: set tls.public_cert and tls.public_key in {config} \
                  before you point DNS to this server",

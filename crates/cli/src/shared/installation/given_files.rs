@@ -56,8 +56,8 @@ impl GivenFiles {
             (EMAIL_PASSWORD, &self.mail_password_file),
         ] {
             let Some(given) = given else { continue };
-            let doing = format!("cannot read {}", given.display());
-            let content = fs::read_to_string(given).or_failure(CommandFailure::input, doing)?;
+            let error_prefix = format!("cannot read {}", given.display());
+            let content = fs::read_to_string(given).or_failure(CommandFailure::input, error_prefix)?;
             copies.push(FileCopy { path, content });
         }
         Ok(copies)
@@ -82,9 +82,9 @@ impl LocalServerInstallation {
 
     pub(super) fn write_copies(&self) -> CommandResult {
         for FileCopy { path, content } in &self.copies {
-            let path = self.place.dir.join(path);
+            let path = self.options.dir.join(path);
             write_file(&path, content, 0o600, true)?;
-            self.share_secret(&path)?;
+            self.restrict_to_server(&path)?;
         }
         Ok(())
     }

@@ -26,7 +26,7 @@ pub(crate) struct FloatingIp {
 }
 
 impl FloatingIp {
-    /// Without `interface`, uses the one whose subnet has the address.
+    /// If `interface` is `None`, uses the interface whose subnet contains the address.
     pub(crate) fn new(address: Ipv4Addr, interface: Option<String>) -> CommandResult<Self> {
         let routes = || fs::read_to_string("/proc/net/route").unwrap_or_default();
         let interface = interface

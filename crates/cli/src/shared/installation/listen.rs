@@ -1,24 +1,22 @@
-//! Addresses at which a new server listens. They follow those of the server that answered its
-//! invitation, so that a port which is restricted to one interface there is not open to all
-//! networks here.
+//! Listen addresses of a new server. They mirror those of the server that answered its invitation,
+//! so that a port restricted to one interface there is not exposed to all networks here.
 
 use std::net::{IpAddr, SocketAddr, TcpListener};
 
 use quorid_net::named_server::NamedServer;
 
-/// The hosts at which this machine can listen.
+/// The IP addresses that this host can listen on.
 pub(super) struct ListenAddresses {
-    /// The host that stands for all interfaces.
+    /// The wildcard address, for all interfaces.
     pub(super) any: &'static str,
-    /// The host at which others reach this server. `None` if it is not an address of this machine,
-    /// as behind NAT.
+    /// The IP address at which others reach this server. `None` if it is not local, as behind NAT.
     own: Option<String>,
 }
 
 impl ListenAddresses {
     pub(super) fn for_server(server: &NamedServer) -> Self {
         let is_v6 = server.peer_address.starts_with('[');
-        // A host name does not count: on its own machine it often leads to a loopback address.
+        // Ignore hostnames: on the host itself, they often resolve to a loopback address.
         let is_local =
             ip_of(&server.peer_address).is_some_and(|ip| TcpListener::bind((ip, 0)).is_ok());
         let own = match server.peer_address.rsplit_once(':') {
@@ -31,9 +29,9 @@ impl ListenAddresses {
         }
     }
 
-    /// This server's counterpart of another server's address: the same for loopback and for all
-    /// interfaces, otherwise this machine's own host with the same port.
-    pub(super) fn like(&self, theirs: &str) -> String {
+    /// Maps another server's listen address to this server's. Loopback and wildcard addresses stay
+    /// as they are. Any other becomes this host's IP address with the same port.
+    pub(super) fn counterpart(&self, theirs: &str) -> String {
         match (ip_of(theirs), theirs.rsplit_once(':')) {
             (Some(ip), _) if ip.is_loopback() || ip.is_unspecified() => theirs.to_owned(),
             (_, Some(("localhost", _)) | None) => theirs.to_owned(),
@@ -41,17 +39,17 @@ impl ListenAddresses {
         }
     }
 
-    /// Whether the counterpart of an address on one interface would be open on all, because this
-    /// machine's own is unknown.
+    /// Whether an address bound to one interface would map to the wildcard address, because this
+    /// host's IP address is unknown.
     pub(super) fn would_widen(&self, theirs: &str) -> bool {
-        let own = self.like(theirs);
+        let own = self.counterpart(theirs);
         own != theirs && own.starts_with(self.any)
     }
 
-    /// Like [`like`](Self::like) for a list, without duplicates.
-    pub(super) fn like_all(&self, theirs: &[String]) -> Vec<String> {
+    /// Like [`counterpart`](Self::counterpart) for a list, without duplicates.
+    pub(super) fn counterparts(&self, theirs: &[String]) -> Vec<String> {
         let mut all = Vec::new();
-        for address in theirs.iter().map(|address| self.like(address)) {
+        for address in theirs.iter().map(|address| self.counterpart(address)) {
             if !all.contains(&address) {
                 all.push(address);
             }
@@ -61,7 +59,7 @@ impl ListenAddresses {
 
     /// The address for a port at which others must reach this server. `theirs` is empty for the
     /// first server.
-    pub(super) fn reachable_like(&self, theirs: &str, port: u16) -> String {
+    pub(super) fn reachable_counterpart(&self, theirs: &str, port: u16) -> String {
         if theirs.is_empty() || ip_of(theirs).is_some_and(|ip| ip.is_unspecified()) {
             format!("{}:{port}", self.any)
         } else {
@@ -102,15 +100,15 @@ mod tests {
             ("127.0.0.2", "10.0.0.1:636", "127.0.0.2:636", "127.0.0.2:1"),
             ("192.0.2.1", "10.0.0.1:636", "0.0.0.0:636", "0.0.0.0:1"),
         ] {
-            assert_eq!(at(own).like(theirs), optional, "{own} {theirs}");
+            assert_eq!(at(own).counterpart(theirs), optional, "{own} {theirs}");
             assert_eq!(at(own).would_widen(theirs), own == "192.0.2.1");
             assert_eq!(
-                at(own).reachable_like(theirs, 1),
+                at(own).reachable_counterpart(theirs, 1),
                 reachable,
                 "{own} {theirs}"
             );
         }
         let two = ["10.0.0.1:636", "10.1.0.1:636"].map(str::to_owned);
-        assert_eq!(at("127.0.0.2").like_all(&two), ["127.0.0.2:636"]);
+        assert_eq!(at("127.0.0.2").counterparts(&two), ["127.0.0.2:636"]);
     }
 }

@@ -29,7 +29,7 @@ const UNIT_FILE: &str = "/etc/systemd/system/quorid.service";
 const UNIT_PROGRAM: &str = "/usr/local/bin/quorid";
 
 /// Time-out for a new server to open its ports. A server normally needs much less time.
-const OPENS_WITHIN: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How an installed server was started: by systemd, or as a process in the background.
 #[derive(Debug)]
@@ -37,7 +37,7 @@ pub(crate) enum LaunchMethod {
     Service,
     Process(Child),
     /// An earlier, interrupted run of `quorid join` has started the server.
-    Before,
+    AlreadyRunning,
 }
 
 impl LaunchMethod {
@@ -53,7 +53,7 @@ impl LaunchMethod {
     pub(crate) fn process(&self) -> Option<u32> {
         match self {
             Self::Process(server) => Some(server.id()),
-            Self::Service | Self::Before => None,
+            Self::Service | Self::AlreadyRunning => None,
         }
     }
 
@@ -65,21 +65,21 @@ impl LaunchMethod {
                 .kill()
                 .and_then(|()| server.wait().map(drop))
                 .or_failure(CommandFailure::io, "cannot stop the server"),
-            Self::Before => Ok(()),
+            Self::AlreadyRunning => Ok(()),
         }
     }
 }
 
 /// Whether systemd runs the installed server.
 pub(super) fn is_service(installed: &LocalServerInstallation) -> bool {
-    installed.place.dir == Path::new(SYSTEM_DIR) && !installed.place.is_temporary && has_systemd()
+    installed.options.dir == Path::new(SYSTEM_DIR) && !installed.options.is_temporary && has_systemd()
 }
 
 pub(super) fn has_systemd() -> bool {
     Path::new("/run/systemd/system").is_dir()
 }
 
-fn log(installed: &LocalServerInstallation) -> PathBuf {
+fn log_path(installed: &LocalServerInstallation) -> PathBuf {
     installed.data_dir().with_extension("log")
 }
 
@@ -87,8 +87,8 @@ impl LocalServerInstallation {
     /// Starts the server, unless it runs already. The server continues to run after this command
     /// has ended.
     pub(crate) fn start(&self) -> CommandResult<LaunchMethod> {
-        if self.runs {
-            return Ok(LaunchMethod::Before);
+        if self.is_running {
+            return Ok(LaunchMethod::AlreadyRunning);
         }
         let started = if is_service(self) {
             start_service().map(|()| LaunchMethod::Service)
@@ -103,7 +103,7 @@ impl LocalServerInstallation {
         if is_service(self) {
             "journalctl -u quorid -n 20".to_owned()
         } else {
-            format!("tail {}", log(self).display())
+            format!("tail {}", log_path(self).display())
         }
     }
 }
@@ -120,25 +120,25 @@ fn start_service() -> CommandResult {
 }
 
 pub(super) fn systemctl<const N: usize>(words: [&str; N]) -> CommandResult {
-    let what = format!("systemctl {}", words.join(" "));
-    let ended = Command::new("systemctl").args(words).output();
-    let ended = ended.or_failure(CommandFailure::io, &what)?;
-    if ended.status.success() {
+    let command_line = format!("systemctl {}", words.join(" "));
+    let output = Command::new("systemctl").args(words).output();
+    let output = output.or_failure(CommandFailure::io, &command_line)?;
+    if output.status.success() {
         Ok(())
     } else {
-        let why = String::from_utf8_lossy(&ended.stderr).trim().to_owned();
-        Err(CommandFailure::fault(format!("{what}: {why}")))
+        let why = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+        Err(CommandFailure::fault(format!("{command_line}: {why}")))
     }
 }
 
 fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
-    let log = log(installed);
+    let log_path = log_path(installed);
     let output = || -> CommandResult<Stdio> {
-        if installed.place.is_temporary {
+        if installed.options.is_temporary {
             return Ok(std::io::stderr().into());
         }
-        let file = File::options().create(true).append(true).open(&log);
-        Ok(file.or_failure(CommandFailure::io, log.display())?.into())
+        let file = File::options().create(true).append(true).open(&log_path);
+        Ok(file.or_failure(CommandFailure::io, log_path.display())?.into())
     };
     let program =
         env::current_exe().or_failure(CommandFailure::io, "cannot find the quorid binary")?;
@@ -155,29 +155,29 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
     if let Some(user) = &installed.user {
         // If the permission for ports below 1024 cannot be granted, a server that needs such a port
         // reports the error itself.
-        let _ = give_low_ports();
+        let _ = allow_privileged_ports();
         command.uid(user.id).gid(user.group);
     }
     let mut server = command
         .spawn()
         .or_failure(CommandFailure::io, "cannot start the server")?;
-    let port = installed.place.client_port();
-    let until = Instant::now() + OPENS_WITHIN;
+    let port = installed.options.client_port();
+    let deadline = Instant::now() + START_TIMEOUT;
     while TcpStream::connect((Ipv4Addr::LOCALHOST, port))
         .or_else(|_| TcpStream::connect(("localhost", port)))
         .is_err()
     {
-        let ended = server
+        let exit_status = server
             .try_wait()
             .or_failure(CommandFailure::io, "cannot check the server's process")?;
         // The started process also exits if a server from an earlier, killed run of this command
         // already uses the data directory. That server is running, so this is not a failure.
-        let is_lost = ended.is_some() && !is_in_use(installed.data_dir());
-        if is_lost || Instant::now() >= until {
-            let said = fs::read_to_string(&log).unwrap_or_default();
-            let mut last: Vec<_> = said.lines().rev().take(3).collect();
-            last.reverse();
-            let why = format!("the server did not start:\n{}", last.join("\n"));
+        let has_died = exit_status.is_some() && !is_in_use(installed.data_dir());
+        if has_died || Instant::now() >= deadline {
+            let log_text = fs::read_to_string(&log_path).unwrap_or_default();
+            let mut last_lines: Vec<_> = log_text.lines().rev().take(3).collect();
+            last_lines.reverse();
+            let why = format!("the server did not start:\n{}", last_lines.join("\n"));
             return Err(CommandFailure::fault(why));
         }
         sleep(Duration::from_millis(50));
@@ -187,7 +187,7 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
 
 /// Lets the programs that this thread starts listen on ports below 1024, whatever user they run as.
 /// LDAP needs such ports.
-fn give_low_ports() -> rustix::io::Result<()> {
+fn allow_privileged_ports() -> rustix::io::Result<()> {
     let mut own = capabilities(None)?;
     own.inheritable |= CapabilitySet::NET_BIND_SERVICE;
     set_capabilities(None, own)?;

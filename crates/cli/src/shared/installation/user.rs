@@ -16,10 +16,10 @@ pub(super) struct UnixUser {
 /// Finds the user `quorid` of the operating system, or creates it. None if the system has no
 /// command to create users; the server then runs as root.
 pub(super) fn find_or_create(home: &Path) -> CommandResult<Option<UnixUser>> {
-    if let Some(user) = known()? {
+    if let Some(user) = lookup()? {
         return Ok(Some(user));
     }
-    let made = Command::new("useradd")
+    let output = Command::new("useradd")
         .args([
             "--system",
             "--user-group",
@@ -31,23 +31,23 @@ pub(super) fn find_or_create(home: &Path) -> CommandResult<Option<UnixUser>> {
         .arg(home)
         .args(["--comment", "Quorid server", NAME])
         .output();
-    match made {
-        Ok(made) if !made.status.success() => {
-            let why = String::from_utf8_lossy(&made.stderr).trim().to_owned();
+    match output {
+        Ok(output) if !output.status.success() => {
+            let why = String::from_utf8_lossy(&output.stderr).trim().to_owned();
             Err(CommandFailure::io(format!(
                 "cannot create the system user {NAME}: {why}"
             )))
         }
-        Ok(_) | Err(_) => known(),
+        Ok(_) | Err(_) => lookup(),
     }
 }
 
-fn known() -> CommandResult<Option<UnixUser>> {
+fn lookup() -> CommandResult<Option<UnixUser>> {
     let passwd = fs::read_to_string("/etc/passwd").or_failure(CommandFailure::io, "/etc/passwd")?;
-    Ok(user_in(&passwd))
+    Ok(parse_passwd(&passwd))
 }
 
-fn user_in(passwd: &str) -> Option<UnixUser> {
+fn parse_passwd(passwd: &str) -> Option<UnixUser> {
     passwd.lines().find_map(|line| {
         let fields: Vec<_> = line.split(':').collect();
         let [NAME, _, id, group, ..] = fields[..] else {
@@ -69,12 +69,12 @@ mod tests {
         let passwd =
             "root:x:0:0::/root:/bin/sh\nquorid2:x:5:5::/:/bin/sh\nquorid:x:995:990::/:/bin/sh\n";
         assert_eq!(
-            user_in(passwd),
+            parse_passwd(passwd),
             Some(UnixUser {
                 id: 995,
                 group: 990
             })
         );
-        assert_eq!(user_in("quorid2:x:5:5::/:/bin/sh"), None);
+        assert_eq!(parse_passwd("quorid2:x:5:5::/:/bin/sh"), None);
     }
 }

@@ -17,7 +17,7 @@ const NOT_FOUND: i32 = 3;
 /// Username of the account that the tour of `quorid demo` looks up, if it exists.
 const PREFERRED: &str = "joão.brandão";
 
-pub(super) async fn tell(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) -> LabResult {
+pub(super) async fn run(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) -> LabResult {
     tour.narrator
         .chapter("accounts", "Users are imported and looked up")?;
     tour.narrator.say(
@@ -41,24 +41,24 @@ async fn import(tour: &mut DemoTourState<'_>, samples: Option<PathBuf>) -> LabRe
             file
         }
     };
-    let said = match tour.cluster.command() {
+    let output = match tour.cluster.command() {
         None => tour.show(&["import", &file.to_string_lossy()]).await?,
         // The `quorid` command runs on another machine, which does not have the import file.
         Some(_) => {
-            let said = tour.commands.run_on(&["import", "-"], &file).await?;
-            tour.narrator.command(&said.line, &said.text)?;
-            said
+            let output = tour.commands.run_on(&["import", "-"], &file).await?;
+            tour.narrator.command(&output.line, &output.text)?;
+            output
         }
     };
     let client = tour.cluster.admin()?;
     let accounts: Vec<Account> = client.accounts(Read::Linearizable).try_collect().await?;
     let created = format!("{} created", accounts.len());
     // On a busy machine, the output of the import may also contain a line about waiting.
-    let summary = said.text.lines().find(|line| line.contains(" created"));
-    let summary = summary.unwrap_or(&said.text).to_owned();
+    let summary = output.text.lines().find(|line| line.contains(" created"));
+    let summary = summary.unwrap_or(&output.text).to_owned();
     tour.narrator.figures(json!({"imported": accounts.len()}));
     tour.narrator.check(
-        said.exit == Some(0) && summary.contains(&created) && !accounts.is_empty(),
+        output.exit == Some(0) && summary.contains(&created) && !accounts.is_empty(),
         "the sample users are imported",
         summary,
     )?;

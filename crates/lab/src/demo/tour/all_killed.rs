@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::{ClockReading, DemoTimeline, DemoTourState, PATIENCE, ledger, whole_ms};
+use super::{ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, ledger, whole_ms};
 use crate::{demo::narrator::ms, error::LabResult};
 
-const KINDS: [&str; 4] = ["opened", "candidate", "elected", "follows"];
-const PACE: Duration = Duration::from_millis(10);
+const TIMELINE_EVENTS: [&str; 4] = ["opened", "candidate", "elected", "follows"];
+const WRITE_INTERVAL: Duration = Duration::from_millis(10);
 const CREATES: usize = 200;
 
-pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
+pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.narrator
         .chapter("all_killed", "All servers are killed at once")?;
     tour.narrator.say(
@@ -19,15 +19,15 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
          Every acknowledged change was on the disks of a majority before it was acknowledged, so none is lost. The \
          clients retry their unanswered requests, and each is executed exactly once after the restart.",
     )?;
-    tour.cluster.wait_ready(PATIENCE).await?;
-    let writers = tour.start_writers("dark", PACE, CREATES).await?;
+    tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
+    let writers = tour.start_writers("dark", WRITE_INTERVAL, CREATES).await?;
     let killed = ClockReading::now();
     tour.cluster.kill9_all().await?;
     tour.cluster.start_all().await?;
     let written = tour.stop_writers(writers, CREATES).await?;
-    let leader = tour.cluster.leader(PATIENCE).await?;
+    let leader = tour.cluster.leader(EVENT_TIMEOUT).await?;
 
-    let events = tour.logged_events(killed, &KINDS)?;
+    let events = tour.logged_events(killed, &TIMELINE_EVENTS)?;
     let mut timeline = DemoTimeline::new(tour.cluster, killed, &events);
     timeline.begin_with("kill", "all servers are killed with SIGKILL and restarted");
     if let Some(resumed) = written.resumed(killed.process) {

@@ -3,10 +3,10 @@
 use crate::testbed::Testbed;
 use serde_json::json;
 
-use super::{ClockReading, DemoTimeline, DemoTourState, PATIENCE};
+use super::{ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT};
 use crate::{demo::narrator::DemoTourPrinter, error::LabResult};
 
-const KINDS: [&str; 6] = [
+const TIMELINE_EVENTS: [&str; 6] = [
     "listening",
     "enlisted",
     "forming",
@@ -33,10 +33,10 @@ pub(super) async fn start(
     Ok(began)
 }
 
-pub(super) async fn tell(tour: &mut DemoTourState<'_>, began: ClockReading) -> LabResult {
+pub(super) async fn run(tour: &mut DemoTourState<'_>, began: ClockReading) -> LabResult {
     let heard = tour.watcher.leader_since(began.process, None).await?;
-    let leader = tour.cluster.wait_ready(PATIENCE).await?;
-    let events = tour.logged_events(began, &KINDS)?;
+    let leader = tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
+    let events = tour.logged_events(began, &TIMELINE_EVENTS)?;
     let mut timeline = DemoTimeline::new(tour.cluster, began, &events);
     timeline.add_leader_report(&heard);
     tour.narrator.timeline(timeline.events)?;

@@ -14,10 +14,10 @@ pub(super) struct DemoFailoverMeasurement {
     /// Time at which the old leader failed.
     pub(super) began: ClockReading,
     /// Type of the leader's failure as a time line event, such as `kill`.
-    pub(super) harm: &'static str,
+    pub(super) failure_kind: &'static str,
     /// Description of the leader's failure that follows the name of the old leader, such as
     /// `is killed with SIGKILL`.
-    pub(super) harmed: &'static str,
+    pub(super) failure_description: &'static str,
     pub(super) old: usize,
     pub(super) new: usize,
     /// Log events of the servers during the change of leader.
@@ -30,8 +30,8 @@ impl DemoFailoverMeasurement {
     /// Prints the events of the change of leader as a time line.
     pub(super) fn show(&self, tour: &mut DemoTourState<'_>, written: &WriteResults) -> LabResult {
         let mut timeline = DemoTimeline::new(tour.cluster, self.began, &self.events);
-        let harm = format!("leader {} {}", tour.name(self.old), self.harmed);
-        timeline.begin_with(self.harm, &harm);
+        let failure_kind = format!("leader {} {}", tour.name(self.old), self.failure_description);
+        timeline.begin_with(self.failure_kind, &failure_kind);
         timeline.add_leader_report(&self.heard);
         if let Some(resumed) = written.resumed(self.began.process) {
             let what = "the first write is acknowledged by the new leader";
@@ -39,7 +39,7 @@ impl DemoFailoverMeasurement {
         }
         tour.narrator.timeline(timeline.events)?;
         let acknowledged = written.acknowledged.iter();
-        let acknowledged = acknowledged.map(|each| self.began.millis_until(each.at));
+        let acknowledged = acknowledged.map(|write| self.began.millis_until(write.at));
         tour.narrator.acknowledged(acknowledged);
         Ok(())
     }
@@ -47,24 +47,24 @@ impl DemoFailoverMeasurement {
     /// Checks that the servers elected a new leader, that a client was informed, and that writes
     /// continued.
     pub(super) fn check(&self, tour: &mut DemoTourState<'_>, written: &WriteResults) -> LabResult {
-        let others = |event: &&ParsedServerLogLine| event.server != self.old;
-        let elected = self.events.iter().filter(others);
+        let is_survivor = |event: &&ParsedServerLogLine| event.server != self.old;
+        let elected = self.events.iter().filter(is_survivor);
         let elected = elected.rev().find(|event| event.is("elected"));
         let term = elected.and_then(|event| event.number("term")).unwrap_or(0);
         // The first event that a surviving server logs after the leader's failure, such as
         // `candidate`, marks when it detected the failure. The event `follows` does not count.
-        let mut noticed = self.events.iter().filter(others);
+        let mut noticed = self.events.iter().filter(is_survivor);
         let noticed = noticed.find(|event| !event.is("follows")).map(|event| {
             let after = self.began.ms_until_wall(event.at);
             (tour.name(event.server), after)
         });
         let new = tour.name(self.new);
-        let told = self.began.ms_until(self.heard.at);
+        let heard_ms = self.began.ms_until(self.heard.at);
         let pause = written.longest_pause(self.began.process);
-        let later = written
+        let creates_after_failure = written
             .acknowledged
             .iter()
-            .filter(|each| each.at > self.began.process)
+            .filter(|write| write.at > self.began.process)
             .count();
         tour.narrator.figures(json!({
             "old": tour.name(self.old),
@@ -74,10 +74,10 @@ impl DemoFailoverMeasurement {
             "noticed_ms": noticed.as_ref().map(|(_, ms)| ms),
             "elected_ms": elected.map(|event| self.began.ms_until_wall(event.at)),
             "heard_from": self.heard.sender(),
-            "heard_ms": told,
+            "heard_ms": heard_ms,
             "pause_ms": pause.map(whole_ms),
             "creates": written.acknowledged.len(),
-            "creates_later": later,
+            "creates_later": creates_after_failure,
             "errors": written.failed.len(),
         }));
         let noticed = noticed.map_or_else(
@@ -93,7 +93,7 @@ impl DemoFailoverMeasurement {
         tour.narrator.check(
             self.heard.leader() == new && self.heard.sender() != tour.name(self.old),
             "a server notified a listening client",
-            format!("{}, {told} ms after the {}", self.heard.sender(), self.harm),
+            format!("{}, {heard_ms} ms after the {}", self.heard.sender(), self.failure_kind),
         )?;
         tour.narrator.check(
             pause.is_some_and(|pause| pause < PAUSE_MAX),
@@ -104,9 +104,9 @@ impl DemoFailoverMeasurement {
             written.failed.is_empty(),
             "no client saw an error",
             format!(
-                "{} creates acknowledged, {later} of them after the {}, {}",
+                "{} creates acknowledged, {creates_after_failure} of them after the {}, {}",
                 written.acknowledged.len(),
-                self.harm,
+                self.failure_kind,
                 written.errors()
             ),
         )

@@ -6,24 +6,24 @@ use std::time::Duration;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use super::{ClockReading, DemoTimeline, DemoTourState, PATIENCE, ledger, whole_ms};
+use super::{ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, ledger, whole_ms};
 use crate::{
     demo::narrator::ms,
     error::{LabError, LabResult},
 };
 
-const KINDS: [&str; 5] = [
+const TIMELINE_EVENTS: [&str; 5] = [
     "opened",
     "follows",
     "elected",
     "snapshot_receiving",
     "snapshot_installed",
 ];
-const PACE: Duration = Duration::from_millis(4);
+const WRITE_INTERVAL: Duration = Duration::from_millis(4);
 const CREATES: usize = 200;
 const POLL: Duration = Duration::from_millis(20);
 
-pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
+pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.narrator
         .chapter("follower_away", "A follower is away for too long")?;
     tour.narrator.say(
@@ -33,15 +33,15 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
          leader has removed, the leader sends it a snapshot of the whole state, followed by the \
          later log entries.",
     )?;
-    let leader = tour.cluster.wait_ready(PATIENCE).await?;
+    let leader = tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
     let follower = tour.follower_of(leader);
     let name = tour.name(follower);
-    let writers = tour.start_writers("away", PACE, CREATES).await?;
+    let writers = tour.start_writers("away", WRITE_INTERVAL, CREATES).await?;
     let killed = Instant::now();
     tour.cluster.kill9(follower).await?;
     // The leader's last log index is an upper bound for that of the killed follower.
-    let reach = tour.cluster.status(leader).await?.last_log_index;
-    let purged = wait_purged(tour, leader, reach).await?;
+    let follower_last_index = tour.cluster.status(leader).await?.last_log_index;
+    let purged = wait_purged(tour, leader, follower_last_index).await?;
     let away = killed.elapsed();
 
     let began = ClockReading::now();
@@ -49,19 +49,19 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     let installed = tour
         .wait_event(follower, "snapshot_installed", began)
         .await?;
-    let goal = tour.cluster.status(leader).await?.applied_index;
-    let status = tour.cluster.wait_applied(follower, goal, PATIENCE).await?;
+    let target_revision = tour.cluster.status(leader).await?.applied_index;
+    let status = tour.cluster.wait_applied(follower, target_revision, EVENT_TIMEOUT).await?;
     let caught_up = began.process.elapsed();
     let written = tour.stop_writers(writers, CREATES).await?;
 
-    let mut events = tour.logged_events(began, &KINDS)?;
+    let mut events = tour.logged_events(began, &TIMELINE_EVENTS)?;
     events.retain(|event| event.server == follower);
     let opened = events.iter().find(|event| event.is("opened"));
-    let had = opened
+    let from_revision = opened
         .and_then(|event| event.number("last_log"))
         .unwrap_or(0);
     tour.narrator.facts(&[
-        ("killed", format!("{name}, a follower, at revision {had}")),
+        ("killed", format!("{name}, a follower, at revision {from_revision}")),
         ("away for", ms(away)),
         (
             "meanwhile",
@@ -77,37 +77,37 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.narrator.figures(json!({
         "server": name,
         "away_ms": whole_ms(away),
-        "from_revision": had,
+        "from_revision": from_revision,
         "purged": purged,
         "snapshot_revision": installed.number("revision"),
         "to_revision": status.applied_index,
         "caught_up_ms": whole_ms(caught_up),
     }));
     tour.narrator.check(
-        installed.number("revision").unwrap_or(0) >= purged && status.applied_index >= goal,
+        installed.number("revision").unwrap_or(0) >= purged && status.applied_index >= target_revision,
         "a follower that was away for too long catches up from a snapshot",
         format!(
-            "{name} from revision {had} to {revision}, {} after its start",
+            "{name} from revision {from_revision} to {revision}, {} after its start",
             ms(caught_up)
         ),
     )?;
-    tour.check_writes_went_on(&written, killed)?;
+    tour.check_writes_continued(&written, killed)?;
     ledger::verify(tour).await
 }
 
-/// Waits until the leader has removed log entries after `reach`, the last entry of a follower,
-/// which then needs a snapshot. Returns the index of the last removed entry.
-async fn wait_purged(tour: &DemoTourState<'_>, leader: usize, reach: u64) -> LabResult<u64> {
-    let deadline = Instant::now() + PATIENCE;
+/// Waits until the leader has purged entries after `follower_last_index`, so that the follower
+/// needs a snapshot. Returns the index of the last purged entry.
+async fn wait_purged(tour: &DemoTourState<'_>, leader: usize, follower_last_index: u64) -> LabResult<u64> {
+    let deadline = Instant::now() + EVENT_TIMEOUT;
     loop {
         let purged = tour.cluster.status(leader).await?.purged_index;
-        if purged > reach {
+        if purged > follower_last_index {
             return Ok(purged);
         }
         if Instant::now() >= deadline {
             return Err(LabError::LogNotPurged {
                 first: purged,
-                waited: PATIENCE,
+                waited: EVENT_TIMEOUT,
             });
         }
         sleep(POLL).await;

@@ -6,16 +6,16 @@ use crate::testbed::{ParsedServerLogLine, PartitionKind};
 use serde_json::json;
 
 use super::{
-    ClockReading, DemoTimeline, DemoTourState, NETWORK_EVENTS, PATIENCE, ledger, whole_ms,
+    ClockReading, DemoTimeline, DemoTourState, NETWORK_EVENTS, EVENT_TIMEOUT, ledger, whole_ms,
 };
 use crate::{demo::narrator::ms, error::LabResult};
 
-const PACE: Duration = Duration::from_millis(10);
+const WRITE_INTERVAL: Duration = Duration::from_millis(10);
 /// Number of account creations to wait for in each phase: before the follower is cut off, while it
 /// is cut off, and after it is connected again.
 const CREATES: usize = 300;
 
-pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
+pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.narrator.chapter(
         "follower_cut_off",
         "A follower loses its network for a while",
@@ -26,10 +26,10 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
          so it does not increase its term, and it does not disturb the leader when the network is \
          back. It only receives the log entries that it missed.",
     )?;
-    let leader = tour.cluster.wait_ready(PATIENCE).await?;
+    let leader = tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
     let follower = tour.follower_of(leader);
     let name = tour.name(follower);
-    let writers = tour.start_writers("unplugged", PACE, CREATES).await?;
+    let writers = tour.start_writers("unplugged", WRITE_INTERVAL, CREATES).await?;
 
     let cut = ClockReading::now();
     let term = tour.cluster.status(leader).await?.term;
@@ -38,10 +38,10 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     writers.more(CREATES).await?;
     let healed = ClockReading::now();
     tour.cluster.heal().await?;
-    let goal = tour.cluster.status(leader).await?.applied_index;
-    let status = tour.cluster.wait_applied(follower, goal, PATIENCE).await?;
+    let target_revision = tour.cluster.status(leader).await?.applied_index;
+    let status = tour.cluster.wait_applied(follower, target_revision, EVENT_TIMEOUT).await?;
     let caught_up = healed.process.elapsed();
-    tour.cluster.wait_ready(PATIENCE).await?;
+    tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
     let written = tour.stop_writers(writers, CREATES).await?;
 
     let events = tour.logged_events(cut, &NETWORK_EVENTS)?;
@@ -55,28 +55,28 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     timeline.add(healed.process, "tour", "healed", &restored);
     timeline.add_catch_up(healed.process + caught_up, &name, &status);
     tour.narrator.timeline(timeline.events)?;
-    let now = tour.cluster.leader(PATIENCE).await?;
-    let term_now = tour.cluster.status(now).await?.term;
+    let leader_now = tour.cluster.leader(EVENT_TIMEOUT).await?;
+    let term_now = tour.cluster.status(leader_now).await?.term;
     tour.narrator.figures(json!({
         "server": name,
-        "leader": tour.name(now),
+        "leader": tour.name(leader_now),
         "term": term_now,
         "away_ms": cut.ms_until(healed.process),
         "caught_up_ms": whole_ms(caught_up),
     }));
     tour.narrator.check(
-        now == leader && term_now == term,
+        leader_now == leader && term_now == term,
         "the leader was not disturbed",
-        format!("{} is still the leader in term {term_now}", tour.name(now)),
+        format!("{} is still the leader in term {term_now}", tour.name(leader_now)),
     )?;
     tour.narrator.check(
         follows_again,
         "the follower follows again, and caught up",
         format!(
-            "{name} has revision {goal}, {} after the connection was restored",
+            "{name} has revision {target_revision}, {} after the connection was restored",
             ms(caught_up)
         ),
     )?;
-    tour.check_writes_went_on(&written, cut.process)?;
+    tour.check_writes_continued(&written, cut.process)?;
     ledger::verify(tour).await
 }

@@ -3,10 +3,10 @@
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::{ClockReading, DemoTimeline, DemoTourState, PATIENCE, ledger, whole_ms};
+use super::{ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, ledger, whole_ms};
 use crate::error::LabResult;
 
-const KINDS: [&str; 5] = [
+const TIMELINE_EVENTS: [&str; 5] = [
     "listening",
     "opened",
     "follows",
@@ -14,7 +14,7 @@ const KINDS: [&str; 5] = [
     "snapshot_installed",
 ];
 
-pub(super) async fn tell(tour: &mut DemoTourState<'_>, old: usize) -> LabResult {
+pub(super) async fn run(tour: &mut DemoTourState<'_>, old: usize) -> LabResult {
     let name = tour.name(old);
     tour.narrator
         .chapter("leader_back", "The old leader comes back")?;
@@ -23,23 +23,23 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>, old: usize) -> LabResult 
          with a higher term and follows it. The leader sends the log entries that it missed. A \
          revision is the number of the last log entry that a server has applied.",
     ))?;
-    let leader = tour.cluster.leader(PATIENCE).await?;
-    let goal = tour.cluster.status(leader).await?.applied_index;
+    let leader = tour.cluster.leader(EVENT_TIMEOUT).await?;
+    let target_revision = tour.cluster.status(leader).await?.applied_index;
     let began = ClockReading::now();
     tour.cluster.start(old).await?;
-    let status = tour.cluster.wait_applied(old, goal, PATIENCE).await?;
+    let status = tour.cluster.wait_applied(old, target_revision, EVENT_TIMEOUT).await?;
     let caught_up_at = Instant::now();
     let caught_up = whole_ms(caught_up_at - began.process);
-    tour.cluster.wait_ready(PATIENCE).await?;
+    tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
 
-    let mut events = tour.logged_events(began, &KINDS)?;
+    let mut events = tour.logged_events(began, &TIMELINE_EVENTS)?;
     events.retain(|event| event.server == old);
     let mut timeline = DemoTimeline::new(tour.cluster, began, &events);
     timeline.begin_with("started", &format!("{name} is restarted"));
     timeline.add_catch_up(caught_up_at, &name, &status);
     tour.narrator.timeline(timeline.events)?;
 
-    let had = events
+    let from_revision = events
         .iter()
         .find(|event| event.is("opened"))
         .and_then(|event| event.number("last_log"))
@@ -47,23 +47,23 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>, old: usize) -> LabResult 
     tour.narrator.figures(json!({
         "server": name,
         "leader": tour.name(leader),
-        "from_revision": had,
+        "from_revision": from_revision,
         "to_revision": status.applied_index,
-        "missed": status.applied_index.saturating_sub(had),
+        "missed": status.applied_index.saturating_sub(from_revision),
         "caught_up_ms": caught_up,
     }));
-    let still_led = tour.cluster.leader(PATIENCE).await?;
+    let leader_now = tour.cluster.leader(EVENT_TIMEOUT).await?;
     tour.narrator.check(
-        still_led == leader && events.iter().any(|event| event.is("follows")),
+        leader_now == leader && events.iter().any(|event| event.is("follows")),
         "the old leader rejoins as a follower",
         format!("{name} follows {}", tour.name(leader)),
     )?;
     let by_snapshot = events.iter().any(|event| event.is("snapshot_installed"));
     tour.narrator.check(
-        !by_snapshot && status.applied_index >= goal && had > 0 && had < goal,
+        !by_snapshot && status.applied_index >= target_revision && from_revision > 0 && from_revision < target_revision,
         "it catches up from the log",
         format!(
-            "from revision {had} to {}, {caught_up} ms after its start",
+            "from revision {from_revision} to {}, {caught_up} ms after its start",
             status.applied_index
         ),
     )?;

@@ -7,12 +7,12 @@ use crate::testbed::PartitionKind;
 use serde_json::json;
 
 use super::{
-    ClockReading, DemoTimeline, DemoTourState, NETWORK_EVENTS, PATIENCE, WRITERS,
+    ClockReading, DemoTimeline, DemoTourState, NETWORK_EVENTS, EVENT_TIMEOUT, WRITERS,
     failover::DemoFailoverMeasurement, ledger, whole_ms,
 };
 use crate::error::LabResult;
 
-const PACE: Duration = Duration::from_millis(10);
+const WRITE_INTERVAL: Duration = Duration::from_millis(10);
 /// Time limit for the old leader to stop serving, from when a client hears of the new one. Both
 /// follow the end of the same lease, so the limit only allows for a busy machine.
 const STOPS_WITHIN: Duration = Duration::from_millis(1500);
@@ -20,7 +20,7 @@ const STOPS_WITHIN: Duration = Duration::from_millis(1500);
 /// cut off, and after it is connected again.
 const CREATES: usize = 300;
 
-pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
+pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.narrator
         .chapter("leader_cut_off", "The leader's network is cut")?;
     tour.narrator.say(&format!(
@@ -29,15 +29,15 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
          linearizable reads. The others then elect a new leader. Meanwhile, {WRITERS} clients keep creating \
          accounts."
     ))?;
-    let old = tour.cluster.wait_ready(PATIENCE).await?;
-    let writers = tour.start_writers("cut", PACE, CREATES).await?;
+    let old = tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
+    let writers = tour.start_writers("cut", WRITE_INTERVAL, CREATES).await?;
 
     let cut = ClockReading::now();
     tour.cluster.cut(old, PartitionKind::All).await?;
     let name = tour.name(old);
     let heard = tour.watcher.leader_since(cut.process, Some(&name)).await?;
     let replaced = cut.wall + (heard.at - cut.process);
-    let new = tour.cluster.leader(PATIENCE).await?;
+    let new = tour.cluster.leader(EVENT_TIMEOUT).await?;
     let lost = tour.wait_event(old, "majority_lost", cut).await?;
     writers.more(CREATES).await?;
     let events = tour.logged_events(cut, &NETWORK_EVENTS)?;
@@ -45,16 +45,16 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     let healed = ClockReading::now();
     tour.cluster.heal().await?;
     let stepped_down = tour.wait_event(old, "stepped_down", healed).await?;
-    let goal = tour.cluster.status(new).await?.applied_index;
-    let status = tour.cluster.wait_applied(old, goal, PATIENCE).await?;
+    let target_revision = tour.cluster.status(new).await?.applied_index;
+    let status = tour.cluster.wait_applied(old, target_revision, EVENT_TIMEOUT).await?;
     let caught_up = healed.process.elapsed();
-    tour.cluster.wait_ready(PATIENCE).await?;
+    tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
     let written = tour.stop_writers(writers, CREATES).await?;
 
     let failover = DemoFailoverMeasurement {
         began: cut,
-        harm: "cut",
-        harmed: "is cut off from the network",
+        failure_kind: "cut",
+        failure_description: "is cut off from the network",
         old,
         new,
         events,
@@ -77,7 +77,7 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult {
     timeline.begin_with("healed", &format!("{name} is reconnected to the network"));
     timeline.add_catch_up(healed.process + caught_up, &name, &status);
     tour.narrator.timeline(timeline.events)?;
-    let leader = tour.cluster.leader(PATIENCE).await?;
+    let leader = tour.cluster.leader(EVENT_TIMEOUT).await?;
     tour.narrator.figures(json!({
         "stopped_ms": cut.ms_until_wall(lost.at),
         "healed_ms": cut.ms_until(healed.process),

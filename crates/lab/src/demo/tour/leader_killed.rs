@@ -3,18 +3,18 @@
 use std::time::Duration;
 
 use super::{
-    ClockReading, DemoTourState, FAILOVER_EVENTS, PATIENCE, WRITERS,
+    ClockReading, DemoTourState, FAILOVER_EVENTS, EVENT_TIMEOUT, WRITERS,
     failover::DemoFailoverMeasurement, ledger,
 };
 use crate::error::LabResult;
 
-const PACE: Duration = Duration::from_millis(10);
+const WRITE_INTERVAL: Duration = Duration::from_millis(10);
 /// Number of account creations to wait for before the leader is killed, and again afterwards.
 const CREATES: usize = 300;
 
 /// Kills the leader while clients write, and shows the election. Returns the index of the killed
 /// server, which is not restarted.
-pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult<usize> {
+pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult<usize> {
     tour.narrator
         .chapter("leader_killed", "The leader is killed")?;
     tour.narrator.say(&format!(
@@ -23,23 +23,23 @@ pub(super) async fn tell(tour: &mut DemoTourState<'_>) -> LabResult<usize> {
          stop. Then they ask for votes, one after the other. A server gets votes only if its log contains every \
          acknowledged change. Clients retry their requests with the same request IDs, so nothing is done twice."
     ))?;
-    let old = tour.cluster.wait_ready(PATIENCE).await?;
-    let writers = tour.start_writers("killed", PACE, CREATES).await?;
+    let old = tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
+    let writers = tour.start_writers("killed", WRITE_INTERVAL, CREATES).await?;
 
     let killed = ClockReading::now();
     tour.cluster.kill9(old).await?;
     let old_name = tour.name(old);
     let heard = tour.watcher.leader_since(killed.process, Some(&old_name));
     let heard = heard.await?;
-    let new = tour.cluster.leader(PATIENCE).await?;
+    let new = tour.cluster.leader(EVENT_TIMEOUT).await?;
     let written = tour.stop_writers(writers, CREATES).await?;
 
     let mut events = tour.logged_events(killed, &FAILOVER_EVENTS)?;
     events.retain(|event| event.server != old);
     let failover = DemoFailoverMeasurement {
         began: killed,
-        harm: "kill",
-        harmed: "is killed with SIGKILL",
+        failure_kind: "kill",
+        failure_description: "is killed with SIGKILL",
         old,
         new,
         events,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorid_api::Account;
 use serde_json::json;
 
-use super::{DemoTourState, PATIENCE};
+use super::{DemoTourState, EVENT_TIMEOUT};
 use crate::{demo::writers::WriteResults, error::LabResult};
 
 /// Accounts whose creation the cluster has acknowledged, by id.
@@ -51,18 +51,17 @@ impl DemoAcknowledgedAccounts {
         self.usernames.len()
     }
 
-    fn compare(&self, held: &[Account]) -> DemoAccountDiscrepancies {
+    fn compare(&self, stored: &[Account]) -> DemoAccountDiscrepancies {
         let mut difference = DemoAccountDiscrepancies::default();
         let mut found = 0;
-        for account in held {
+        for account in stored {
             match self.usernames.get(&account.id) {
                 Some(name) => {
                     found += 1;
-                    difference.renamed += usize::from(*name != account.login_name);
+                    if *name != account.login_name { difference.renamed += 1; }
                 }
                 None => {
-                    let possible = self.possible.contains(&account.login_name);
-                    difference.unexpected += usize::from(!possible);
+                    if !self.possible.contains(&account.login_name) { difference.unexpected += 1; }
                 }
             }
         }
@@ -74,19 +73,19 @@ impl DemoAcknowledgedAccounts {
 /// Checks that every running server has exactly the acknowledged accounts, and that the states of
 /// the servers are equal.
 pub(super) async fn verify(tour: &mut DemoTourState<'_>) -> LabResult {
-    let leader = tour.cluster.leader(PATIENCE).await?;
+    let leader = tour.cluster.leader(EVENT_TIMEOUT).await?;
     // The leader's last applied revision includes all changes that were acknowledged before.
     let revision = tour.cluster.status(leader).await?.applied_index;
     let servers: Vec<_> = tour.cluster.reachable().collect();
     let mut figures = Vec::new();
     let mut missing = 0;
-    let mut all_there = true;
+    let mut all_match = true;
     for server in servers {
-        let held = tour.cluster.accounts_of(server, revision).await?;
-        let difference = tour.ledger.compare(&held);
+        let stored = tour.cluster.accounts_of(server, revision).await?;
+        let difference = tour.ledger.compare(&stored);
         missing = missing.max(difference.missing);
-        all_there &= difference == DemoAccountDiscrepancies::default();
-        let mut figure = format!("{} has {}", tour.name(server), held.len());
+        all_match &= difference == DemoAccountDiscrepancies::default();
+        let mut figure = format!("{} has {}", tour.name(server), stored.len());
         if difference != DemoAccountDiscrepancies::default() {
             figure.push_str(&format!(" ({difference:?})"));
         }
@@ -98,11 +97,11 @@ pub(super) async fn verify(tour: &mut DemoTourState<'_>) -> LabResult {
         "servers_compared": figures.len(),
     }));
     tour.narrator.check(
-        all_there,
+        all_match,
         "every running server has every acknowledged account, once",
         format!("of {}: {}", tour.ledger.len(), figures.join(", ")),
     )?;
-    let digests = tour.cluster.digests(PATIENCE).await?;
+    let digests = tour.cluster.digests(EVENT_TIMEOUT).await?;
     tour.narrator
         .figures(json!({"states_equal": digests.equal()}));
     let digest = digests.of.first().map_or("", |(_, digest)| digest.as_str());
@@ -138,12 +137,12 @@ mod tests {
             failed: vec![("maybe".to_owned(), "no answer".to_owned())],
         });
         ledger.rename("1", "z");
-        let difference = |held: &[Account]| {
+        let difference = |stored: &[Account]| {
             let DemoAccountDiscrepancies {
                 missing,
                 unexpected,
                 renamed,
-            } = ledger.compare(held);
+            } = ledger.compare(stored);
             (missing, unexpected, renamed)
         };
         assert_eq!(

@@ -1,4 +1,4 @@
-//! Keeps an invitation open, and signs a certificate for the machine that uses it.
+//! Keeps an invitation open, and signs a certificate for the host that uses it.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -26,12 +26,12 @@ use crate::shared::{
     record::time_of_seconds,
 };
 
-/// Interval at which the inviting command asks the leader for requests of the invited machine.
-const ASK_EVERY: Duration = Duration::from_millis(300);
+/// Interval at which the leader is polled for requests from the invitee.
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Interval at which the inviting command renews its invitation at the leader while it waits for
 /// other work, such as adding the server.
-const HOLD_EVERY: Duration = Duration::from_secs(3);
+const RENEW_INTERVAL: Duration = Duration::from_secs(3);
 
 /// An invitation that the running command keeps open at the leader.
 pub(super) struct InviterSession<'a> {
@@ -41,24 +41,24 @@ pub(super) struct InviterSession<'a> {
     authority: CertificateAuthority,
     days: u32,
     valid: Duration,
-    until: Instant,
+    deadline: Instant,
     /// Name of each server in the cluster, and the host at which clients reach it.
-    others: Vec<(String, String)>,
-    /// The machine that has used the invitation. None if no machine has used it yet.
-    taken: Option<Invitee>,
-    /// The last request of the invited machine and the answer to it, each authenticated with the
-    /// invitation's secret.
-    answered: (Vec<u8>, Vec<u8>),
+    other_servers: Vec<(String, String)>,
+    /// The host that has used the invitation, if any.
+    invitee: Option<Invitee>,
+    /// The invitee's last request and the answer to it, each authenticated with the invitation's
+    /// secret.
+    last_exchange: (Vec<u8>, Vec<u8>),
 }
 
 struct Invitee {
     public_key: Vec<u8>,
     from: String,
-    /// The last certificate that it got, PEM.
+    /// The last certificate issued to the invitee, as PEM.
     certificate: String,
 }
 
-/// Answer that refuses a request of the invited machine.
+/// Builds an answer that rejects the invitee's request.
 pub(super) fn refused(refusal: Refusal, why: String) -> InvitedAnswer {
     InvitedAnswer {
         refusal: refusal.into(),
@@ -99,12 +99,12 @@ impl<'a> InviterSession<'a> {
             authority,
             days: args.days,
             valid: args.valid,
-            until: Instant::now() + args.valid,
-            others: servers
+            deadline: Instant::now() + args.valid,
+            other_servers: servers
                 .map(|server| (server.name.clone(), host_of(&server.client_address)))
                 .collect(),
-            taken: None,
-            answered: (Vec::new(), Vec::new()),
+            invitee: None,
+            last_exchange: (Vec::new(), Vec::new()),
         };
         inviter.print_token()?;
         Ok(inviter)
@@ -113,7 +113,7 @@ impl<'a> InviterSession<'a> {
     /// Allows the invited server's certificate to have the host names of the lost server that it
     /// replaces.
     pub(super) fn allow_hosts_of(&mut self, lost: &str) {
-        self.others.retain(|(name, _)| name != lost);
+        self.other_servers.retain(|(name, _)| name != lost);
     }
 
     fn print_token(&self) -> CommandResult {
@@ -121,29 +121,29 @@ impl<'a> InviterSession<'a> {
         let expires = time_of_seconds(self.invitation.expires);
         if self.context.out.is_json() {
             let invited = self.invited.to_string();
-            let told = json!({ "invited": invited, "token": token, "expires": expires });
-            return self.context.out.json(&told);
+            let json = json!({ "invited": invited, "token": token, "expires": expires });
+            return self.context.out.json(&json);
         }
-        let whose = match &self.invited {
+        let where_to_run = match &self.invited {
             Invited::Server(_) => "on the new host, as root",
             Invited::Operator(_) => "on the new admin's computer",
         };
         self.context.out.note(&format!(
-            "run the next line {whose}: it works once and expires at {expires}; keep this command \
+            "run the next line {where_to_run}: it works once and expires at {expires}; keep this command \
              running in the meantime"
         ));
         self.context.out.line(format!("quorid join {token}"))
     }
 
-    /// Issues a certificate to the first machine that uses the invitation token, again on each
-    /// retry, and refuses all other machines. Returns the machine's last request, which it sends
-    /// when it has written all its files.
+    /// Issues a certificate to the first host that uses the invitation token, again on each retry,
+    /// and rejects all other hosts. Returns the invitee's final request, which it sends once it has
+    /// written all its files.
     pub(super) async fn certify(&mut self) -> CommandResult<InvitedRequest> {
         loop {
             let (request, from) = self.next_request().await?;
-            let is_theirs = |taken: &Invitee| taken.public_key == request.public_key;
-            let answer = if request.settled && self.taken.as_ref().is_some_and(is_theirs) {
-                match self.unusable_addresses(&request) {
+            let has_same_key = |invitee: &Invitee| invitee.public_key == request.public_key;
+            let answer = if request.settled && self.invitee.as_ref().is_some_and(has_same_key) {
+                match self.address_error(&request) {
                     None => return Ok(request),
                     Some(why) => refused(Refusal::Hosts, why),
                 }
@@ -156,7 +156,7 @@ impl<'a> InviterSession<'a> {
 
     /// Explains why the invited server's addresses are invalid. None if they are valid. The
     /// addresses are checked because they are part of commands that users paste into a shell.
-    fn unusable_addresses(&self, request: &InvitedRequest) -> Option<String> {
+    fn address_error(&self, request: &InvitedRequest) -> Option<String> {
         let Invited::Server(name) = &self.invited else {
             return None;
         };
@@ -174,10 +174,10 @@ impl<'a> InviterSession<'a> {
         from: String,
     ) -> CommandResult<InvitedAnswer> {
         let invited = &self.invited;
-        if let Some(taken) = &self.taken
-            && taken.public_key != request.public_key
+        if let Some(invitee) = &self.invitee
+            && invitee.public_key != request.public_key
         {
-            let first = &taken.from;
+            let first = &invitee.from;
             self.context.out.warn(&format!(
                 "{from} also has the token for {invited}, which was already used from {first}; if you do not \
                  recognize one of these IP addresses, run: {}",
@@ -186,7 +186,7 @@ impl<'a> InviterSession<'a> {
             let why = format!("it was already used from {first}");
             return Ok(refused(Refusal::Over, why));
         }
-        if let Some(why) = host_of_another(&self.others, &request.hosts, &from) {
+        if let Some(why) = host_conflict(&self.other_servers, &request.hosts, &from) {
             return Ok(refused(Refusal::Hosts, why));
         }
         let applicant = match invited {
@@ -213,10 +213,9 @@ impl<'a> InviterSession<'a> {
         self.context.out.note(&format!(
             "{invited} connected from {from}, and received a certificate{hosts}"
         ));
-        // Restart the invitation's validity period, so that the invited machine has time to
-        // complete its installation.
-        self.until = Instant::now() + self.valid;
-        self.taken = Some(Invitee {
+        // Extend the invitation, so that the invitee has time to complete its installation.
+        self.deadline = Instant::now() + self.valid;
+        self.invitee = Some(Invitee {
             public_key: request.public_key.clone(),
             from,
             certificate: certificate.clone(),
@@ -228,33 +227,32 @@ impl<'a> InviterSession<'a> {
         })
     }
 
-    /// Waits for a new request of the invited machine. Returns it with the address from which it
-    /// was sent.
+    /// Waits for a new request from the invitee. Returns it with the sender's IP address.
     async fn next_request(&mut self) -> CommandResult<(InvitedRequest, String)> {
         loop {
             match self.exchange(false).await {
-                Ok(waiting) if waiting.request != self.answered.0 => {
+                Ok(waiting) if waiting.request != self.last_exchange.0 => {
                     if let Some(request) = self.invitation.open_request(&waiting.request) {
-                        self.answered = (waiting.request, Vec::new());
+                        self.last_exchange = (waiting.request, Vec::new());
                         return Ok((request, host_of(&waiting.client_address)));
                     }
                 }
-                // No request has arrived, or the cluster is unavailable, for example without a
-                // leader. The invited machine's request may still arrive later.
+                // No request has arrived yet, or the cluster is unavailable, for example without a
+                // leader.
                 Ok(_) | Err(Error::Unavailable(_)) => {}
                 Err(error) => return Err(error.into()),
             }
-            if Instant::now() >= self.until {
+            if Instant::now() >= self.deadline {
                 let _ = self.exchange(true).await;
                 return Err(self.expired());
             }
-            sleep(ASK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     fn expired(&self) -> CommandFailure {
         let invited = &self.invited;
-        match &self.taken {
+        match &self.invitee {
             None => {
                 let why = format!("the invitation for {invited} expired unused");
                 CommandFailure::check_failed(Cause::Invitation, why).hint("create a new invitation")
@@ -272,18 +270,18 @@ impl<'a> InviterSession<'a> {
     }
 
     /// Runs a future, and keeps the invitation open at the leader until the future completes.
-    pub(super) async fn while_held<T>(&self, something: impl Future<Output = T>) -> T {
-        let holding = async {
+    pub(super) async fn while_held<T>(&self, future: impl Future<Output = T>) -> T {
+        let keep_alive = async {
             loop {
                 // A failed renewal of the invitation is ignored, because the next round of the loop
                 // tries again.
                 let _ = self.exchange(false).await;
-                sleep(HOLD_EVERY).await;
+                sleep(RENEW_INTERVAL).await;
             }
         };
         tokio::select! {
-            done = something => done,
-            never = holding => never,
+            done = future => done,
+            never = keep_alive => never,
         }
     }
 
@@ -291,7 +289,7 @@ impl<'a> InviterSession<'a> {
     /// default.
     pub(super) async fn add_renewals(&self, name: &str) {
         let client = &self.context.client;
-        let pem = self.taken.as_ref().map_or("", |taken| &taken.certificate);
+        let pem = self.invitee.as_ref().map_or("", |invitee| &invitee.certificate);
         let (Ok(status), Ok(certificate)) = (
             client.certificates().await,
             CertificateDer::from_pem_slice(pem.as_bytes()),
@@ -315,34 +313,33 @@ impl<'a> InviterSession<'a> {
         }
     }
 
-    /// Tells the invited machine that it has joined the cluster. If this message is lost, the
-    /// machine finds out by itself.
+    /// Tells the invitee that it has joined the cluster. If this message is lost, the invitee
+    /// detects that itself.
     pub(super) async fn confirm_joined(self) {
         self.end(&InvitedAnswer::default()).await;
     }
 
-    /// Answers the last request of the invited machine, and ends the invitation.
+    /// Answers the invitee's last request, and closes the invitation.
     pub(super) async fn end(mut self, answer: &InvitedAnswer) {
         self.seal(answer);
         let _ = self.exchange(true).await;
     }
 
-    /// Answers the last request of the invited machine.
+    /// Answers the invitee's last request.
     pub(super) async fn answer(&mut self, answer: &InvitedAnswer) {
         self.seal(answer);
-        // Ignore a failure to send the answer for the invited machine to the leader: the next
-        // renewal of the invitation sends it again.
+        // Ignore a failure: the next renewal of the invitation sends the answer again.
         let _ = self.exchange(false).await;
     }
 
     fn seal(&mut self, answer: &InvitedAnswer) {
-        self.answered.1 = self.invitation.seal_answer(&self.answered.0, answer);
+        self.last_exchange.1 = self.invitation.seal_answer(&self.last_exchange.0, answer);
     }
 
-    /// Renews the invitation at the leader, and sends the last answer for the invited machine. A
-    /// newly elected leader learns of the invitation from this message.
+    /// Renews the invitation at the leader, and sends the last answer for the invitee. A newly
+    /// elected leader learns of the invitation from this message.
     async fn exchange(&self, last: bool) -> Result<HoldResponse, Error> {
-        let (request, answer) = self.answered.clone();
+        let (request, answer) = self.last_exchange.clone();
         let hold = HoldRequest {
             invitation_id: self.invitation.id(),
             invited: self.invited.to_string(),
@@ -354,14 +351,13 @@ impl<'a> InviterSession<'a> {
     }
 }
 
-/// Explains why a new server gets no certificate for these hosts: clients reach another server at
-/// one of them, so it could impersonate that server. Servers on the same machine may share its
-/// address. None if the hosts are allowed.
-fn host_of_another(others: &[(String, String)], hosts: &[String], from: &str) -> Option<String> {
-    let asked = |host: &String| hosts.iter().any(|known| known.eq_ignore_ascii_case(host));
-    let mut others = others.iter();
+/// Returns an error message if clients reach another server at one of `hosts`, because the new
+/// server could then impersonate it. Servers on the same host may share its address.
+fn host_conflict(other_servers: &[(String, String)], hosts: &[String], from: &str) -> Option<String> {
+    let is_requested = |host: &String| hosts.iter().any(|known| known.eq_ignore_ascii_case(host));
+    let mut other_servers = other_servers.iter();
     let (name, host) =
-        others.find(|(_, host)| asked(host) && host != from && host != "localhost")?;
+        other_servers.find(|(_, host)| is_requested(host) && host != from && host != "localhost")?;
     Some(format!("clients reach server {name} at {host}"))
 }
 
@@ -385,7 +381,7 @@ mod tests {
 
     #[test]
     fn only_another_server_itself_gets_a_certificate_for_its_host() {
-        let others = [
+        let other_servers = [
             ("s1".to_owned(), host_of("10.0.0.1:7400")),
             ("s2".to_owned(), host_of("[fd00::2]:7400")),
             ("s3".to_owned(), host_of("S3.lan:7400")),
@@ -398,7 +394,7 @@ mod tests {
             ("10.0.0.4", "10.0.0.4", false),
         ] {
             let hosts = ["s4.lan".to_owned(), host.to_owned()];
-            let refused = host_of_another(&others, &hosts, from);
+            let refused = host_conflict(&other_servers, &hosts, from);
             assert_eq!(refused.is_some(), is_refused, "{host} from {from}");
         }
     }

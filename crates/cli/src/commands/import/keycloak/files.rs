@@ -25,9 +25,9 @@ pub(super) struct Export {
     parts: Vec<(PathBuf, usize, u64)>,
 }
 
-/// All that the files have of one realm.
+/// Everything that the export's files contain for one realm.
 #[derive(Default)]
-struct Found {
+struct RealmParts {
     realm: Option<(Realm, String)>,
     parts: Vec<(PathBuf, usize, u64)>,
     survey: Survey,
@@ -35,8 +35,8 @@ struct Found {
 
 impl Export {
     /// Reads every file to its end, and chooses the realm.
-    pub(super) fn open(path: &Path, wanted: Option<&str>) -> CommandResult<(Self, Survey)> {
-        let mut all = BTreeMap::<String, Found>::new();
+    pub(super) fn open(path: &Path, requested: Option<&str>) -> CommandResult<(Self, Survey)> {
+        let mut realms_by_name = BTreeMap::<String, RealmParts>::new();
         for file in files(path)? {
             let mut surveys = BTreeMap::<usize, Survey>::new();
             let realms = read(&file, &mut |index, _, user| {
@@ -44,7 +44,7 @@ impl Export {
                 ControlFlow::Continue(())
             })?;
             for (index, realm) in realms.into_iter().enumerate() {
-                let found = all.entry(realm.name.clone()).or_default();
+                let found = realms_by_name.entry(realm.name.clone()).or_default();
                 if let Some(survey) = surveys.remove(&index) {
                     found.survey.merge(survey);
                     found.parts.push((
@@ -54,11 +54,11 @@ impl Export {
                     ));
                 }
                 if !realm.is_frame()
-                    && let Some((_, first)) = found.realm.replace((realm, shown(&file)))
+                    && let Some((_, first)) = found.realm.replace((realm, quoted(&file)))
                 {
                     return Err(CommandFailure::input(format!(
                         "{first} and {} contain the same realm",
-                        shown(&file)
+                        quoted(&file)
                     ))
                     .hint("a directory that contains only one export"));
                 }
@@ -66,22 +66,22 @@ impl Export {
         }
         let (
             name,
-            Found {
+            RealmParts {
                 realm,
                 parts,
                 survey,
             },
-        ) = choose(all, wanted).map_err(|error| error.after(&shown(path)))?;
+        ) = choose(realms_by_name, requested).map_err(|error| error.after(&quoted(path)))?;
         let refuse = |why: &str| {
             Err(
-                CommandFailure::input(format!("{}: the realm `{name}` {why}", shown(path)))
+                CommandFailure::input(format!("{}: the realm `{name}` {why}", quoted(path)))
                     .hint(WHOLE_EXPORT),
             )
         };
         match realm {
             None => refuse("has users, but the file with its groups and clients is missing"),
             Some((realm, _)) => {
-                check_numbers(&parts)?;
+                check_no_file_missing(&parts)?;
                 Ok((Self { realm, parts }, survey))
             }
         }
@@ -92,24 +92,24 @@ impl Export {
         self.parts.iter().map(|part| part.2).sum()
     }
 
-    /// Passes each user to `take`, with the name of the file. Positions count the bytes of all
+    /// Passes each user to `visit`, with the name of the file. Positions count the bytes of all
     /// files.
     pub(super) fn users(
         &self,
-        mut take: impl FnMut(&str, FilePosition, User) -> CommandResult,
+        mut visit: impl FnMut(&str, FilePosition, User) -> CommandResult,
     ) -> CommandResult {
-        let mut before = 0;
-        for (file, wanted, bytes) in &self.parts {
-            let (name, mut result) = (shown(file), Ok(()));
+        let mut offset = 0;
+        for (file, realm_index, bytes) in &self.parts {
+            let (name, mut result) = (quoted(file), Ok(()));
             // Decoded text can be longer than its file.
             let mut length = *bytes;
             let read = read(file, &mut |index, position, user| {
                 length = length.max(position.bytes);
-                if index == *wanted && user.is_user() {
-                    result = take(
+                if index == *realm_index && user.is_user() {
+                    result = visit(
                         &name,
                         FilePosition {
-                            bytes: before + position.bytes,
+                            bytes: offset + position.bytes,
                             ..position
                         },
                         user,
@@ -122,23 +122,23 @@ impl Export {
                 }
             });
             result.and(read)?;
-            before += length;
+            offset += length;
         }
         Ok(())
     }
 }
 
 fn choose(
-    mut all: BTreeMap<String, Found>,
-    wanted: Option<&str>,
-) -> CommandResult<(String, Found)> {
-    let names = all.keys().cloned().collect::<Vec<_>>().join(", ");
-    if wanted.is_none() && all.len() > 1 {
-        all.remove("master");
+    mut realms: BTreeMap<String, RealmParts>,
+    requested: Option<&str>,
+) -> CommandResult<(String, RealmParts)> {
+    let names = realms.keys().cloned().collect::<Vec<_>>().join(", ");
+    if requested.is_none() && realms.len() > 1 {
+        realms.remove("master");
     }
-    let found = match wanted {
-        Some(name) => all.remove_entry(name),
-        None if all.len() == 1 => all.pop_first(),
+    let found = match requested {
+        Some(name) => realms.remove_entry(name),
+        None if realms.len() == 1 => realms.pop_first(),
         None => None,
     };
     found.ok_or_else(|| match names.as_str() {
@@ -148,9 +148,8 @@ fn choose(
     })
 }
 
-/// Keycloak numbers the files of users from 0. With a gap, `--delete` would delete those of the
-/// missing one.
-fn check_numbers(parts: &[(PathBuf, usize, u64)]) -> CommandResult {
+/// Keycloak numbers its user files from 0. If one were missing, `--delete` would delete its users.
+fn check_no_file_missing(parts: &[(PathBuf, usize, u64)]) -> CommandResult {
     let number = |path: &PathBuf| {
         path.file_stem()?
             .to_str()?
@@ -169,14 +168,14 @@ fn check_numbers(parts: &[(PathBuf, usize, u64)]) -> CommandResult {
 }
 
 fn files(path: &Path) -> CommandResult<Vec<PathBuf>> {
-    let doing = format!("cannot read {}", shown(path));
-    let metadata = fs::metadata(path).or_failure(CommandFailure::input, &doing)?;
+    let error_prefix = format!("cannot read {}", quoted(path));
+    let metadata = fs::metadata(path).or_failure(CommandFailure::input, &error_prefix)?;
     if metadata.is_file() {
         return Ok(vec![path.to_owned()]);
     }
     if !metadata.is_dir() {
         return Err(CommandFailure::input(format!(
-            "{doing} more than once, and the migration needs several passes; save the export as a \
+            "{error_prefix} more than once, and the migration needs several passes; save the export as a \
              file"
         )));
     }
@@ -185,7 +184,7 @@ fn files(path: &Path) -> CommandResult<Vec<PathBuf>> {
             .map(|entry| Ok(entry?.path()))
             .collect::<Result<Vec<_>, std::io::Error>>()
     });
-    let mut files = entries.or_failure(CommandFailure::input, &doing)?;
+    let mut files = entries.or_failure(CommandFailure::input, &error_prefix)?;
     // macOS adds hidden files to archives.
     files.retain(|file| {
         file.extension()
@@ -201,12 +200,12 @@ fn files(path: &Path) -> CommandResult<Vec<PathBuf>> {
 fn read(file: &Path, sink: &mut UserSink<'_>) -> CommandResult<Vec<Realm>> {
     let input = File::open(file).or_failure(
         CommandFailure::input,
-        format!("cannot read {}", shown(file)),
+        format!("cannot read {}", quoted(file)),
     )?;
     keycloak::read(BufReader::with_capacity(64 << 10, input), sink)
-        .or_failure(CommandFailure::input, shown(file))
+        .or_failure(CommandFailure::input, quoted(file))
 }
 
-fn shown(path: &Path) -> String {
+fn quoted(path: &Path) -> String {
     format!("`{}`", path.display())
 }

@@ -1,4 +1,4 @@
-//! Gives each group of a realm exactly its users of the export. Other members stay.
+//! Syncs each group's migrated users with the export. Other members are left unchanged.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,23 +20,24 @@ use uuid::Uuid;
 use super::Report;
 use crate::shared::errors::CommandResult;
 
-/// Number of users who get all their groups before the next ones. Their rows fit into a server's
-/// cache, whereas each group of a large realm would touch most pages of the state.
+/// Batch size: this many users are added to all their groups before the next batch starts. A batch
+/// fits in a server's cache, whereas processing a large realm group by group would touch most pages
+/// of the state each time.
 const WINDOW_USERS: usize = 20_000;
 
-/// The changes of members, by the index of the group.
+/// Membership changes, keyed by group index.
 #[derive(Default)]
 pub(super) struct Memberships {
     /// The plan's rows of the users who join, in ascending order.
     joining: BTreeMap<usize, Vec<usize>>,
-    /// Numbers of those who have left.
+    /// Number of members removed from each group.
     left: BTreeMap<usize, usize>,
-    /// The group for second factors, and those who leave it once their factors have come along.
-    relieved: Option<(String, Vec<Uuid>)>,
+    /// The MFA group, and the users to remove from it once their MFA methods have been imported.
+    pending_mfa_removals: Option<(String, Vec<Uuid>)>,
 }
 
 impl Memberships {
-    /// Notes the groups of the user in the plan's next row.
+    /// Records the groups of the user in `row` of the plan.
     pub(super) fn add(&mut self, row: usize, groups: &[usize]) {
         for group in groups {
             self.joining.entry(*group).or_default().push(row);
@@ -53,8 +54,8 @@ impl Memberships {
         client: &Client,
     ) -> CommandResult {
         for (id, index) in migration.stored_groups() {
-            let wanted = index.and_then(|index| self.joining.remove(&index));
-            let mut wanted: BTreeSet<_> = wanted.unwrap_or_default().into_iter().collect();
+            let missing_rows = index.and_then(|index| self.joining.remove(&index));
+            let mut missing_rows: BTreeSet<_> = missing_rows.unwrap_or_default().into_iter().collect();
             let mut leaving = Vec::new();
             let mut members = pin!(client.members(GroupName::meant_by(id), Read::Linearizable));
             while let Some(member) = members.try_next().await? {
@@ -62,19 +63,19 @@ impl Memberships {
                     continue;
                 };
                 let leaves = match plan.standing(member) {
-                    Standing::Exported(row) => !wanted.remove(&row),
+                    Standing::Exported(row) => !missing_rows.remove(&row),
                     Standing::Missing => index.is_none(),
                     Standing::Unrelated => false,
                 };
-                leaving.extend(leaves.then_some(member));
+                if leaves { leaving.push(member); }
             }
             if let Some(index) = index {
                 self.joining
-                    .insert(index, wanted.into_iter().collect::<Vec<_>>());
+                    .insert(index, missing_rows.into_iter().collect::<Vec<_>>());
                 self.left.insert(index, leaving.len());
             }
             if index == Some(factor_group) {
-                self.relieved = Some((id.to_owned(), leaving));
+                self.pending_mfa_removals = Some((id.to_owned(), leaving));
             } else {
                 remove(id, leaving, client).await?;
             }
@@ -128,7 +129,7 @@ impl Memberships {
                 }
             }
         }
-        if let Some((group, mut users)) = self.relieved {
+        if let Some((group, mut users)) = self.pending_mfa_removals {
             // A user whose update has failed may still have no MFA method.
             users.retain(|id| !matches!(plan.standing(*id), Standing::Exported(row) if plan.is_rejected(row)));
             remove(&group, users, client).await?;

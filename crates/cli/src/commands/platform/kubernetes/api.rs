@@ -66,12 +66,12 @@ impl Api {
     }
 
     pub(super) async fn secret(&self, name: &str) -> CommandResult<Option<Secret>> {
-        let path = self.core(&format!("secrets/{name}"));
+        let path = self.core_api_path(&format!("secrets/{name}"));
         let Some(secret) = self.send(Method::GET, &path, None).await? else {
             return Ok(None);
         };
         let data = secret["data"].as_object().into_iter().flatten();
-        // Values that are not text belong to somebody else.
+        // Skip binary values: the operator writes only text.
         let files = data.filter_map(|(name, value)| {
             let content = BASE64.decode(value.as_str()?.as_bytes()).ok()?;
             Some((name.clone(), String::from_utf8(content).ok()?))
@@ -96,10 +96,10 @@ impl Api {
         let (method, path, metadata) = match old {
             Some(old) => (
                 Method::PATCH,
-                self.core(&format!("secrets/{name}")),
+                self.core_api_path(&format!("secrets/{name}")),
                 json!({ "resourceVersion": old.version }),
             ),
-            None => (Method::POST, self.core("secrets"), json!({ "name": name })),
+            None => (Method::POST, self.core_api_path("secrets"), json!({ "name": name })),
         };
         let body = json!({ "metadata": metadata, "data": data });
         let written = self.send(method, &path, Some(body)).await?;
@@ -127,11 +127,11 @@ impl Api {
 
     /// Deletes the volume claim of a pod, if it exists.
     pub(super) async fn delete_claim(&self, pod: &str) -> CommandResult {
-        let path = self.core(&format!("persistentvolumeclaims/data-{pod}"));
+        let path = self.core_api_path(&format!("persistentvolumeclaims/data-{pod}"));
         self.send(Method::DELETE, &path, None).await.map(drop)
     }
 
-    fn core(&self, resource: &str) -> String {
+    fn core_api_path(&self, resource: &str) -> String {
         format!("/api/v1/namespaces/{}/{resource}", self.namespace)
     }
 
@@ -143,7 +143,7 @@ impl Api {
         body: Option<Value>,
     ) -> CommandResult<Option<Value>> {
         let what = format!("Kubernetes: {method} {path}");
-        // The kubelet rotates the token.
+        // Read the token for each request, because the kubelet rotates it.
         let token = read(&Path::new(ACCOUNT_DIR).join("token"))?;
         let content_type = if method == Method::PATCH {
             "application/merge-patch+json"

@@ -39,7 +39,7 @@ pub(crate) struct JobArgs {
 
 pub(crate) async fn run(args: JobArgs, context: &Context) -> CommandResult {
     let api = Api::in_pod()?;
-    // A client secret cannot be read again, so a missing permission must show before one exists.
+    // Check write permission first, because a generated client secret cannot be read again.
     store(&api, &args.secret, &Files::new()).await?;
     let mut collector = Collector {
         printer: Printer(context),
@@ -66,7 +66,7 @@ async fn store(api: &Api, name: &str, files: &Files) -> CommandResult {
     api.write_secret(name, old.as_ref(), files).await
 }
 
-/// Passes on the progress without the client secrets.
+/// Forwards progress to the printer, but collects client secrets instead of printing them.
 struct Collector<P> {
     printer: P,
     secrets: Files,

@@ -1,10 +1,10 @@
 //! Keeps the members of the cluster equal to the pods of the StatefulSet.
 //!
-//! **Invariant:** a member is replaced only if an empty server answers in its place, never because
-//! it is silent.
+//! **Invariant:** a member is replaced only if an empty server responds in its place, never merely
+//! because it is unreachable.
 //!
-//! **Invariant:** a volume is deleted only right after its member was removed. Any other may have
-//! the last copy of the data.
+//! **Invariant:** a volume is deleted only right after its member was removed. Any other volume may
+//! hold the last copy of the data.
 
 use futures_util::future::join_all;
 use quorid_api::{AddServerRequest, Client, ClusterView, ReplaceServerRequest, Server};
@@ -45,9 +45,9 @@ fn next_step(entries: &[&Server], state: State) -> Option<Step> {
 }
 
 /// Chooses the step for a member whose pod is scaled away.
-fn last_step(state: State) -> Step {
-    // A removed server stops at once, but proxies send it requests until its shutdown delay is
-    // over.
+fn removal_step(state: State) -> Step {
+    // Wait until the pod has stopped. A removed server exits immediately, while proxies would keep
+    // sending it requests until its shutdown delay has passed.
     match state {
         State::Unreachable => Step::Remove,
         State::Empty | State::HasData => Step::Report("is stopping"),
@@ -81,7 +81,7 @@ impl Members<'_> {
             } else if entries.is_empty() {
                 None
             } else {
-                Some(last_step(self.probe.state(server).await))
+                Some(removal_step(self.probe.state(server).await))
             }
         });
         let steps = join_all(steps).await;
@@ -114,7 +114,8 @@ impl Members<'_> {
                 }
                 Some(Step::Remove) => {
                     self.client.remove_server(name).await?;
-                    // Its data can never be used again, and would keep a later pod from joining.
+                    // The volume's data is now unusable, and would prevent a later pod from
+                    // joining.
                     self.api.delete_claim(name).await?;
                     "removed"
                 }
@@ -158,7 +159,7 @@ mod tests {
 
     #[test]
     fn a_surplus_member_is_removed_only_after_it_has_stopped() {
-        assert_eq!(last_step(State::Unreachable), Step::Remove);
-        assert_ne!(last_step(State::HasData), Step::Remove);
+        assert_eq!(removal_step(State::Unreachable), Step::Remove);
+        assert_ne!(removal_step(State::HasData), Step::Remove);
     }
 }

@@ -1,5 +1,5 @@
-//! Creates the missing Secrets. Without `ca.key` in the admin's Secret, somebody else manages the
-//! certificates.
+//! Creates the missing Secrets. If the admin's Secret has no `ca.key`, the certificates are managed
+//! externally.
 
 use std::{fs, path::Path};
 
@@ -31,7 +31,7 @@ const SECRETS_PAGE: &str = "docs/operations/kubernetes.md#secrets";
 pub(super) struct Secrets<'a> {
     pub(super) args: &'a OperatorArgs,
     pub(super) api: &'a Api,
-    /// Has a copy of the admin's Secret, which commands in the pod use too.
+    /// Directory with a copy of the admin's Secret, which commands in the pod use too.
     pub(super) dir: &'a Path,
     pub(super) out: CliOutputWriter,
 }
@@ -74,9 +74,9 @@ impl Secrets<'_> {
             return Ok(files);
         }
 
-        let none = Files::new();
-        let present = servers.as_ref().map_or(&none, |secret| &secret.files);
-        let issued = self.issue_servers(present, revoked)?;
+        let no_files = Files::new();
+        let existing = servers.as_ref().map_or(&no_files, |secret| &secret.files);
+        let issued = self.issue_servers(existing, revoked)?;
         self.write(server_secret, servers.as_ref(), &issued).await?;
         Ok(files)
     }
@@ -123,13 +123,13 @@ impl Secrets<'_> {
         Ok(())
     }
 
-    /// Returns the files that the servers' Secret needs. Pods beyond the replicas get theirs in
-    /// advance, because the kubelet takes a minute to notice a change. Scaling down revokes
-    /// certificates, so those are reissued.
-    fn issue_servers(&self, present: &Files, revoked: &[Revocation]) -> CommandResult<Files> {
+    /// Returns the files to add to the servers' Secret. Certificates are issued in advance for pods
+    /// beyond the replica count, because the kubelet takes a minute to notice a change. Scaling
+    /// down revokes certificates, so those are reissued.
+    fn issue_servers(&self, existing: &Files, revoked: &[Revocation]) -> CommandResult<Files> {
         let mut issued = Files::new();
         let ca = credentials::read(&self.dir.join(CA_CERT))?;
-        if present.get(CA_CERT) != Some(&ca) {
+        if existing.get(CA_CERT) != Some(&ca) {
             issued.insert(CA_CERT.to_owned(), ca);
         }
         for server in self.args.servers() {
@@ -137,10 +137,10 @@ impl Secrets<'_> {
             hosts.extend_from_slice(&self.args.hosts);
             let cert_file = format!("{}.crt", server.name);
             let key_file = format!("{}.key", server.name);
-            let is_current = present.get(&cert_file).is_some_and(|pem| {
+            let is_current = existing.get(&cert_file).is_some_and(|pem| {
                 credentials::is_current(pem, self.dir, &hosts) && !is_revoked(pem, revoked)
             });
-            if !is_current || !present.contains_key(&key_file) {
+            if !is_current || !existing.contains_key(&key_file) {
                 let (certificate, key) = credentials::issue_server(self.dir, &server.name, &hosts)?;
                 issued.extend([(cert_file, certificate), (key_file, key)]);
             }
