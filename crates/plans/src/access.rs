@@ -133,27 +133,27 @@ impl Table {
         })
     }
 
-    /// Headings and rows for people, without the columns that are empty.
+    /// Headings and rows for display, without the columns that are empty.
     pub fn shown(&self) -> (Vec<&'static str>, Vec<Vec<&str>>) {
-        let headed = self
+        let with_heading = self
             .columns
             .iter()
             .enumerate()
-            .filter_map(|(at, (_, heading))| Some((at, (*heading)?)));
-        let (positions, headings): (Vec<_>, _) = headed
-            .filter(|(at, _)| self.rows.iter().any(|row| !row[*at].is_empty()))
+            .filter_map(|(index, (_, heading))| Some((index, (*heading)?)));
+        let (positions, headings): (Vec<_>, _) = with_heading
+            .filter(|(index, _)| self.rows.iter().any(|row| !row[*index].is_empty()))
             .unzip();
         (
             headings,
             self.rows
                 .iter()
-                .map(|row| positions.iter().map(|at| row[*at].as_str()).collect())
+                .map(|row| positions.iter().map(|index| row[*index].as_str()).collect())
                 .collect(),
         )
     }
 
     /// The header and the records of a CSV file. Purged accounts and lost periods have records of
-    /// their own, so that the file shows what it lacks.
+    /// their own, so that the file shows what is missing.
     pub fn records(&self) -> impl Iterator<Item = Vec<String>> {
         let names = || self.columns.iter().map(|(name, _)| *name);
         let purged = self.state.purged.iter().map(move |id| {
@@ -180,7 +180,7 @@ impl Table {
     }
 }
 
-/// The warnings for a report that may lack rows.
+/// The warnings for a report that may be missing rows.
 pub fn gaps(page: &AccessPage) -> Vec<String> {
     let count = page.purged.len();
     let purged = (count > 0).then(|| {
@@ -279,7 +279,7 @@ fn text(value: Option<impl ToString>) -> String {
     value.map(|value| value.to_string()).unwrap_or_default()
 }
 
-/// Says who would gain and lose what by a draft. There is no sentence if nobody would.
+/// Describes who would gain or lose which access if the draft were applied. Empty if nobody would.
 pub async fn effects(client: &Client, draft: &Draft) -> Result<Vec<String>> {
     if draft.is_empty() {
         return Ok(Vec::new());
@@ -306,7 +306,7 @@ fn sentences(effects: AccessEffects) -> Vec<String> {
             (&mut losses, "lost", change.lost),
             (&mut gains, "gained", change.gained),
         ] {
-            let thing = match (
+            let item = match (
                 change.change == direction,
                 permissions.join(" and ").as_str(),
             ) {
@@ -315,7 +315,7 @@ fn sentences(effects: AccessEffects) -> Vec<String> {
                 (true, "") => name.clone(),
                 (true, permissions) => format!("{name} ({permissions})"),
             };
-            list.entry(account.clone()).or_default().push(thing);
+            list.entry(account.clone()).or_default().push(item);
         }
     }
     let mut sentences = Vec::new();
@@ -326,7 +326,7 @@ fn sentences(effects: AccessEffects) -> Vec<String> {
         let shown = list.iter().take(ACCOUNTS_MAX);
         let has_more = (shown.len() as u64) < count;
         sentences.extend(
-            shown.map(|(account, things)| format!("{account} would {verb} {}", things.join(", "))),
+            shown.map(|(account, items)| format!("{account} would {verb} {}", items.join(", "))),
         );
         let total = if effects.partial {
             format!("at least {}", accounts(count))

@@ -1,4 +1,4 @@
-//! Apps, APIs and machines: their spec, their stored form, and the plan from one to the other.
+//! Apps, APIs and M2M apps: their spec, their stored form, and the plan from one to the other.
 
 pub mod attribute;
 pub mod batch;

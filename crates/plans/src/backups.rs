@@ -1,9 +1,9 @@
-//! Defaults for a change of the settings of backups.
+//! Defaults for changing the backup settings.
 
 use quorid_api::proto::SiteSettings;
 
-/// The site's recipients, or else those of a server's directory. So the key from `quorid init` also
-/// opens the bucket's backups.
+/// The configured recipients, or else those of a server's local backup directory. The key from
+/// `quorid init` can then also decrypt the backups in the bucket.
 #[must_use]
 pub fn recipients(site: &SiteSettings) -> Vec<String> {
     let stored = site.backups.iter().map(|backups| &backups.recipients);

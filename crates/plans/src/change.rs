@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-/// Number of values that the text of a change names on each side.
+/// Maximum number of old or new values to display.
 const SHOWN_MAX: usize = 10;
 
 /// A property that a plan changes. Both lists are empty if the values are secret, or only change
@@ -22,14 +22,14 @@ pub struct Change {
 impl Change {
     /// Compares the values before and after, and leaves out those that stay.
     pub(crate) fn between(name: &str, before: &[String], after: &[String]) -> Self {
-        let only = |these: &[String], those: &[String]| {
-            let others = these.iter().filter(|value| !those.contains(value));
+        let subtract = |list: &[String], excluded: &[String]| {
+            let others = list.iter().filter(|value| !excluded.contains(value));
             others.cloned().collect()
         };
         Self {
             name: name.to_owned(),
-            old: only(before, after),
-            new: only(after, before),
+            old: subtract(before, after),
+            new: subtract(after, before),
         }
     }
 
@@ -44,14 +44,14 @@ impl fmt::Display for Change {
         let Self { name, old, new } = self;
         match (old.is_empty(), new.is_empty()) {
             (true, true) => write!(f, "{name}: changes"),
-            (true, false) => write!(f, "{name}: adds {}", listed(new)),
-            (false, true) => write!(f, "{name}: removes {}", listed(old)),
-            (false, false) => write!(f, "{name}: {} -> {}", listed(old), listed(new)),
+            (true, false) => write!(f, "{name}: adds {}", format_list(new)),
+            (false, true) => write!(f, "{name}: removes {}", format_list(old)),
+            (false, false) => write!(f, "{name}: {} -> {}", format_list(old), format_list(new)),
         }
     }
 }
 
-fn listed(values: &[String]) -> String {
+fn format_list(values: &[String]) -> String {
     match values.split_at_checked(SHOWN_MAX) {
         Some((shown, more)) if !more.is_empty() => {
             format!("{} and {} more", shown.join(", "), more.len())

@@ -1,5 +1,5 @@
-//! Usernames that their owners chose, at an identity provider or in an open directory. Until an
-//! admin confirms such a name, a file that has it may mean somebody else.
+//! Usernames that users chose themselves, at an identity provider or in an open directory. Until an
+//! admin confirms such a name, a file that lists it may mean someone else.
 
 use quorid_api::Account;
 use quorid_directory::{CONFIRMED_LOGIN_NAME, PROVIDER_ISSUER, PROVIDER_LINK, Schema};

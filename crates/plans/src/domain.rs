@@ -1,5 +1,5 @@
-//! A new domain: whom it locks out, and their way back. A passkey works only at the host where it
-//! was made, and an invitation links to the host at which it was sent.
+//! Finds the users whom a domain change locks out, and restores their access. A passkey works only
+//! on the host where it was registered, and an invitation links to the host that sent it.
 
 use futures_util::{StreamExt as _, TryStreamExt as _};
 use quorid_api::{
@@ -12,20 +12,19 @@ use quorid_runtime::seams::{Clock as _, SystemClock};
 
 use crate::{Error, Result, names::Names};
 
-/// Number of users whose factors are read at the same time.
+/// Number of users whose MFA methods are read at the same time.
 const IN_FLIGHT: usize = 16;
 /// Maximum number of users that a sentence names.
 const NAMES_MAX: usize = 5;
 
-/// The users none of whose passkeys works at a host. Those who may not log in anyway are left out.
+/// Users who have no passkey that works on a host. Excludes users who cannot log in anyway.
 #[derive(Debug, Default)]
 pub struct Stranded {
-    /// Those without an authenticator app and recovery codes. They cannot log in.
+    /// Users with neither an authenticator app nor recovery codes. They cannot log in.
     pub locked_out: Vec<LockedOutUser>,
-    /// Number of those who have one of these.
+    /// Number of users who have an authenticator app or recovery codes.
     pub others: usize,
-    /// Usernames of those among the others who have no password. Their codes are of no use without
-    /// one.
+    /// Usernames of the `others` who have no password, without which their codes are useless.
     pub without_password: Vec<String>,
     /// Pending invitations whose link has another host.
     pub invitations: Vec<AccountInvitation>,
@@ -39,11 +38,11 @@ pub struct LockedOutUser {
     /// Its username.
     pub login_name: String,
     has_password: bool,
-    has_address: bool,
+    has_email: bool,
 }
 
 impl Stranded {
-    /// Finds them for the present issuer or a future one.
+    /// Finds the stranded users for the current issuer or a future one.
     pub async fn at(issuer: &str, client: &Client) -> Result<Self> {
         let issuer =
             OidcIssuerUrl::normalize(issuer).map_err(|why| Error::invalid(why.to_string()))?;
@@ -88,7 +87,7 @@ impl Stranded {
                 continue;
             }
             stranded.locked_out.push(LockedOutUser {
-                has_address: !names.values(&account.attributes, MAIL).is_empty(),
+                has_email: !names.values(&account.attributes, MAIL).is_empty(),
                 has_password: account.has_password,
                 id: account.id,
                 login_name: account.login_name,
@@ -101,7 +100,7 @@ impl Stranded {
         Ok(stranded)
     }
 
-    /// The consequences of a new name, as clauses.
+    /// The consequences of the domain change, as warnings.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = vec!["all apps must be updated with the new URL".to_owned()];
@@ -121,7 +120,7 @@ impl Stranded {
         if !self.without_password.is_empty() {
             warnings.push(format!(
                 "some of these users have no password, and need a link from `quorid password-link`: {}",
-                first_of(self.without_password.iter().map(String::as_str))
+                abbreviate(self.without_password.iter().map(String::as_str))
             ));
         }
         if !self.invitations.is_empty() {
@@ -133,17 +132,17 @@ impl Stranded {
         warnings
     }
 
-    /// The first usernames of those whose invitation has another host.
+    /// The first few usernames of the users whose invitation has another host.
     #[must_use]
     pub fn invited_names(&self) -> String {
-        first_of(
+        abbreviate(
             self.invitations
                 .iter()
                 .map(|invitation| invitation.login_name.as_str()),
         )
     }
 
-    /// Sends the pending invitations again, with the present host. Returns a result for each.
+    /// Sends the pending invitations again, with the current host. Returns a result for each.
     pub async fn resend_invitations(&self, client: &Client) -> Result<Vec<InvitationResult>> {
         let mut results = Vec::new();
         for batch in self.invitations.chunks(INVITATIONS_MAX) {
@@ -154,10 +153,10 @@ impl Stranded {
         Ok(results)
     }
 
-    /// The first usernames of those who are locked out.
+    /// The first few usernames of the users who are locked out.
     #[must_use]
     pub fn names(&self) -> String {
-        first_of(self.locked_out.iter().map(|user| user.login_name.as_str()))
+        abbreviate(self.locked_out.iter().map(|user| user.login_name.as_str()))
     }
 }
 
@@ -178,7 +177,7 @@ async fn invitations_elsewhere(host: &str, client: &Client) -> Result<Vec<Accoun
     Ok(invitations)
 }
 
-fn first_of<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
+fn abbreviate<'a>(names: impl ExactSizeIterator<Item = &'a str>) -> String {
     let more = names.len().saturating_sub(NAMES_MAX);
     let names = names.take(NAMES_MAX).collect::<Vec<_>>().join(", ");
     if more == 0 {
@@ -214,9 +213,9 @@ impl LockedOutUser {
     /// Removes the user's passkeys and password, and invites them by email. The inner error says
     /// why they got no invitation.
     ///
-    /// The password goes first, so that it never suffices alone.
+    /// The password is removed first, so that it is never the only factor.
     pub async fn invite_again(&self, client: &Client) -> Result<Result<(), NotInvited>> {
-        if !self.has_address {
+        if !self.has_email {
             return Ok(Err(NotInvited::NoEmail));
         }
         if client.sso().await?.open_access {
@@ -240,7 +239,8 @@ impl LockedOutUser {
             client.update_account(change).await?;
         }
         client.reset_factors_to_reinvite(&account[0], None).await?;
-        // From here on, a later run does not find the user.
+        // The passkeys are gone, so a later run would not find this user. Report a failure per
+        // user.
         let why = match client.send_invitations(&account, true, None).await {
             Ok(mut results) => results
                 .pop()

@@ -5,7 +5,7 @@ use quorid_api::{Code, Reason};
 /// Result of checking a spec or executing a plan.
 pub type Result<T = (), E = Error> = std::result::Result<T, E>;
 
-/// Reason why a spec is refused, or a plan has stopped.
+/// Reason why a spec is rejected, or a plan has stopped.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct Error {
@@ -28,7 +28,7 @@ pub enum ErrorKind {
     NotFound(Reason),
     /// The spec names a provider that does not exist.
     NoProvider,
-    /// The servers would refuse the change.
+    /// The servers would reject the change.
     Refused(Reason),
     /// A line of an import describes no account or group.
     InvalidLine,
@@ -79,17 +79,17 @@ impl Error {
         hints.into_iter().fold(self, Self::hint)
     }
 
-    /// Puts the place of the error, or the work that was done before it, in front of the message.
+    /// Prefixes the message with context, such as the location or the work that was already done.
     #[must_use]
     pub fn after(mut self, context: &str) -> Self {
         self.message = format!("{context}: {}", self.message);
         self
     }
 
-    /// Whether an import goes on after the error. See
+    /// Whether an import continues after the error. See
     /// [`Import::rejects_denied`](crate::import::Import::rejects_denied).
     pub(crate) fn rejects_one_line(&self, rejects_denied: bool) -> bool {
-        self.concerns_one_object() || rejects_denied && self.is_denied()
+        self.concerns_one_object() || (rejects_denied && self.is_denied())
     }
 
     /// Whether a server has rejected a request for this reason.
@@ -100,7 +100,7 @@ impl Error {
         matches!(&**error, quorid_api::Error::Rejected(rejected) if rejected.reason == *reason)
     }
 
-    /// Whether the client lacks the permissions for a request.
+    /// Whether the client does not have the permissions for a request.
     #[must_use]
     pub fn is_denied(&self) -> bool {
         let ErrorKind::Request(error) = &self.kind else {
@@ -109,7 +109,7 @@ impl Error {
         matches!(&**error, quorid_api::Error::Rejected(rejected) if rejected.code == Code::PermissionDenied)
     }
 
-    /// Whether the error concerns only the object of one request, so that an import can go on.
+    /// Whether the error concerns only the object of one request, so that an import can continue.
     #[must_use]
     pub fn concerns_one_object(&self) -> bool {
         match &self.kind {
@@ -120,7 +120,7 @@ impl Error {
             | ErrorKind::KindDiffers => true,
             ErrorKind::Request(error) => matches!(
                 &**error,
-                quorid_api::Error::Rejected(rejected) if OF_ONE_OBJECT.contains(&rejected.code)
+                quorid_api::Error::Rejected(rejected) if PER_OBJECT_CODES.contains(&rejected.code)
             ),
             ErrorKind::Invalid
             | ErrorKind::Input
@@ -133,7 +133,7 @@ impl Error {
     }
 }
 
-const OF_ONE_OBJECT: [Code; 6] = [
+const PER_OBJECT_CODES: [Code; 6] = [
     Code::NotFound,
     Code::InvalidArgument,
     Code::AlreadyExists,

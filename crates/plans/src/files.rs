@@ -6,7 +6,7 @@ use futures_util::future::BoxFuture;
 
 use crate::{Error, Result};
 
-/// The source of what a spec names: the disk and the network for the command line, and the form for
+/// Provides the files that a spec refers to: from disk and network in the CLI, and from the form in
 /// the console.
 pub trait Files: Sync {
     /// Returns the text of a file.

@@ -1,8 +1,7 @@
 //! Imports accounts and groups.
 //!
-//! A limited number of requests is sent at the same time, and results are reported in the order of
-//! the lines. An existing account that has the values of its line counts as unchanged, so an
-//! interrupted import can be repeated.
+//! Concurrency is limited, and results are reported in line order. An existing account that already
+//! matches its line counts as unchanged, so an interrupted import can be repeated.
 
 mod accounts;
 mod derived_names;
@@ -52,15 +51,14 @@ pub struct Import {
     /// Whether groups that do not exist are created. Otherwise they are left out, with their
     /// members.
     pub creates_groups: bool,
-    /// Whether a line for which the client lacks the permissions is rejected. Otherwise it stops
-    /// the import.
+    /// Whether a permission error rejects only its line. Otherwise it stops the import.
     pub rejects_denied: bool,
 }
 
 /// A line to import.
 struct Task {
     line: ParsedImportLine,
-    /// Its effect, if a plan knows that without a request.
+    /// The line's effect, if the plan already knows it and no request is needed.
     known: Option<Effect>,
 }
 
@@ -89,13 +87,13 @@ impl Import {
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
         let tasks = lines.map_ok(|line| Task { line, known: None });
-        self.run_by(AccountImporter::new(self), tasks, others, report)
+        self.run_with(AccountImporter::new(self), tasks, others, report)
             .await?;
         Ok(())
     }
 
     /// Returns the positions of the rejected lines.
-    async fn run_by<R: Report>(
+    async fn run_with<R: Report>(
         &self,
         importer: AccountImporter,
         tasks: impl Stream<Item = Result<Task, ImportReadError>>,
@@ -144,7 +142,7 @@ async fn report_lines<R: Report>(
     let mut outcomes = pin!(outcomes);
     let mut deferred = Vec::new();
     let mut memberships = Memberships::default();
-    let mut waiting_names = HashSet::new();
+    let mut deferred_usernames = HashSet::new();
     while let Some((position, outcome)) = outcomes.next().await {
         let (mut object, line, mut references) = match outcome {
             LineOutcome::Done(object, line, references) => (object, line, references),
@@ -167,9 +165,9 @@ async fn report_lines<R: Report>(
             report.left_out(position, &username, message)?;
         }
         memberships.add(position, &username, line.groups);
-        // References of an earlier line of the account are set later, and must not replace those of
-        // this line.
-        if waiting_names.contains(&username) {
+        // An earlier line for this account has deferred references. Defer this line's too, so that
+        // the earlier ones do not overwrite them.
+        if deferred_usernames.contains(&username) {
             let mut own = line.attributes;
             own.retain(|attribute| {
                 difference::is_reference(schema, attribute) && !references.contains(attribute)
@@ -187,7 +185,7 @@ async fn report_lines<R: Report>(
             unreported = Some(object);
         }
         if !references.is_empty() {
-            waiting_names.insert(username.clone());
+            deferred_usernames.insert(username.clone());
             deferred.push(DeferredReferences {
                 position,
                 login_name: username,
@@ -226,7 +224,7 @@ async fn process(
     };
     let mut line = match line.content {
         Ok(line) => line,
-        Err(bad) => return (position, LineOutcome::Rejected(bad.into())),
+        Err(invalid_line) => return (position, LineOutcome::Rejected(invalid_line.into())),
     };
     if let Some(why) = line.invalid_date {
         let rejection = Rejection {
@@ -246,12 +244,11 @@ async fn process(
         && importer.writer.is_none()
         && let Err(error) = derived_names::identify(&importer, &mut line).await
     {
-        let outcome = Rejection::of_failure(line.login_name, error, importer.rejects_denied)
+        let outcome = Rejection::from_error(line.login_name, error, importer.rejects_denied)
             .map_or_else(LineOutcome::Stopped, LineOutcome::Rejected);
         return (position, outcome);
     }
-    // Each line of the import file is processed in a task of its own, so that several lines are
-    // processed in parallel on all cores.
+    // Spawn a task per line to use all cores.
     let task = tokio::spawn(async move { importer.import(line).await });
     let outcome = task.await.unwrap_or_else(|error| {
         LineOutcome::Stopped(Error::new(

@@ -5,8 +5,8 @@ use quorid_directory::{AttributeNumber, Schema};
 
 use crate::Result;
 
-/// Whether users can have a built-in attribute, of which `value` is a valid example. It takes a
-/// dry run, because not every client may read the feature level.
+/// Whether users can have a built-in attribute, of which `value` is a valid example. Uses a dry
+/// run, because not every client may read the feature level.
 pub(crate) async fn supports(
     client: &Client,
     schema: &Schema,

@@ -2,9 +2,9 @@
 //! console.
 //!
 //! Options, files, forms and realms become a *spec*. A *plan* compares the spec with the directory,
-//! and sends the requests in an order in which an interruption lets nobody in. Its target is a
-//! [`quorid_api::Client`]: one of the cluster in the command line, and one of its own server in the
-//! console.
+//! and orders its requests so that an interruption never grants unintended access. It sends them
+//! through a [`quorid_api::Client`], which is connected to the cluster in the CLI, and to the local
+//! server in the console.
 //!
 //! **Invariant:** nothing here prints, opens a file or connects to another host. The interface does
 //! that.

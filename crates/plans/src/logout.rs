@@ -1,4 +1,5 @@
-//! The apps that an account is logged in to, and whether they are told when it loses its access.
+//! The apps that an account is logged in to, and whether they are notified when it loses its
+//! access.
 
 use std::{collections::BTreeSet, pin::pin};
 
@@ -26,7 +27,7 @@ pub struct ConnectedApp {
 }
 
 impl ConnectedApp {
-    /// The notice that the app gets when the account loses its access.
+    /// Describes what happens at the app when the account loses access.
     #[must_use]
     pub fn consequence(&self) -> &'static str {
         if self.told {
@@ -37,7 +38,7 @@ impl ConnectedApp {
     }
 
     /// `account` is the app's service account. An app that was deleted meanwhile has none, and
-    /// cannot be told.
+    /// cannot be notified.
     fn new(client_id: String, account: Option<&Account>) -> Self {
         let value = |name| values(&account?.attributes, name).first();
         Self {

@@ -1,4 +1,4 @@
-//! Changes of any number of members, in requests that a server accepts.
+//! Changes any number of members, split into requests that fit the server's size limit.
 
 use quorid_api::{ChangeMembers, Client, Error as ApiError, GroupName, MemberChanges};
 
@@ -17,7 +17,8 @@ pub async fn change_members(
     change_members_as(client, "", group, members).await
 }
 
-/// Like [`change_members`], but adds and removes only this origin, unless it is empty.
+/// Like [`change_members`], but adds and removes only the given origin of each membership, unless
+/// `origin` is empty.
 pub(crate) async fn change_members_as(
     client: &Client,
     origin: &str,

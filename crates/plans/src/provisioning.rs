@@ -86,7 +86,8 @@ impl TargetSpec {
             .await?)
     }
 
-    /// Refuses an app that has such a target, and creates the missing service account of a webhook.
+    /// Rejects an app that already has a target for this protocol. For a webhook, creates the
+    /// service account if it is missing.
     async fn prepare_app(&self, client: &Client) -> Result {
         let Self { app, protocol, .. } = self;
         // An earlier run may have ended before it set the secret.
@@ -100,7 +101,8 @@ impl TargetSpec {
             .hint(format!("quorid provisioning secret {app}"))
             .hint(format!("quorid modify {app} --set {protocol}_address=URL"))),
             Ok(_) => Ok(()),
-            // A misspelled app for SCIM would be open to everybody, and so get all users.
+            // Never create one for SCIM: a misspelled app would be open to everyone, and so receive
+            // all users.
             Err(ApiError::Rejected(why))
                 if why.reason == Reason::AccountNotFound && *protocol == Protocol::Webhook =>
             {
@@ -138,15 +140,15 @@ impl TargetSpec {
     }
 }
 
-/// The findings at a target that works, as lines for the admin.
+/// Formats the findings of a successful target test for the admin.
 #[must_use]
 pub fn describe_findings(findings: &TestReceiverResponse) -> Vec<String> {
-    let lacks = findings
+    let missing = findings
         .lacks
         .iter()
         .map(|feature| format!("it is missing {}: {}", feature.name, feature.fallback));
     let advice = findings.advice.iter().cloned();
-    lacks
+    missing
         .chain(advice)
         .chain(existing_users(findings))
         .collect()

@@ -1,4 +1,4 @@
-//! Finds the users whom a requirement for logins affects, and words the warnings about them.
+//! Finds the users whom a login requirement affects, and builds the warnings about them.
 
 use std::collections::BTreeSet;
 
@@ -24,13 +24,13 @@ const NAMES_IN_WARNING_MAX: usize = 20;
 /// Number of accounts that are requested at the same time.
 const CONCURRENT_READS: usize = 16;
 
-/// Users for whom a requirement for logins is set.
+/// Users for whom a login requirement is set.
 #[derive(Clone, Debug)]
 pub enum Scope {
     /// The members of a group, after the changes of members that the same command makes. The name
     /// is `None` for a group that the command creates.
     Group(Option<GroupName>, MemberChanges),
-    /// The users who may open an app.
+    /// The users who have access to an app.
     App(AccountName),
     /// The users who have a role.
     Roles,
@@ -43,7 +43,7 @@ pub enum Scope {
 pub struct AffectedUser {
     /// Name of the account.
     pub login_name: String,
-    /// Whether the user has a second factor.
+    /// Whether the user has an MFA method.
     pub has_second_factor: bool,
 }
 
@@ -86,8 +86,8 @@ impl Impact {
         requirement: LoginRequirement,
         is_of_app: bool,
     ) -> Self {
-        // An app concerns only logins in a browser, which already ask for a second factor if the
-        // user has one.
+        // An app's requirement affects only browser logins, which already ask for MFA if the user
+        // has set it up.
         if is_of_app && requirement == LoginRequirement::SecondFactor {
             users.retain(|user| !user.has_second_factor);
         }
@@ -100,7 +100,7 @@ impl Impact {
         }
     }
 
-    /// Whether LDAP, SCIM and the API refuse the passwords of the affected users.
+    /// Whether LDAP, SCIM and the API reject the passwords of the affected users.
     pub fn need_tokens(&self) -> bool {
         self.requirement == LoginRequirement::SecondFactor && !self.is_of_app
     }
@@ -135,7 +135,7 @@ impl Impact {
     }
 }
 
-/// Words the warning that a consequence applies to these users. `None` if there are none.
+/// Builds the warning that a consequence applies to these users. `None` if there are none.
 fn warning(consequence: &str, users: &[&AffectedUser]) -> Option<String> {
     let named = users.iter().take(NAMES_IN_WARNING_MAX);
     let names: Vec<_> = named.map(|user| user.login_name.as_str()).collect();
@@ -151,7 +151,7 @@ fn warning(consequence: &str, users: &[&AffectedUser]) -> Option<String> {
     })
 }
 
-/// Warnings of a general command, such as `quorid group modify`, that sets requirements for logins.
+/// Warnings for a generic command, such as `quorid group modify`, that sets login requirements.
 ///
 /// They are prepared before the change, which may lock out the client itself, and printed only
 /// after it has succeeded.
@@ -204,8 +204,8 @@ impl Warnings {
             !for_everybody(requirement) && is_set(requirement.setting_for_roles())
         };
         let mut warnings = Self::read(client, for_everybody, &Scope::Everybody).await;
-        let of_roles = Self::read(client, for_roles, &Scope::Roles).await;
-        warnings.0.extend(of_roles.0);
+        let role_warnings = Self::read(client, for_roles, &Scope::Roles).await;
+        warnings.0.extend(role_warnings.0);
         warnings
     }
 
@@ -235,7 +235,7 @@ impl Warnings {
     }
 }
 
-/// Message for a directory in which requirements for logins cannot be met.
+/// Message for a directory in which login requirements cannot be met.
 pub const WITHOUT_SSO: &str =
     "single sign-on is not set up, so no one can set up MFA or open an app";
 
@@ -290,7 +290,7 @@ async fn groups_where(
     Ok(named.collect())
 }
 
-/// Returns the users who may open an app.
+/// Returns the users who have access to an app.
 async fn users_of_app(
     client: &Client,
     names: &Names,

@@ -1,4 +1,4 @@
-//! Gives a group a rule: says who joins and who leaves, and holds a change that removes many.
+//! Sets a group's rule: previews who joins and leaves, and requires approval for mass removals.
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -18,7 +18,7 @@ use quorid_formats::SERVICE;
 
 use crate::{Error, Result, members::change_members, names::values, schema};
 
-/// The effect of a rule on the present members of a group.
+/// The effect of a rule on the current members of a group.
 #[derive(Debug)]
 pub struct Plan {
     /// Usernames of the users who join, in ascending order.
@@ -40,7 +40,7 @@ impl Plan {
         let attribute = schema.name(MEMBER_RULE).name;
         let edit = match rule {
             Some(text) => {
-                // A server's refusal does not name the place of the error.
+                // Parse locally first, because the server's error does not give the position.
                 parse(&schema, text)?;
                 AttributeEdit::replace(&attribute, [text.to_owned()])
             }
@@ -86,7 +86,7 @@ impl Plan {
         Ok(plan)
     }
 
-    /// Refuses a plan by which many users leave, unless so many are approved.
+    /// Rejects a plan that removes too many users, unless that many are approved.
     pub fn check_threshold(&self, approved: usize) -> Result {
         let count = self.leaving.len();
         let members = count + self.staying;
@@ -129,7 +129,7 @@ impl Plan {
     }
 }
 
-/// Warns of a rule such as `not title=Contractor*`, which admits every user without attributes.
+/// Warns about a rule such as `not title=Contractor*`, which admits every user without attributes.
 pub(crate) fn warning(rule: &MemberRule) -> Option<&'static str> {
     rule.matches(&BTreeMap::new()).then_some(
         "the rule also matches users without any attributes, such as users created by an identity \

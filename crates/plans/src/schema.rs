@@ -1,4 +1,4 @@
-//! Attributes of the site: their spec, and the schema with them.
+//! Custom attributes: their spec, and reading the schema that includes them.
 
 use clap::{Args, ValueEnum};
 use quorid_api::{AttributeDefinition, Client, Read};
@@ -119,8 +119,7 @@ pub async fn read(client: &Client, read: Read) -> Result<Schema> {
     for row in rows {
         let number = AttributeNumber(row.number);
         let last = schema.rows().last().map(|row| row.number);
-        // An attribute is left out of the schema if only a newer version of the program understands
-        // its definition.
+        // Skip attributes whose definition only a newer version understands.
         if let Ok(definition) = definition(row)
             && number.is_site_attribute()
             && last < Some(number)
@@ -131,7 +130,7 @@ pub async fn read(client: &Client, read: Read) -> Result<Schema> {
     Ok(schema)
 }
 
-/// Checks the definition of an attribute of the site.
+/// Checks the definition of a custom attribute.
 pub fn definition(row: AttributeDefinition) -> Result<Definition> {
     let has = |kind: &str| row.kinds.iter().any(|other| other == kind);
     let properties = AttributeProperties {

@@ -1,4 +1,4 @@
-//! Values of the directory's settings as people write them, such as `30d`.
+//! Parses and formats setting values in human-readable form, such as `30d`.
 
 use std::time::Duration;
 

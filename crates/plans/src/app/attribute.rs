@@ -52,10 +52,10 @@ pub const OPENS_APP: &str = "opens_app";
 /// Name of the group attribute that lists the scopes and roles of the group's members.
 pub const GRANTS: &str = "grants";
 
-/// Attributes of which each makes a service account usable: as an app, an API or a machine.
+/// Any one of these attributes makes a service account usable as an app, an API or an M2M app.
 pub const ENABLING: [&str; 3] = [REDIRECT_URI, API_ADDRESS, CALLS_API];
 
-/// The attributes for which a spec has keys of its own, in alphabetical order.
+/// The attributes for which a spec has dedicated keys, in alphabetical order.
 pub static KEYED_ATTRIBUTES: LazyLock<Vec<&'static str>> = LazyLock::new(|| {
     let mut names = vec![
         ACCESS_TOKEN_LIFETIME,

@@ -79,8 +79,8 @@ impl Batch {
     /// Makes the changes, and calls `done` with the result of each app. An app that fails does not
     /// stop the others.
     ///
-    /// All apps are prepared before any is finished. So apps may call each other in any order, also
-    /// in a circle, and none can call an API whose groups are not set yet.
+    /// All apps are prepared before any is finished, so apps may call each other in any order, even
+    /// in a cycle, and none can call an API whose groups are not set yet.
     pub async fn execute<E: From<Error>>(
         &self,
         client: &Client,
@@ -125,15 +125,16 @@ impl Batch {
     }
 }
 
-/// The servers validate each app alone, so they would not notice this in a dry run.
+/// Rejects duplicate API URLs and client IDs. A dry run would miss them, because the server
+/// validates each app separately.
 fn check_unique(specs: &[(&String, CheckedSpec)]) -> Result {
     for (attribute, what) in [(API_ADDRESS, "API URL"), (CLIENT_ALIAS, "client ID")] {
         let mut seen = BTreeSet::new();
         for (place, spec) in specs {
             let name = (attribute == CLIENT_ALIAS).then_some(&spec.name);
             let values: BTreeSet<_> = spec.values(attribute).iter().chain(name).collect();
-            if let Some(twice) = values.into_iter().find(|value| !seen.insert(*value)) {
-                let why = format!("the {what} `{twice}` appears twice in the file");
+            if let Some(duplicate) = values.into_iter().find(|value| !seen.insert(*value)) {
+                let why = format!("the {what} `{duplicate}` appears twice in the file");
                 return Err(Error::input(why).after(place));
             }
         }

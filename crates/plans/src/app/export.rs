@@ -1,4 +1,4 @@
-//! Describes a stored app by the keys of a file.
+//! Converts a stored app to a file entry.
 
 use quorid_api::{Account, Client, Read};
 use quorid_directory::{
@@ -30,8 +30,8 @@ impl Exporter {
         AppGroups::read(client, Read::Linearizable).await.map(Self)
     }
 
-    /// The entry of a service, and whether it has its address. `None` unless `quorid app` could
-    /// have made the service.
+    /// The entry for a service, and whether the entry includes its URL. `None` unless `quorid app`
+    /// could have created the service.
     pub(crate) fn entry(
         &self,
         service: &Account,
@@ -45,7 +45,7 @@ impl Exporter {
         let one = |attribute| values(&app, attribute).first().cloned();
         let stored = to_service(&app);
         let Grants { api_scopes, roles } = Grants::read(&app, &self.0);
-        let is_opened = App::parse(&stored).is_audience();
+        let is_audience = App::parse(&stored).is_audience();
         // A deleted API has only its id, which no file can name.
         let called_name = |id: &String| {
             let service = services.iter().find(|service| service.id == *id);
@@ -81,14 +81,14 @@ impl Exporter {
         let open_to = self.0.open_to(&app);
         let spec = AppSpec {
             name: app.login_name.clone(),
-            // Otherwise the preset with the app's name would add its addresses.
+            // Otherwise the preset with the app's name would add its URLs.
             preset: SsoAppPreset::named(&app.login_name).map(|_| String::new()),
             url,
             redirect_uris: list(REDIRECT_URI).unwrap_or_default(),
             logout_uris: list(LOGOUT_URI).unwrap_or_default(),
             logout_notice_address: one(LOGOUT_NOTICE_ADDRESS),
-            groups: is_opened.then_some(groups),
-            everybody: (is_opened && open_to.groups().is_empty())
+            groups: is_audience.then_some(groups),
+            everybody: (is_audience && open_to.groups().is_empty())
                 .then_some(open_to == OpenTo::Everybody),
             flows: list(CLIENT_FLOW),
             flags,

@@ -1,4 +1,5 @@
-//! The groups that open apps, and those that grant the scopes of APIs and the roles of apps.
+//! The groups that have access to apps, and those that grant the scopes of APIs and the roles of
+//! apps.
 //!
 //! Scopes and roles are values `SERVICE:NAME` of a group's attribute `grants`. A value that belongs
 //! to no scope is a role.
@@ -77,14 +78,14 @@ impl Grant {
 /// The stored scopes and roles of one service.
 #[derive(Debug, Serialize)]
 pub struct Grants {
-    /// Each scope of an API, also one that no group grants.
+    /// Each scope of an API, including those that no group grants.
     pub api_scopes: Vec<Grant>,
     /// Each role that a group grants.
     pub roles: Vec<Grant>,
 }
 
 impl Grants {
-    /// Sorts what the groups grant into the scopes and the roles of the account.
+    /// Splits the groups' grants for an account into scopes and roles.
     pub fn read(account: &Account, access: &AppGroups) -> Self {
         let service = account.login_name.as_str();
         let grant = |name: &str, value: &str| {
@@ -112,7 +113,7 @@ impl Grants {
     }
 }
 
-/// The groups that open apps, or grant scopes and roles.
+/// The groups that have access to apps, or grant scopes and roles.
 #[derive(Debug)]
 pub struct AppGroups(Vec<Group>);
 
@@ -132,12 +133,12 @@ impl AppGroups {
         Ok(Self(groups.try_filter(concerns_apps).try_collect().await?))
     }
 
-    /// Every group that opens an app or grants something. A group can occur twice.
+    /// Every group that has access to an app or grants something. A group can occur twice.
     pub fn all(&self) -> impl Iterator<Item = &Group> {
         self.0.iter()
     }
 
-    /// To whom an app is open, with the names of its groups.
+    /// Who has access to an app, with the names of its groups.
     pub fn open_to(&self, app: &Account) -> OpenTo<String> {
         let names = self
             .groups_of(&app.id)
@@ -145,7 +146,7 @@ impl AppGroups {
         OpenTo::new(&values(app, OPEN_TO).concat(), names.collect())
     }
 
-    /// The groups that open the app with this id.
+    /// The groups that have access to the app with this id.
     pub fn groups_of(&self, app_id: &str) -> impl Iterator<Item = &Group> {
         let apps = |attributes| names::values(attributes, OPENS_APP).iter();
         self.0

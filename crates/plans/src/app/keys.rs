@@ -1,4 +1,4 @@
-//! Public keys with which a client proves its identity instead of a secret (`private_key_jwt`).
+//! Public keys with which a client authenticates instead of using a secret (`private_key_jwt`).
 
 use std::path::Path;
 
@@ -10,7 +10,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::{Error, Files, Result};
 
-const EXTRACT: &str = "openssl pkey -in private.pem -pubout -out public.pem";
+const EXTRACT_HINT: &str = "openssl pkey -in private.pem -pubout -out public.pem";
 
 /// Reads a PEM file or a JSON Web Key Set, and returns the values of the attribute. Errors never
 /// quote the content.
@@ -33,19 +33,19 @@ pub fn read(path: &Path, files: &dyn Files) -> Result<Vec<String>> {
 
 fn parse(text: &str) -> Result<Vec<String>> {
     if text.trim_start().starts_with('{') {
-        return of_key_set(text);
+        return parse_key_set(text);
     }
     if text.contains("PRIVATE KEY") {
         let why = "the file contains a private key, which must stay with the client; provide its public key";
-        return Err(Error::input(why).hint(EXTRACT));
+        return Err(Error::input(why).hint(EXTRACT_HINT));
     }
     let key = AttributeSyntax::Oauth(OauthSyntax::PublicKey).parse(text);
     key.map(|key| vec![key.to_string()])
-        .map_err(|why| Error::input(why.to_string()).hint(EXTRACT))
+        .map_err(|why| Error::input(why.to_string()).hint(EXTRACT_HINT))
 }
 
 /// Converts a JSON Web Key Set to values of the attribute.
-pub(super) fn of_key_set(json: &str) -> Result<Vec<String>> {
+pub(super) fn parse_key_set(json: &str) -> Result<Vec<String>> {
     let keys = KeySet::parse(json.as_bytes())
         .map_err(|why| Error::input(why.to_string()))?
         .to_spki();

@@ -33,7 +33,7 @@ pub struct Document {
     pub name: Option<String>,
     /// Valid, distinct, and at least one.
     pub redirect_uris: Vec<String>,
-    /// The keys of a client that logs in by `private_key_jwt`.
+    /// The keys of a client that authenticates with `private_key_jwt`.
     pub keys: Option<Keys>,
 }
 
@@ -46,28 +46,28 @@ pub enum Keys {
     Published(String),
 }
 
-/// Reason why a document is refused.
+/// Reason why a document is rejected.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DocumentError {
-    /// The document is no JSON of the expected shape.
+    /// The document is not JSON of the expected shape.
     #[error("it is not a JSON object: {0}")]
     Json(String),
-    /// It names another client id than its address.
+    /// Its client id differs from its URL.
     #[error("its client_id does not match its URL")]
     ClientId,
     /// It has a client secret.
     #[error("it contains a client secret, which anyone can read there")]
     Secret,
-    /// It logs in by a key, and neither it nor the admin has given one.
+    /// It authenticates with a key, but neither the document nor the admin provides one.
     #[error("its token_endpoint_auth_method is private_key_jwt, which needs the client's key")]
     NeedsKey,
     /// Its listed keys cannot be used.
     #[error("its jwks: {0}")]
     Keys(String),
-    /// It would let the servers call somebody else.
+    /// Its key URL would make the servers contact another host.
     #[error("its jwks_uri is not an https URL on the same host")]
     ForeignKeys,
-    /// It logs in by a method that is not supported.
+    /// It authenticates with a method that is not supported.
     #[error("its token_endpoint_auth_method is neither none nor private_key_jwt")]
     Method,
     /// It has no redirect URI.
@@ -76,9 +76,9 @@ pub enum DocumentError {
     /// One of its redirect URIs is invalid.
     #[error("entry {position} of its redirect_uris: {why}")]
     RedirectUri {
-        /// Its place in the list.
+        /// Its position in the list, starting at 1.
         position: usize,
-        /// The reason for its refusal.
+        /// Why it is invalid.
         why: String,
     },
     /// A redirect URI has no TLS.
@@ -118,21 +118,21 @@ impl Source {
 
     /// Fetches or reads the document. `has_key` tells whether the app gets or has a client key.
     pub async fn read(&self, has_key: bool, files: &dyn Files) -> Result<Document> {
-        let doing = format!("cannot use the metadata document {}", self.url);
+        let context = format!("cannot use the metadata document {}", self.url);
         let text = match &self.file {
             Some(file) => files
                 .read(file)
                 .map_err(|why| Error::input(format!("cannot read `{}`: {why}", file.display())))?,
             None => {
                 let body = files.fetch(&self.url).await;
-                let body = body.map_err(|error| error.after(&doing))?;
-                read_text(body.as_slice()).map_err(|why| Error::input(format!("{doing}: {why}")))?
+                let body = body.map_err(|error| error.after(&context))?;
+                read_text(body.as_slice()).map_err(|why| Error::input(format!("{context}: {why}")))?
             }
         };
         Document::parse(&self.url, &text, has_key).map_err(|why| {
-            let lacks_key = [DocumentError::NeedsKey, DocumentError::ForeignKeys].contains(&why);
-            let hint = lacks_key.then_some("--client-key public.pem, or --client-keys-url URL");
-            Error::input(format!("{doing}: {why}")).hints(hint)
+            let needs_key = [DocumentError::NeedsKey, DocumentError::ForeignKeys].contains(&why);
+            let hint = needs_key.then_some("--client-key public.pem, or --client-keys-url URL");
+            Error::input(format!("{context}: {why}")).hints(hint)
         })
     }
 }
@@ -195,7 +195,7 @@ impl Keys {
         published: Option<&Value>,
     ) -> Result<Self, DocumentError> {
         let Some(published) = published else {
-            let keys = keys::of_key_set(&listed.ok_or(DocumentError::NeedsKey)?.to_string());
+            let keys = keys::parse_key_set(&listed.ok_or(DocumentError::NeedsKey)?.to_string());
             return keys
                 .map(Self::Listed)
                 .map_err(|error| DocumentError::Keys(error.message));
@@ -212,8 +212,8 @@ impl Keys {
     }
 }
 
-/// The distinct hosts to which redirect URIs lead. A program's own scheme stands for its host, as
-/// in `editor:`.
+/// The distinct hosts of the redirect URIs. A native app's custom scheme counts as its host, as in
+/// `editor:`.
 pub fn redirect_hosts(uris: &[String]) -> Vec<String> {
     let host = |uri: &String| {
         let uri = uri.to_ascii_lowercase();

@@ -1,4 +1,4 @@
-//! Plans and sends the requests that register or change an app, an API or a machine.
+//! Plans and sends the requests that register or change an app, an API or an M2M app.
 //!
 //! Their order ensures that an interruption never gives access to the wrong users. Repeating the
 //! command sends only the requests that are still needed.
@@ -80,19 +80,19 @@ pub struct Plan {
     pub spec: CheckedSpec,
     mode: Mode,
     /// Service account of the app; `None` if it does not exist yet.
-    present: Option<Account>,
+    existing: Option<Account>,
     edits: Vec<AttributeEdit>,
     names: Names,
     group_changes: GroupChanges,
     /// Called APIs that the same command registers, and claims of attributes that it adds.
     planned_values: Vec<String>,
-    /// Settings that are allowed, but rarely meant.
+    /// Settings that are allowed, but rarely intended.
     pub warnings: Vec<String>,
     /// The properties that change, with their old and new values.
     pub changes: Vec<Change>,
     /// The stored properties that the spec leaves out, and that stay.
     pub omitted: Vec<&'static str>,
-    /// The part that the account has after the change.
+    /// The kind of client that the account is after the change.
     pub kind: Kind,
     /// Whether it is then an API whose tokens require a granted scope.
     pub needs_scope: bool,
@@ -131,7 +131,7 @@ pub struct Registered {
 }
 
 impl Plan {
-    /// Batch one app by itself. Changes nothing.
+    /// Plans a single app. Changes nothing.
     pub async fn single(
         spec: CheckedSpec,
         mode: Mode,
@@ -146,7 +146,7 @@ impl Plan {
         Self::new(spec, mode, &access, &planned, client, files).await
     }
 
-    /// Batch the changes for an app by comparing it with the directory. Changes nothing.
+    /// Plans the changes for an app by comparing it with the directory. Changes nothing.
     pub async fn new(
         mut spec: CheckedSpec,
         mode: Mode,
@@ -157,24 +157,23 @@ impl Plan {
     ) -> Result<Self> {
         let name = AccountName::Login(spec.name.clone());
         let names = Names::read(client, Read::Linearizable).await?;
-        let present = stored::get(&name, Read::Linearizable, &names, client).await?;
-        if present
+        let existing = stored::get(&name, Read::Linearizable, &names, client).await?;
+        if existing
             .as_ref()
             .is_some_and(|account| account.kind != SERVICE)
         {
             let why = format!("`{}` is a user account", spec.name);
             return Err(Error::invalid(why).hint("another name for the app"));
         }
-        let account = &present.clone().unwrap_or_default();
+        let account = &existing.clone().unwrap_or_default();
         let stored = Stored { account, mode };
         let mut planned_values =
             resolve_calls(&mut spec, account, &planned.apis, &names, client).await?;
         let claims = spec.values(CLAIM).iter().chain(spec.values(STAFF_CLAIM));
         planned_values.extend(
             claims
-                .filter(|account| {
-                    account
-                        .split_once('=')
+                .filter(|claim| {
+                    claim.split_once('=')
                         .is_some_and(|(_, name)| planned.attributes.contains(name))
                 })
                 .cloned(),
@@ -205,7 +204,8 @@ impl Plan {
         let app = App::parse(&after);
         let kind = app.kind;
         if let Some(mut account) = planned.restored.get(&spec.name).cloned() {
-            // The app must not return with its former access, only for its entry to be rejected.
+            // Validate access against the deleted app, so that it is not restored with its former
+            // access only to have its entry rejected afterwards.
             names.normalize(&mut account.attributes);
             let restored = Stored {
                 account: &account,
@@ -216,7 +216,7 @@ impl Plan {
         } else {
             access::settle(&mut spec, stored, &after, access)?;
         }
-        let hosts = spec.document.as_ref();
+        let document = spec.document.as_ref();
         let group_changes = GroupChanges::new(&spec, stored, &app, access, planned, client).await?;
         warnings
             .extend(warnings::of_request(&spec, account, &redirect_uris, &names, client).await?);
@@ -228,7 +228,7 @@ impl Plan {
         }
         changes.extend_from_slice(&group_changes.changes);
         Ok(Self {
-            redirect_hosts: hosts.map_or_else(Vec::new, |_| redirect_hosts(&redirect_uris)),
+            redirect_hosts: document.map_or_else(Vec::new, |_| redirect_hosts(&redirect_uris)),
             group_changes,
             warnings,
             changes,
@@ -236,7 +236,7 @@ impl Plan {
             edits,
             spec,
             mode,
-            present,
+            existing,
             names,
             planned_values,
             kind,
@@ -249,7 +249,7 @@ impl Plan {
         &self.group_changes.open_to
     }
 
-    /// Whether everybody may open the app after the planned changes.
+    /// Whether everyone has access to the app after the planned changes.
     pub fn is_for_everybody(&self) -> bool {
         self.group_changes.everybody && self.kind != Kind::Machine
     }
@@ -257,12 +257,12 @@ impl Plan {
     /// Asks the servers to validate the planned changes of the app, without making them.
     pub async fn validate(&self, client: &Client) -> Result {
         let client = client.dry_run();
-        // The servers would refuse a reference to something that does not exist yet.
+        // The servers would reject a reference to something that does not exist yet.
         let is_planned = |attribute: &str, value: &String| {
             [CALLS_API, CLAIM, STAFF_CLAIM].contains(&attribute)
                 && self.planned_values.contains(value)
         };
-        if let Some(account) = &self.present {
+        if let Some(account) = &self.existing {
             let mut edits = self.edits.clone();
             edits.retain_mut(
                 |AttributeEdit {
@@ -281,11 +281,11 @@ impl Plan {
     }
 
     /// Creates the account, which nobody can use yet, and changes the groups. After each request, a
-    /// user has no right that is neither an old nor a new one.
+    /// user has only permissions that they had before or will have afterwards.
     pub async fn prepare(&self, client: &Client) -> Result<Prepared> {
-        // Otherwise, the last request could be refused after the groups have changed.
+        // Otherwise, the last request could be rejected after the groups have changed.
         self.validate(client).await?;
-        let account = match &self.present {
+        let account = match &self.existing {
             Some(account) => account.clone(),
             None => {
                 let is_enabling = |attribute: &str, _: &String| ENABLING.contains(&attribute);
@@ -296,9 +296,9 @@ impl Plan {
             let changes = &self.group_changes;
             send(client, changes.moved_grants(&self.names)).await?;
             send(client, changes.revocations(&self.names)).await?;
-            // An API without scopes needs no grant, so it gets its scopes before more groups may
-            // open it.
-            let mut scopes = self.edits_of(&account);
+            // An API without scopes needs no grant, so it gets its scopes before more groups get
+            // access to it.
+            let mut scopes = self.edits_for(&account);
             let has_audience = is_api(&to_service(&account));
             scopes.retain(|edit| {
                 has_audience && edit.attribute == API_SCOPE && !edit.values.is_empty()
@@ -319,7 +319,7 @@ impl Plan {
     pub async fn finish(&self, Prepared(account): Prepared, client: &Client) -> Result<Registered> {
         let read = Read::Linearizable;
         let finished = async {
-            let edits = self.edits_of(&account);
+            let edits = self.edits_for(&account);
             let account = self.update(client, account, edits).await?;
             let called_apis = stored::called_apis(&account, read, &self.names, client).await?;
             let service = to_service(&account);
@@ -352,7 +352,7 @@ impl Plan {
         finished.await.map_err(|failure| self.interrupted(failure))
     }
 
-    /// Comes before the groups are removed, so that their members keep their logins.
+    /// Call this before removing the groups, so that their members keep their sessions.
     async fn open_to_everybody(&self, client: &Client, account: &Account) -> Result {
         let change = UpdateAccount {
             edits: vec![AttributeEdit::replace(
@@ -366,7 +366,7 @@ impl Plan {
     }
 
     fn interrupted(&self, failure: Error) -> Error {
-        if self.present.is_some() {
+        if self.existing.is_some() {
             return failure;
         }
         let done = format!("the service account `{}` was created, but", self.spec.name);
@@ -375,7 +375,7 @@ impl Plan {
             .hint("the same command again; it resumes where it stopped")
     }
 
-    fn edits_of(&self, account: &Account) -> Vec<AttributeEdit> {
+    fn edits_for(&self, account: &Account) -> Vec<AttributeEdit> {
         let mode = self.mode;
         Stored { account, mode }.edits(&self.spec)
     }
@@ -428,10 +428,10 @@ impl Plan {
         Ok(account)
     }
 
-    /// Whether the spec decides an attribute, by a key or by a file that it names.
+    /// Whether the spec determines an attribute, by a key or by a file that it refers to.
     pub(crate) fn decides(&self, attribute: &str) -> bool {
         self.spec.requested(attribute).is_some()
-            || attribute == CLIENT_KEY && self.spec.document.is_some()
+            || (attribute == CLIENT_KEY && self.spec.document.is_some())
     }
 
     /// Ids of the groups that change.
@@ -441,7 +441,7 @@ impl Plan {
 
     /// The effect of executing the plan.
     pub fn outcome(&self) -> Outcome {
-        if self.present.is_none() {
+        if self.existing.is_none() {
             Outcome::Created
         } else if self.changes.is_empty() {
             Outcome::Unchanged
@@ -450,16 +450,17 @@ impl Plan {
         }
     }
 
-    /// Whether creating the app would change an existing one. An interrupted creation has left an
-    /// account that is no app yet, or an app that lacks only its secret.
+    /// Whether creating the app would change an existing one. An interrupted creation does not
+    /// count: it leaves an account that is not an app yet, or an app that is missing only its
+    /// secret.
     pub fn changes_existing_app(&self) -> bool {
-        self.present.as_ref().is_some_and(is_client) && !self.changes.is_empty()
+        self.existing.as_ref().is_some_and(is_client) && !self.changes.is_empty()
     }
 
     /// Whether creating the app would take over a service account. An interrupted creation leaves
     /// an account without credentials, groups or attributes of its own, which does not count.
     pub async fn adopts_service(&self, client: &Client) -> Result<bool> {
-        let Some(account) = self.present.as_ref().filter(|account| !is_client(account)) else {
+        let Some(account) = self.existing.as_ref().filter(|account| !is_client(account)) else {
             return Ok(false);
         };
         let has_own_attribute = account
@@ -499,8 +500,8 @@ async fn check_saml_key(id: &str, client: &Client) -> Result {
     Err(Error::invalid(why).hint("quorid sso show"))
 }
 
-/// Sets `calls_api` to the ids of the called APIs. Those that are only planned stay names, which
-/// are also returned.
+/// Sets `calls_api` to the ids of the called APIs. APIs that do not exist yet keep their names,
+/// which are also returned.
 async fn resolve_calls(
     spec: &mut CheckedSpec,
     account: &Account,

@@ -237,8 +237,8 @@ pub struct AppSpec {
 
 /// The values of the option `--preset`.
 pub fn preset_names() -> PossibleValuesParser {
-    let of_saml = SAML_PRESETS.iter().map(|preset| preset.name);
-    PossibleValuesParser::new(PRESETS.iter().map(|preset| preset.name).chain(of_saml))
+    let saml_names = SAML_PRESETS.iter().map(|preset| preset.name);
+    PossibleValuesParser::new(PRESETS.iter().map(|preset| preset.name).chain(saml_names))
 }
 
 /// Checked properties of an app.
@@ -246,26 +246,27 @@ pub fn preset_names() -> PossibleValuesParser {
 pub struct CheckedSpec {
     /// Username of the service account.
     pub name: String,
-    /// The known program whose settings are used.
+    /// The preset from the app catalog.
     pub preset: Option<&'static SsoAppPreset>,
-    /// Address of the app without a slash at its end; empty if it was not given.
+    /// URL of the app without a trailing slash; empty if not given.
     pub url: String,
     /// Requested values of the app's attributes, by attribute name. An empty list clears the
     /// attribute.
     pub attributes: Vec<(&'static str, Vec<String>)>,
-    /// Names of the groups whose members may open the app; `None` keeps the present ones.
+    /// Names of the groups whose members have access to the app; `None` keeps the current ones.
     pub groups: Option<Vec<String>>,
-    /// Whether everybody may open the app afterwards.
+    /// Whether everyone has access to the app afterwards.
     pub everybody: bool,
     /// See [`AppSpec::is_legacy_export`].
     pub is_legacy_export: bool,
-    /// Scopes of an API with their groups. `None` keeps the present ones.
+    /// Scopes of an API with their groups. `None` keeps the current ones.
     pub scopes: Option<Vec<Grant>>,
-    /// Roles with their groups. `None` keeps the present ones.
+    /// Roles with their groups. `None` keeps the current ones.
     pub roles: Option<Vec<Grant>>,
-    /// Names of the called APIs, in small letters. The plan makes an attribute of them, as of keys and document.
+    /// Lowercase names of the called APIs. The plan turns them into an attribute, like `key_files`
+    /// and `document`.
     pub calls: Option<Vec<String>>,
-    /// Files with its public keys. `None` keeps the present keys.
+    /// Files with its public keys. `None` keeps the current keys.
     pub key_files: Option<Vec<PathBuf>>,
     /// Its client ID metadata document.
     pub document: Option<Source>,
@@ -280,7 +281,7 @@ pub struct CheckedSpec {
 }
 
 impl AppSpec {
-    /// The files that the properties name.
+    /// The paths that the spec refers to.
     pub fn files(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         let single = [
             &mut self.document_file,
@@ -293,7 +294,7 @@ impl AppSpec {
             .chain(single.into_iter().flatten())
     }
 
-    /// The names of the groups that the properties name.
+    /// The groups that the spec refers to.
     pub(crate) fn group_names(&self) -> impl Iterator<Item = &String> {
         let grants = self.scopes.iter().chain(&self.roles).flatten();
         self.groups
@@ -377,7 +378,7 @@ impl AppSpec {
             attributes.push((OPEN_TO, vec![GROUPS.to_owned()]));
         }
         attributes.extend(token_attributes);
-        // It makes a service a client, so the checks need it.
+        // `token_format` makes a service a client, so the checks need it.
         attributes.extend(
             self.attributes
                 .get(TOKEN_FORMAT)
@@ -501,8 +502,8 @@ impl CheckedSpec {
     }
 }
 
-/// Checks the name of an app, and returns it in small letters. Apps send it in URLs and forms, and some accept only
-/// these characters in their settings.
+/// Validates the name of an app, and returns it in lowercase. Only a few characters are allowed,
+/// because apps send the name in URLs and forms, and some accept no others in their settings.
 pub fn username(name: &str) -> Result<String> {
     if is_plain_name(name) {
         Ok(name.to_ascii_lowercase())
@@ -515,8 +516,8 @@ pub fn username(name: &str) -> Result<String> {
     }
 }
 
-/// Checks the address of an app and removes slashes at its end. The address is inserted into commands and configuration
-/// files, so it must not contain a character with a meaning there.
+/// Validates the URL of an app and removes trailing slashes. The URL is inserted into commands and
+/// configuration files, so it must not contain characters that are special there.
 pub fn address(text: &str) -> Result<String> {
     let text = valid(AttributeSyntax::WebAddress, text, "app URL")?;
     match plain_address(&text) {
@@ -544,7 +545,7 @@ pub(crate) fn distinct(mut values: Vec<String>) -> Vec<String> {
     values
 }
 
-/// Returns a text in its normal form, or refuses it. `what` names it in the message.
+/// Returns a text in its normal form, or rejects it. `what` names it in the message.
 pub fn valid(syntax: AttributeSyntax, text: &str, what: &str) -> Result<String> {
     let value = syntax.parse(text).map_err(|why| {
         let what = what.replace('_', " ");

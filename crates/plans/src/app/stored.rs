@@ -1,4 +1,4 @@
-//! Reads the service account of an app, an API or a machine.
+//! Reads the service account of an app, an API or an M2M app.
 
 use quorid_api::{
     Account, AccountName, Attribute, Client, Code, Error as ApiError, NewAccount, Read, Reason,
@@ -12,7 +12,7 @@ use crate::{
     names::{self, Names},
 };
 
-/// Finds an app, an API or a machine by its name. Fails for other accounts.
+/// Finds an app, an API or an M2M app by its name. Fails for other accounts.
 pub async fn find(name: &str, read: Read, client: &Client) -> Result<Account> {
     let mut account = client
         .get_account(&AccountName::meant_by(name), read)
@@ -48,7 +48,8 @@ pub async fn get(
     }
 }
 
-/// Whether the directory has the feature level of a flag. Only a dry run tells every admin.
+/// Whether the feature level supports a flag. Uses a dry run, because not every admin may read the
+/// feature level.
 pub(crate) async fn supports(
     flag: &str,
     name: &str,
@@ -65,7 +66,7 @@ pub(crate) async fn supports(
         ..NewAccount::default()
     };
     match client.dry_run().create_account(sample).await {
-        // The plan meets other refusals again, and explains them.
+        // Ignore other rejections: the plan will hit them again and explain them.
         Err(ApiError::Rejected(why)) => {
             Ok(![Reason::FeatureLevel, Reason::UnknownAttribute].contains(&why.reason))
         }
@@ -87,8 +88,8 @@ pub async fn called_apis(
     Ok(apis)
 }
 
-/// Names of the APIs that an app calls. One that is not among `apis`, such as a deleted one, stays
-/// an id.
+/// Names of the APIs that an app calls. An API that is not in `apis`, such as a deleted one, is
+/// shown by its id.
 pub fn call_names(app: &Account, apis: &[Account]) -> Vec<String> {
     let name = |id: &String| {
         let api = apis.iter().find(|api| api.id == *id);
@@ -102,7 +103,7 @@ pub fn client_id(app: &Account) -> &str {
     values(app, CLIENT_ALIAS).first().unwrap_or(&app.login_name)
 }
 
-/// Whether an account is an app, an API or a machine.
+/// Whether an account is an app, an API or an M2M app.
 pub fn is_client(account: &Account) -> bool {
     account.kind == SERVICE && is_oauth_client(&to_service(account))
 }

@@ -1,4 +1,4 @@
-//! Warnings of settings that are allowed, but rarely meant.
+//! Warnings about settings that are allowed, but rarely intended.
 
 use futures_util::TryStreamExt as _;
 use quorid_api::{Account, AccountKinds, Client, Read, Setting};
@@ -18,7 +18,8 @@ use super::{
 };
 use crate::{Result, names::Names};
 
-/// Names the mixtures from below feature level 14 that a client is part of.
+/// Warns about conflicts that were possible below feature level 14: an app that is also an identity
+/// provider, or whose name is another app's client ID.
 pub fn of_stored(app: &Account, services: &[Account]) -> Vec<String> {
     let name = &app.login_name;
     let mut warnings = Vec::new();
@@ -40,7 +41,7 @@ pub fn of_stored(app: &Account, services: &[Account]) -> Vec<String> {
     warnings
 }
 
-/// Warns of what a request makes of an app that will have these redirect URIs.
+/// Warns about the effects of a request. `redirect_uris` are the app's URIs after the request.
 pub(crate) async fn of_request(
     spec: &CheckedSpec,
     stored: &Account,
@@ -135,7 +136,7 @@ pub async fn after_renaming(former: &str, service: &Account, client: &Client) ->
     if !is_client(service) || former.eq_ignore_ascii_case(name) {
         return Vec::new();
     }
-    // The renaming has succeeded, also if the groups cannot be read.
+    // The rename succeeded, so do not fail if the groups cannot be read.
     let Ok(access) = AppGroups::read(client, Read::Linearizable).await else {
         return Vec::new();
     };

@@ -1,4 +1,4 @@
-//! Finds the change in the history that has made a difference.
+//! Finds the audit log entry that caused a difference.
 
 use quorid_api::{Change, Client, Code, Error as ApiError, Read};
 use quorid_directory::ChangeMetadata;
@@ -11,7 +11,7 @@ const CHANGES_MAX: u32 = 200;
 /// Number of revisions that are searched for a setting, which has no history of its own.
 const REVISIONS_MAX: u64 = 100_000;
 
-/// The newest change of something that differs.
+/// Returns the most recent change that can have caused the difference.
 pub async fn last_change(difference: &Difference, client: &Client) -> Result<Option<Change>> {
     let is_cause = |change: &Change| {
         if difference.kind == "source" {
@@ -23,13 +23,13 @@ pub async fn last_change(difference: &Difference, client: &Client) -> Result<Opt
                 .iter()
                 .any(|field| touches(change, field))
     };
-    let mut found = Vec::new();
+    let mut candidates = Vec::new();
     for source in &difference.sources {
         match client
             .list_history(source, CHANGES_MAX, "", Read::Linearizable)
             .await
         {
-            Ok(page) => found.extend(page.changes.into_iter().find(is_cause)),
+            Ok(page) => candidates.extend(page.changes.into_iter().find(is_cause)),
             Err(ApiError::Rejected(why)) if why.code == Code::NotFound => {}
             Err(error) => return Err(error.into()),
         }
@@ -39,23 +39,23 @@ pub async fn last_change(difference: &Difference, client: &Client) -> Result<Opt
         && (difference.action == Action::Change || difference.kind == "source");
     while has_more {
         let page = match client.list_changes(since, 0, Read::Linearizable).await {
-            // The history is shorter, and 0 stands for its beginning.
+            // The history does not go back that far. Revision 0 means its oldest entry.
             Err(ApiError::Rejected(_)) if since > 0 => {
                 client.list_changes(0, 0, Read::Linearizable).await?
             }
             page => page?,
         };
         (since, has_more) = (page.revision, page.more);
-        found.extend(
+        candidates.extend(
             page.changes
                 .into_iter()
                 .rfind(|change| change.id.is_empty() && is_cause(change)),
         );
     }
-    Ok(found.into_iter().max_by_key(|change| change.revision))
+    Ok(candidates.into_iter().max_by_key(|change| change.revision))
 }
 
-/// The history names a changed source, but none of its settings.
+/// Whether a change concerns this source. The history does not say which of its settings changed.
 fn is_of_source(change: &Change, name: &str) -> bool {
     let label = format!("source {name}");
     let mut edits = change.attributes.iter();
@@ -75,7 +75,7 @@ fn touches(change: &Change, field: &str) -> bool {
         .any(|edit| edit.attribute == attribute)
 }
 
-/// Describes the author of a change for people. `actor` is its form in the API, and `username` is
+/// Describes the author of a change for display. `actor` is its form in the API, and `username` is
 /// empty unless it is an account that still exists.
 pub fn author(actor: &str, username: &str) -> String {
     match (actor.strip_prefix("operator "), username) {

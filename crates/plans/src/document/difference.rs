@@ -43,12 +43,12 @@ pub struct Difference {
     pub changes: Vec<Change>,
     /// Number of members of a group that is deleted.
     pub members: usize,
-    /// The objects in whose histories its cause is. There are none for settings.
+    /// The objects whose histories are searched for the cause. Empty for settings.
     pub(super) sources: Vec<HistoryOf>,
 }
 
 impl Difference {
-    /// Creates a difference without sources. `None` if the thing exists and nothing changes.
+    /// Creates a difference without sources. `None` if the object exists and nothing changes.
     pub(super) fn new(
         kind: &'static str,
         name: &str,

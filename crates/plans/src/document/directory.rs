@@ -20,8 +20,8 @@ use crate::{
     schema,
 };
 
-/// Attributes that other parts of a file or other programs set, by their usual names.
-const FOREIGN: [&str; 23] = [
+/// Built-in names of the attributes that are set by other parts of a file or by other tools.
+const SET_ELSEWHERE: [&str; 23] = [
     "source_id",
     "source_attributes",
     "source_revocations",
@@ -107,7 +107,7 @@ pub(super) struct Directory {
     pub(super) services: Vec<Account>,
     /// The keys of `objects` by their ids, before any renaming.
     keys: HashMap<String, (Kind, String)>,
-    /// The new keys of groups that are to be renamed, by their present ones.
+    /// Maps the current key of each group that will be renamed to its new key.
     renamed: HashMap<String, String>,
 }
 
@@ -159,8 +159,8 @@ impl Directory {
             .accounts_of(AccountKinds::Services, "", read)
             .try_collect()
             .await?;
-        let of_groups = groups.iter().map(|group| (&group.id, &group.group_name));
-        let names: HashMap<_, _> = of_groups
+        let group_entries = groups.iter().map(|group| (&group.id, &group.group_name));
+        let names: HashMap<_, _> = group_entries
             .chain(
                 services
                     .iter()
@@ -171,7 +171,7 @@ impl Directory {
                       [id, etag, name]: [&String; 3],
                       attributes: &[Attribute],
                       referenced: &[ReferencedAccount]| {
-            let named = |id: &String| {
+            let name_of = |id: &String| {
                 names
                     .get(id)
                     .copied()
@@ -184,7 +184,7 @@ impl Directory {
             let attributes = attributes.iter().map(|attribute| {
                 // A reference to something deleted has no name, and no effect.
                 let values = if schema.by_name(&attribute.name).is_ok_and(is_reference) {
-                    attribute.values.iter().filter_map(named).collect()
+                    attribute.values.iter().filter_map(name_of).collect()
                 } else {
                     attribute.values.clone()
                 };
@@ -198,7 +198,7 @@ impl Directory {
             };
             ((kind, key(name)), stored)
         };
-        let of_groups = groups.iter().map(|group| {
+        let group_entries = groups.iter().map(|group| {
             stored(
                 Kind::Group,
                 [&group.id, &group.etag, &group.group_name],
@@ -206,7 +206,7 @@ impl Directory {
                 &group.referenced,
             )
         });
-        let of_services = services.iter().map(|service| {
+        let service_entries = services.iter().map(|service| {
             stored(
                 Kind::Service,
                 [&service.id, &service.etag, &service.login_name],
@@ -214,7 +214,7 @@ impl Directory {
                 &service.referenced,
             )
         });
-        let objects: BTreeMap<_, Stored> = of_groups.chain(of_services).collect();
+        let objects: BTreeMap<_, Stored> = group_entries.chain(service_entries).collect();
         Ok(Self {
             keys: objects
                 .iter()
@@ -253,13 +253,13 @@ impl Directory {
         self.renamed.insert(key(old), key(new));
     }
 
-    /// The key of a group whose name the servers have sent.
+    /// The key for a group name from the server, with planned renames applied.
     pub(super) fn group_key(&self, name: &str) -> String {
         let stored = key(name);
         self.renamed.get(&stored).cloned().unwrap_or(stored)
     }
 
-    /// Whether an app proves its identity by a client secret.
+    /// Whether an app authenticates with a client secret.
     pub(super) fn needs_secret(&self, app: &Stored) -> bool {
         let account = self
             .services
@@ -308,7 +308,7 @@ impl Directory {
     }
 }
 
-/// A name in the form in which names are compared.
+/// Normalizes a name for comparison.
 pub(super) fn key(name: &str) -> String {
     let normal = AttributeSyntax::GroupName.parse(name);
     normal
@@ -320,7 +320,7 @@ pub(super) fn is_reference(row: &SchemaAttribute) -> bool {
     [AttributeSyntax::Reference, AttributeSyntax::GroupReference].contains(&row.syntax)
 }
 
-/// The built-in name of an attribute; empty for one of the site.
+/// The built-in name of an attribute; empty for a custom attribute.
 pub(super) fn usual_name(row: &SchemaAttribute) -> &'static str {
     Schema::builtin()
         .by_number(row.number)
@@ -329,5 +329,5 @@ pub(super) fn usual_name(row: &SchemaAttribute) -> &'static str {
 
 /// Whether the table `attributes` of an entry may have this attribute.
 pub(super) fn is_listed(row: &SchemaAttribute) -> bool {
-    !row.is_read_only() && !FOREIGN.contains(&usual_name(row))
+    !row.is_read_only() && !SET_ELSEWHERE.contains(&usual_name(row))
 }

@@ -1,4 +1,4 @@
-//! `quorid export --format toml`: the configuration as a file whose application changes nothing.
+//! `quorid export --format toml`: the current configuration as a file for `quorid apply`.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use quorid_directory::{
 use super::{
     directory::{Directory, Kind, Stored, is_listed, usual_name},
     file::{Document, GroupEntry, ProviderEntry, ReceiverEntry, ServiceEntry, SsoEntry, Whole},
-    members::{Ends, Present, lasting},
+    members::{Expiries, CurrentMembers, permanent_members},
     secrets::Secrets,
 };
 use crate::{
@@ -24,7 +24,7 @@ use crate::{
     settings,
 };
 
-const HEAD: &str = "\
+const HEADER: &str = "\
 # Configuration for `quorid apply`. It omits secrets and images, and lists users only as members of groups with a role.
 # For another cluster, add a secret_file to each app, provider, receiver and source that has a secret.
 # To let this file own its objects, and for --prune:
@@ -44,9 +44,9 @@ pub async fn export(client: &Client) -> Result<String> {
         .settings()
         .await?
         .into_iter()
-        .filter(|known| known.value != known.default_value);
+        .filter(|stored_setting| stored_setting.value != stored_setting.default_value);
     document.settings = changed
-        .map(|known| (known.name.clone(), setting(&known).into()))
+        .map(|stored_setting| (stored_setting.name.clone(), setting(&stored_setting).into()))
         .collect();
     let sso = client.sso().await?;
     let text = |text: String| Some(text).filter(|text| !text.is_empty());
@@ -87,21 +87,21 @@ pub async fn export(client: &Client) -> Result<String> {
             .iter()
             .find(|service| service.id == stored.id);
         if *kind == Kind::Group {
-            let mut present = Present::read(client, &directory, &stored.id).await?;
+            let mut current = CurrentMembers::read(client, &directory, &stored.id).await?;
             let lists_users =
                 privileged.contains(key) && directory.values(stored, MEMBER_RULE).is_empty();
-            present.users.retain(|_, _| lists_users);
-            let groups = lasting(&present.groups)
+            current.users.retain(|_, _| lists_users);
+            let groups = permanent_members(&current.groups)
                 .filter_map(|name| directory.get(Kind::Group, name))
                 .map(|group| group.name.clone());
             document.group.push(
                 GroupEntry {
                     name,
                     former_names: Vec::new(),
-                    members: lists_users.then(|| lasting(&present.users).cloned().collect()),
-                    member_services: Some(lasting(&present.services).cloned().collect()),
+                    members: lists_users.then(|| permanent_members(&current.users).cloned().collect()),
+                    member_services: Some(permanent_members(&current.services).cloned().collect()),
                     member_groups: Some(groups.collect()),
-                    temporary_members: [&present.users, &present.services, &present.groups]
+                    temporary_members: [&current.users, &current.services, &current.groups]
                         .into_iter()
                         .flat_map(temporary)
                         .collect(),
@@ -136,7 +136,7 @@ pub async fn export(client: &Client) -> Result<String> {
             account.and_then(|account| apps.entry(account, &directory.services, &directory.names))
         {
             app.attributes = attributes(&|name| {
-                KEYED_ATTRIBUTES.contains(&name) || has_address && name == "app_address"
+                KEYED_ATTRIBUTES.contains(&name) || (has_address && name == "app_address")
             });
             let secrets = Secrets::read(client, Some(stored), None).await?;
             let count = secrets.generated.len() + secrets.outdated.len();
@@ -158,7 +158,7 @@ pub async fn export(client: &Client) -> Result<String> {
     let text = toml::to_string(&document);
     let text =
         text.map_err(|why| Error::new(ErrorKind::Fault, format!("cannot write TOML: {why}")))?;
-    Ok(format!("{HEAD}{text}"))
+    Ok(format!("{HEADER}{text}"))
 }
 
 /// The ids of the [`privileged_groups`].
@@ -178,19 +178,19 @@ async fn privileged_groups(client: &Client, directory: &Directory) -> Result<BTr
         .objects
         .iter()
         .filter(|(_, stored)| !directory.values(stored, ROLE).is_empty());
-    let mut next: Vec<_> = with_role.map(|((_, key), _)| key.clone()).collect();
+    let mut pending: Vec<_> = with_role.map(|((_, key), _)| key.clone()).collect();
     let mut privileged = BTreeSet::new();
-    while let Some(key) = next.pop() {
+    while let Some(key) = pending.pop() {
         if let Some(group) = directory.get(Kind::Group, &key)
             && privileged.insert(key.clone())
         {
-            next.extend(
-                Present::read(client, directory, &group.id)
+            pending.extend(
+                CurrentMembers::read(client, directory, &group.id)
                     .await?
                     .groups
                     .into_keys(),
             );
-            next.extend(
+            pending.extend(
                 directory
                     .values(group, MAY_JOIN)
                     .iter()
@@ -202,10 +202,10 @@ async fn privileged_groups(client: &Client, directory: &Directory) -> Result<BTr
     Ok(privileged)
 }
 
-/// The members with an end, each with that time.
-fn temporary(members: &Ends) -> impl Iterator<Item = (String, String)> {
-    members.iter().filter_map(|(name, end)| {
-        Some((name.clone(), humantime::format_rfc3339((*end)?).to_string()))
+/// The temporary members, each with its expiry in RFC 3339 format.
+fn temporary(members: &Expiries) -> impl Iterator<Item = (String, String)> {
+    members.iter().filter_map(|(name, expiry)| {
+        Some((name.clone(), humantime::format_rfc3339((*expiry)?).to_string()))
     })
 }
 
@@ -214,7 +214,8 @@ fn setting(setting: &Setting) -> Values {
     text.parse().map_or(Values::Text(text), Values::Number)
 }
 
-/// The table `attributes` of an entry. `has_key` gets the usual name of an attribute.
+/// The table `attributes` of an entry. `has_key` takes an attribute's built-in name, and returns
+/// whether the entry has a dedicated key for it.
 fn attributes(
     directory: &Directory,
     stored: &Stored,

@@ -224,7 +224,7 @@ pub struct ReceiverEntry {
     pub header: Option<Password>,
 }
 
-/// The entries of a file as something that has a position.
+/// The file's structure with each entry parsed as `T`, which carries its source position.
 #[derive(Deserialize)]
 #[serde(default, bound = "T: Deserialize<'de>")]
 struct Positions<T> {
@@ -269,7 +269,8 @@ impl Document {
         Ok(*source != client.cluster().await?.cluster_id)
     }
 
-    /// Makes a foreign export leave alone what it omits, down to the keys of its tables.
+    /// Makes an export of another cluster keep everything that it omits, including keys of its
+    /// tables.
     pub fn keep_omitted(&mut self) {
         self.was_whole = self.whole.take().is_some();
         if let Some(email) = &mut self.mail {
@@ -297,13 +298,13 @@ impl Document {
         self.whole.is_some() || self.was_whole
     }
 
-    /// The files that the entries name.
+    /// The paths that the entries refer to.
     pub fn files(&mut self) -> impl Iterator<Item = &mut PathBuf> {
-        let of_apps = self.app.iter_mut().flat_map(|app| app.value.files());
+        let app_files = self.app.iter_mut().flat_map(|app| app.value.files());
         let providers = self.provider.iter_mut();
-        let of_providers = providers.flat_map(|provider| &mut provider.value.secret_file);
+        let provider_files = providers.flat_map(|provider| &mut provider.value.secret_file);
         let targets = self.receiver.iter_mut();
-        let of_targets = targets.flat_map(|target| {
+        let target_files = targets.flat_map(|target| {
             let ReceiverEntry {
                 secret_file,
                 header_file,
@@ -317,36 +318,36 @@ impl Document {
             } = &mut sso.value;
             logo.iter_mut().chain(dark_logo)
         });
-        let of_email = self
+        let email_files = self
             .mail
             .iter_mut()
             .flat_map(|email| &mut email.value.secret_file);
-        let of_backups = self
+        let backup_files = self
             .backups
             .iter_mut()
             .flat_map(|backups| &mut backups.value.secret_file);
-        let of_sources = self.source.iter_mut().flat_map(|source| {
+        let source_files = self.source.iter_mut().flat_map(|source| {
             let spec = &mut source.value;
             spec.secret_file.iter_mut().chain(&mut spec.ca_file)
         });
-        of_apps
-            .chain(of_providers)
-            .chain(of_targets)
+        app_files
+            .chain(provider_files)
+            .chain(target_files)
             .chain(logos)
-            .chain(of_email)
-            .chain(of_backups)
-            .chain(of_sources)
+            .chain(email_files)
+            .chain(backup_files)
+            .chain(source_files)
     }
 
-    /// Parses TOML or JSON. `name` begins each message.
+    /// Parses TOML or JSON. Error messages are prefixed with `name`.
     ///
-    /// JSON begins with a brace or with one of the comments that users add to it. TOML never does.
+    /// The text is JSON if it starts with a brace, or with `//` or `/*`. TOML never does.
     pub fn parse(text: &str, name: &str) -> Result<Self> {
-        let breaks: Vec<_> = text.match_indices('\n').map(|(at, _)| at).collect();
+        let newlines: Vec<_> = text.match_indices('\n').map(|(at, _)| at).collect();
         let line = |offset: usize| {
             format!(
                 "{name}, line {}",
-                breaks.partition_point(|at| *at < offset) + 1
+                newlines.partition_point(|at| *at < offset) + 1
             )
         };
         let mut document: Self;
@@ -389,7 +390,8 @@ impl Document {
         }
         document.is_other_export =
             text.starts_with(EXPORT_OF_0_3) || text.starts_with(EXPORT_OF_0_4);
-        // A file that a failed step has emptied must not look like one that is applied.
+        // Reject an empty file: a failed pipeline step may have produced it, and it must not appear
+        // to apply successfully.
         if text
             .lines()
             .all(|line| line.trim().is_empty() || line.trim_start().starts_with('#'))
@@ -398,7 +400,7 @@ impl Document {
                 "{name} is empty: it has no app, group or setting"
             )));
         }
-        // An empty owner would stand for all that was made by hand.
+        // An empty owner would match every manually created object.
         if document
             .managed_by
             .as_ref()
@@ -412,7 +414,7 @@ impl Document {
         Ok(document)
     }
 
-    /// Adds the entries of another file. Only one of the files may have each name, setting and table.
+    /// Adds the entries of another file. No name, setting or table may be defined in both.
     pub fn merge(mut self, other: Self, name: &str) -> Result<Self> {
         fn differ<T: PartialEq>(one: Option<&T>, other: Option<&T>) -> bool {
             one.zip(other).is_some_and(|(one, other)| one != other)
@@ -428,22 +430,22 @@ impl Document {
         self.whole = self.whole.or(other.whole);
         self.exported_from = self.exported_from.or(other.exported_from);
         self.was_whole |= other.was_whole;
-        let twice =
+        let duplicate_error =
             |place: &str| Err(Error::input("this is also defined in an earlier file").after(place));
         for (setting, entry) in other.settings {
             if self.settings.contains_key(&setting) {
-                return twice(&entry.place);
+                return duplicate_error(&entry.place);
             }
             self.settings.insert(setting, entry);
         }
         if let (Some(_), Some(sso)) = (&self.sso, &other.sso) {
-            return twice(&sso.place);
+            return duplicate_error(&sso.place);
         }
         if let (Some(_), Some(email)) = (&self.mail, &other.mail) {
-            return twice(&email.place);
+            return duplicate_error(&email.place);
         }
         if let (Some(_), Some(backups)) = (&self.backups, &other.backups) {
-            return twice(&backups.place);
+            return duplicate_error(&backups.place);
         }
         self.sso = self.sso.or(other.sso);
         self.mail = self.mail.or(other.mail);
@@ -559,7 +561,7 @@ impl Document {
         }
     }
 
-    /// The apps, if the file has nothing that only `quorid apply` reads.
+    /// Returns the apps. Fails if the file has anything that only `quorid apply` supports.
     pub fn into_apps(self) -> Result<Vec<Entry<AppSpec>>> {
         let lengths = [
             self.settings.len(),
@@ -570,7 +572,7 @@ impl Document {
             self.receiver.len(),
             self.source.len(),
         ];
-        let has_more = |app: &Entry<AppSpec>| {
+        let needs_full_apply = |app: &Entry<AppSpec>| {
             app.value.secret_file.is_some()
                 || app.value.secret_count.is_some()
                 || !app.value.attributes.is_empty()
@@ -580,7 +582,7 @@ impl Document {
             || self.mail.is_some()
             || self.backups.is_some()
             || self.managed_by.is_some()
-            || self.app.iter().any(has_more)
+            || self.app.iter().any(needs_full_apply)
         {
             return Err(Error::input(
                 "the file defines something other than apps, or uses secret_file or attributes",

@@ -18,42 +18,43 @@ use super::{
 };
 use crate::{Change, Error, Result, confirmation};
 
-/// Longest time for which users can join a group by themselves.
-const JOINED_MAX: Duration = Duration::from_hours(24);
+/// Maximum duration of a membership that users give themselves.
+const SELF_JOIN_MAX: Duration = Duration::from_hours(24);
 /// Number of new members that are looked up at the same time.
 const IN_FLIGHT: usize = 32;
 
-/// Names of members by their kind. `None` leaves those of a kind as they are.
+/// Names of members by their kind. `None` leaves the members of that kind unchanged.
 #[derive(Debug, Default)]
 pub(super) struct Members {
     pub(super) users: Option<BTreeSet<String>>,
     pub(super) services: Option<BTreeSet<String>>,
     pub(super) groups: Option<BTreeSet<String>>,
-    /// `None` accepts all members with an end.
+    /// `None` allows any temporary member.
     temporary: Option<Temporary>,
 }
 
-/// The members with an end that a whole file accepts.
+/// The temporary members that a `whole` file allows.
 #[derive(Debug)]
 struct Temporary {
-    /// Latest ends by name.
+    /// Latest allowed expiry, by member name.
     listed: BTreeMap<String, SystemTime>,
-    /// Latest end of those who have joined by themselves.
-    joined_until: SystemTime,
+    /// Latest allowed expiry for users who joined the group themselves.
+    self_join_until: SystemTime,
 }
 
-/// The members that a group has, each with the end of the membership.
+/// A group's current members, each with the expiry of the membership.
 #[derive(Default)]
-pub(super) struct Present {
-    pub(super) users: Ends,
-    pub(super) services: Ends,
-    pub(super) groups: Ends,
+pub(super) struct CurrentMembers {
+    pub(super) users: Expiries,
+    pub(super) services: Expiries,
+    pub(super) groups: Expiries,
 }
 
-pub(super) type Ends = BTreeMap<String, Option<SystemTime>>;
+pub(super) type Expiries = BTreeMap<String, Option<SystemTime>>;
 
 impl Members {
-    /// Reads the lists of an entry. `whole_at` is the present time, if the file is whole.
+    /// Reads the lists of an entry. `whole_at` is the current time if the file sets `whole`, and
+    /// `None` otherwise.
     pub(super) fn from_entry(entry: &GroupEntry, whole_at: Option<SystemTime>) -> Result<Self> {
         let set = |names: &Option<Vec<String>>, normal: fn(&str) -> String| {
             names
@@ -61,13 +62,13 @@ impl Members {
                 .map(|all| all.iter().map(|name| normal(name)).collect())
         };
         let mut listed = BTreeMap::new();
-        for (name, end) in &entry.temporary_members {
-            let end = humantime::parse_rfc3339(end).map_err(|_| {
+        for (name, expiry) in &entry.temporary_members {
+            let expiry = humantime::parse_rfc3339(expiry).map_err(|_| {
                 Error::input(format!(
                     "the expiry of `{name}` must look like 2027-01-31T12:00:00Z"
                 ))
             })?;
-            listed.insert(key(name), end);
+            listed.insert(key(name), expiry);
         }
         let none = || whole_at.map(|_| BTreeSet::new());
         Ok(Self {
@@ -76,13 +77,13 @@ impl Members {
             groups: set(&entry.member_groups, key).or_else(none),
             temporary: whole_at.map(|now| Temporary {
                 listed,
-                joined_until: now + JOINED_MAX,
+                self_join_until: now + SELF_JOIN_MAX,
             }),
         })
     }
 
-    /// The changes that give the group with this name these members, and the number of members that
-    /// were compared.
+    /// Returns the changes that make `group` match these lists, and the number of current members
+    /// that were compared.
     pub(super) async fn changes(
         &self,
         client: &Client,
@@ -95,13 +96,13 @@ impl Members {
         } else {
             None
         };
-        let present = match stored {
-            Some(stored) => Present::read(client, directory, &stored.id).await?,
-            None => Present::default(),
+        let current = match stored {
+            Some(stored) => CurrentMembers::read(client, directory, &stored.id).await?,
+            None => CurrentMembers::default(),
         };
-        let joining = self.users.iter().flatten();
-        let joining = joining.filter(|name| present.users.get(*name) != Some(&None));
-        check_confirmed(client, directory, joining.cloned().collect())
+        let to_add = self.users.iter().flatten();
+        let to_add = to_add.filter(|name| !is_permanent(&current.users, name));
+        check_confirmed(client, directory, to_add.cloned().collect())
             .await
             .map_err(|error| error.after(&format!("group `{group}`")))?;
         let is_joinable =
@@ -111,38 +112,38 @@ impl Members {
         let group = |name: &String| MemberName::Group(GroupName::Name(name.clone()));
         let mut changes = MemberChanges::default();
         let mut compared = 0;
-        for (wanted, present, member, may_join) in [
-            (&self.users, present.users, account, is_joinable),
-            (&self.services, present.services, account, false),
-            (&self.groups, present.groups, group, false),
+        for (wanted, current, member, may_join) in [
+            (&self.users, current.users, account, is_joinable),
+            (&self.services, current.services, account, false),
+            (&self.groups, current.groups, group, false),
         ] {
             let Some(wanted) = wanted else { continue };
-            compared += present.len();
+            compared += current.len();
             let missing = wanted
                 .iter()
-                .filter(|name| present.get(*name) != Some(&None));
+                .filter(|name| !is_permanent(&current, name));
             changes.add.extend(missing.map(member));
-            let surplus = present.iter().filter(|(name, end)| {
-                !wanted.contains(*name) && !end.is_some_and(|end| self.accepts(name, end, may_join))
+            let unwanted = current.iter().filter(|(name, expiry)| {
+                let is_allowed = |expiry| self.accepts(name, expiry, may_join);
+                !wanted.contains(*name) && !expiry.is_some_and(is_allowed)
             });
-            changes.remove.extend(surplus.map(|(name, _)| member(name)));
+            changes.remove.extend(unwanted.map(|(name, _)| member(name)));
         }
         Ok((changes, compared))
     }
 
-    fn accepts(&self, name: &str, end: SystemTime, may_join: bool) -> bool {
+    /// Whether a temporary member may stay although the member list omits it.
+    fn accepts(&self, name: &str, expiry: SystemTime, may_join: bool) -> bool {
         self.temporary.as_ref().is_none_or(|temporary| {
-            temporary
-                .listed
-                .get(&key(name))
-                .is_some_and(|latest| end <= *latest)
-                || may_join && end <= temporary.joined_until
+            let latest = temporary.listed.get(&key(name));
+            let is_listed = latest.is_some_and(|latest| expiry <= *latest);
+            is_listed || (may_join && expiry <= temporary.self_join_until)
         })
     }
 }
 
-/// Rejects a new member whose username is unconfirmed: a stranger may have taken the name before
-/// the user whom the file means got an account.
+/// Rejects a new member whose username is unconfirmed: someone else may have taken the name before
+/// the intended user got an account.
 async fn check_confirmed(client: &Client, directory: &Directory, names: Vec<String>) -> Result {
     if names.is_empty() {
         return Ok(());
@@ -171,26 +172,26 @@ async fn check_confirmed(client: &Client, directory: &Directory, names: Vec<Stri
     Ok(())
 }
 
-impl Present {
+impl CurrentMembers {
     pub(super) async fn read(client: &Client, directory: &Directory, group: &str) -> Result<Self> {
-        let mut present = Self::default();
+        let mut current = Self::default();
         let mut members =
             std::pin::pin!(client.members(GroupName::meant_by(group), Read::Linearizable));
         while let Some(member) = members.try_next().await? {
-            let end = member
+            let expiry = member
                 .end_time
-                .and_then(|end| SystemTime::try_from(end).ok());
+                .and_then(|expiry| SystemTime::try_from(expiry).ok());
             if !member.group_name.is_empty() {
-                present
+                current
                     .groups
-                    .insert(directory.group_key(&member.group_name), end);
+                    .insert(directory.group_key(&member.group_name), expiry);
             } else if directory.get(Kind::Service, &member.login_name).is_some() {
-                present.services.insert(member.login_name, end);
+                current.services.insert(member.login_name, expiry);
             } else {
-                present.users.insert(member.login_name, end);
+                current.users.insert(member.login_name, expiry);
             }
         }
-        Ok(present)
+        Ok(current)
     }
 
     pub(super) fn count(&self) -> usize {
@@ -198,50 +199,54 @@ impl Present {
     }
 }
 
-/// The names of the members without an end.
-pub(super) fn lasting(members: &Ends) -> impl Iterator<Item = &String> {
+fn is_permanent(members: &Expiries, name: &str) -> bool {
+    members.get(name).is_some_and(Option::is_none)
+}
+
+/// The names of the members whose membership never expires.
+pub(super) fn permanent_members(members: &Expiries) -> impl Iterator<Item = &String> {
     members
         .iter()
-        .filter(|(_, end)| end.is_none())
+        .filter(|(_, expiry)| expiry.is_none())
         .map(|(name, _)| name)
 }
 
-/// Finds a way from a group back to itself. `inner` has the member groups that the file lists, and
-/// gets those of the directory for the other groups.
+/// Finds a path of nested groups from `start` back to itself. `member_groups` starts with the
+/// file's lists; those of other groups are read from the directory and cached in it.
 pub(super) async fn find_cycle(
     client: &Client,
     directory: &Directory,
-    inner: &mut BTreeMap<String, BTreeSet<String>>,
+    member_groups: &mut BTreeMap<String, BTreeSet<String>>,
     start: &str,
 ) -> Result<Option<Vec<String>>> {
-    let mut ways = vec![vec![start.to_owned()]];
+    let mut paths = vec![vec![start.to_owned()]];
     let mut seen = BTreeSet::new();
-    while let Some(way) = ways.pop() {
-        let last = &way[way.len() - 1];
+    while let Some(path) = paths.pop() {
+        let last = &path[path.len() - 1];
         if let Some(stored) = directory.get(Kind::Group, last)
-            && !inner.contains_key(last)
+            && !member_groups.contains_key(last)
         {
-            let present = Present::read(client, directory, &stored.id).await?;
-            inner.insert(last.clone(), lasting(&present.groups).cloned().collect());
+            let current = CurrentMembers::read(client, directory, &stored.id).await?;
+            member_groups.insert(last.clone(), permanent_members(&current.groups).cloned().collect());
         }
-        for next in inner
+        for next in member_groups
             .get(last)
             .into_iter()
             .flatten()
             .filter(|name| seen.insert((*name).clone()))
         {
-            let longer = [&way[..], std::slice::from_ref(next)].concat();
+            let extended = [&path[..], std::slice::from_ref(next)].concat();
             if next == start {
-                return Ok(Some(longer));
+                return Ok(Some(extended));
             }
-            ways.push(longer);
+            paths.push(extended);
         }
     }
     Ok(None)
 }
 
-/// The names of those who leave and of those who join.
-pub(super) fn shown(changes: &MemberChanges) -> Change {
+/// Describes the removed and added members for output.
+pub(super) fn to_change(changes: &MemberChanges) -> Change {
     Change {
         name: "members".to_owned(),
         old: changes.remove.iter().map(name).collect(),

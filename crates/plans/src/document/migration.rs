@@ -3,8 +3,8 @@
 //! **Invariant:** a record is matched by its id at the source, and a run removes only what an
 //! earlier run has set.
 //!
-//! **Invariant:** what restricts is sent first. A record that fails is closed and reported, and the
-//! run goes on.
+//! **Invariant:** restrictions are sent first. If a record fails, its object is deactivated, the
+//! failure is reported, and the run continues.
 //!
 //! `formats/src/keycloak` translates the realm into records without I/O, and
 //! `cli/src/commands/import/keycloak` hands its users to the importer.
@@ -38,23 +38,23 @@ use super::{
 };
 use crate::{Change, Error, ErrorKind, Result, members::change_members};
 
-/// Key of a baseline for the object's own name at the source.
+/// Baseline key for the object's name at the source.
 const NAME: &str = "name";
-/// Key of a baseline that marks an object which the source no longer has.
+/// Baseline key that marks an object as removed from the source.
 const GONE: &str = "gone";
-/// The attributes whose values only one service can have.
+/// Attributes whose values must be unique among services.
 const UNIQUE: [AttributeNumber; 4] = [CLIENT_ALIAS, SAML_ENTITY, MACHINE_SUBJECT, MAIL];
 
-/// The choices of a run.
+/// Options for a run.
 #[derive(Clone, Copy)]
 pub struct Options {
-    /// Whether objects that the source no longer has are deleted. Otherwise they are closed.
+    /// Whether objects that the source no longer has are deleted. Otherwise they are deactivated.
     pub deletes: bool,
     /// Whether client secrets below the usual length are kept.
     pub allows_short_secrets: bool,
     /// The cluster's feature level, as far as it matters. A run sets no attribute of a higher one.
     pub level: FeatureLevel,
-    /// The present time.
+    /// The current time.
     pub now: SystemTime,
 }
 
@@ -74,9 +74,9 @@ pub struct Migration<'a> {
 
 /// The objects that the users of a realm refer to.
 pub struct Targets {
-    /// For each group of the site, its id or the name of a new one. `None` if it is left out.
+    /// For each group of the site, its id or the name of a new one. `None` if it is skipped.
     pub groups: Vec<Option<String>>,
-    /// The name of each provider of the site. `None` if it is left out.
+    /// The name of each provider of the site. `None` if it is skipped.
     pub providers: Vec<Option<String>>,
 }
 
@@ -91,7 +91,7 @@ impl<'a> Migration<'a> {
         let directory = Directory::read(client).await?;
         let deleted = Deleted::read(client).await?;
         let mut matcher = Matcher::new(owner, &directory, &deleted);
-        matcher.doubt(site.groups());
+        matcher.mark_ambiguous_names(site.groups());
         let providers: Vec<_> = site
             .providers
             .iter()
@@ -107,19 +107,19 @@ impl<'a> Migration<'a> {
             .iter()
             .map(|group| matcher.find(Kind::Group, &group.record, false))
             .collect();
-        let matched: BTreeSet<_> = providers
+        let matched_ids: BTreeSet<_> = providers
             .iter()
             .chain(&clients)
             .chain(&groups)
             .filter_map(Match::id)
             .collect();
-        // Services come first, because groups may open them.
+        // Services come first, because groups may grant access to them.
         let owned = directory
             .objects
             .iter()
             .rev()
             .filter(|(_, stored)| directory.owner(stored) == owner);
-        let gone = owned.filter(|(_, stored)| !matched.contains(stored.id.as_str()));
+        let gone = owned.filter(|(_, stored)| !matched_ids.contains(stored.id.as_str()));
         Ok(Self {
             gone: gone
                 .map(|((kind, _), stored)| (*kind, stored.id.clone()))
@@ -136,32 +136,31 @@ impl<'a> Migration<'a> {
 
     /// The groups and providers as they are now, or after [`execute`](Self::execute).
     pub fn targets(&self) -> Targets {
-        let is_there = |found: &&Match| !matches!(found.state, State::Refused(_));
-        let group = |found: &Match| found.id().unwrap_or(&found.name).to_owned();
+        let is_included = |matched: &&Match| !matches!(matched.state, State::Skipped(_));
+        let group = |matched: &Match| matched.id().unwrap_or(&matched.name).to_owned();
         Targets {
             groups: self
                 .groups
                 .iter()
-                .map(|found| Some(found).filter(is_there).map(group))
+                .map(|matched| Some(matched).filter(is_included).map(group))
                 .collect(),
             providers: self
                 .providers
                 .iter()
-                .map(|found| Some(found).filter(is_there).map(|found| found.name.clone()))
+                .map(|matched| Some(matched).filter(is_included).map(|matched| matched.name.clone()))
                 .collect(),
         }
     }
 
-    /// The ids of the groups that exist, each with its index in the site. One that the source no
-    /// longer has has none.
+    /// The ids of the groups that exist, each with its index in the site. The index is `None` if
+    /// the source no longer has the group.
     pub fn stored_groups(&self) -> impl Iterator<Item = (&str, Option<usize>)> {
-        let matched = self
-            .groups
+        let existing = self.groups
             .iter()
             .enumerate()
-            .filter_map(|(index, found)| Some((found.id()?, Some(index))));
+            .filter_map(|(index, matched)| Some((matched.id()?, Some(index))));
         let gone = self.gone.iter().filter(|(kind, _)| *kind == Kind::Group);
-        matched.chain(gone.map(|(_, id)| (id.as_str(), None)))
+        existing.chain(gone.map(|(_, id)| (id.as_str(), None)))
     }
 
     /// The name of a group of the site.
@@ -170,7 +169,7 @@ impl<'a> Migration<'a> {
     }
 
     /// Restores the objects that an earlier run has deleted, and that the source has again. They
-    /// are still closed.
+    /// remain deactivated.
     pub async fn restore<P: Progress>(
         &mut self,
         client: &Client,
@@ -180,11 +179,11 @@ impl<'a> Migration<'a> {
             .providers
             .iter_mut()
             .chain(&mut self.clients)
-            .map(|found| (Kind::Service, found));
-        for (kind, found) in
-            services.chain(self.groups.iter_mut().map(|found| (Kind::Group, found)))
+            .map(|matched| (Kind::Service, matched));
+        for (kind, matched) in
+            services.chain(self.groups.iter_mut().map(|matched| (Kind::Group, matched)))
         {
-            let State::Deleted(id) = &found.state else {
+            let State::Deleted(id) = &matched.state else {
                 continue;
             };
             match client
@@ -194,22 +193,22 @@ impl<'a> Migration<'a> {
             {
                 Ok(_) => {
                     progress.done(
-                        &Difference::one_sided(Action::Restore, kind.label(), &found.name),
+                        &Difference::one_sided(Action::Restore, kind.label(), &matched.name),
                         None,
                     )?;
                     if !client.is_dry_run() {
-                        found.state = State::Stored(id.clone());
+                        matched.state = State::Stored(id.clone());
                     }
                 }
-                Err(error) => found.state = State::Refused(of_one_record(error)?),
+                Err(error) => matched.state = State::Skipped(record_error(error)?),
             }
         }
         self.refresh(client).await.map_err(Into::into)
     }
 
     /// Makes the changes, or lets the servers validate them if the client is for a dry run. The
-    /// users who leave a group must have left it. The group for second factors is created only with
-    /// `needs_factor_group`.
+    /// caller must already have removed the users who leave a group. The MFA group is created only
+    /// if `needs_factor_group` is set.
     pub async fn execute<P: Progress>(
         &mut self,
         needs_factor_group: bool,
@@ -218,9 +217,9 @@ impl<'a> Migration<'a> {
     ) -> Result<(), P::Error> {
         let site = self.site;
         let mut members = Vec::new();
-        for (group, found) in site.groups().iter().zip(&self.groups) {
+        for (group, matched) in site.groups().iter().zip(&self.groups) {
             members.push(
-                self.remove_members(Some(group), self.stored(found), client)
+                self.remove_members(Some(group), self.stored(matched), client)
                     .await?,
             );
         }
@@ -242,35 +241,35 @@ impl<'a> Migration<'a> {
                             progress,
                         )
                         .await?;
-                    self.clients[index].settle(state);
+                    self.clients[index].skip_on_error(state);
                 }
             }
         }
 
         for (index, provider) in site.providers.iter().enumerate() {
-            let found = &self.providers[index];
-            let sent = if_due(found, self.send_provider(provider, found, client)).await;
+            let matched = &self.providers[index];
+            let result = send_unless_skipped(matched, self.send_provider(provider, matched, client)).await;
             let state = self
                 .report(
                     ("provider", Kind::Service),
                     &provider.record,
-                    found,
-                    sent,
+                    matched,
+                    result,
                     client,
                     progress,
                 )
                 .await?;
-            self.providers[index].settle(state);
+            self.providers[index].skip_on_error(state);
         }
-        // A stored client may give up the client id that a new one takes.
+        // Send existing clients first: one may release the client id that a new one needs.
         let mut order: Vec<_> = site.clients.iter().enumerate().collect();
         order.sort_by_key(|(index, _)| self.clients[*index].id().is_none());
         for (index, source) in order {
-            let found = &self.clients[index];
+            let matched = &self.clients[index];
             let mut warnings = Vec::new();
-            let sent = if_due(
-                found,
-                self.send_client(source, found, client, &mut warnings),
+            let result = send_unless_skipped(
+                matched,
+                self.send_client(source, matched, client, &mut warnings),
             )
             .await;
             warnings.iter().for_each(|warning| {
@@ -283,13 +282,13 @@ impl<'a> Migration<'a> {
                 .report(
                     ("client", Kind::Service),
                     &source.record,
-                    found,
-                    sent,
+                    matched,
+                    result,
                     client,
                     progress,
                 )
                 .await?;
-            self.clients[index].settle(state);
+            self.clients[index].skip_on_error(state);
         }
         if !client.is_dry_run()
             && site
@@ -304,25 +303,25 @@ impl<'a> Migration<'a> {
             client.change_sso(first_key).await.map_err(Error::from)?;
         }
         for (index, group) in site.groups().iter().enumerate() {
-            let found = &self.groups[index];
-            if index == site.factor_group() && !needs_factor_group && found.id().is_none() {
+            let matched = &self.groups[index];
+            if index == site.factor_group() && !needs_factor_group && matched.id().is_none() {
                 continue;
             }
             let changed = (members[index] != MemberChanges::default())
-                .then(|| members::shown(&members[index]));
-            let sent = if_due(found, self.send_group(group, found, client)).await;
-            let sent = sent.map(|changes| changes.into_iter().chain(changed).collect());
+                .then(|| members::to_change(&members[index]));
+            let result = send_unless_skipped(matched, self.send_group(group, matched, client)).await;
+            let result = result.map(|changes| changes.into_iter().chain(changed).collect());
             let state = self
                 .report(
                     ("group", Kind::Group),
                     &group.record,
-                    found,
-                    sent,
+                    matched,
+                    result,
                     client,
                     progress,
                 )
                 .await?;
-            self.groups[index].settle(state);
+            self.groups[index].skip_on_error(state);
         }
         if !client.is_dry_run() {
             self.add_members(&members, client, progress).await?;
@@ -330,7 +329,7 @@ impl<'a> Migration<'a> {
         Ok(())
     }
 
-    /// Adds each member by itself, so that a cycle of roles loses only one.
+    /// Adds members one at a time, so that a cycle of roles fails only one of them.
     async fn add_members<P: Progress>(
         &self,
         members: &[MemberChanges],
@@ -338,26 +337,26 @@ impl<'a> Migration<'a> {
         progress: &mut P,
     ) -> Result<(), P::Error> {
         let groups = self.site.groups().iter().zip(&self.groups).zip(members);
-        for ((group, found), changes) in
-            groups.filter(|((_, found), _)| !matches!(found.state, State::Refused(_)))
+        for ((group, matched), changes) in
+            groups.filter(|((_, matched), _)| !matches!(matched.state, State::Skipped(_)))
         {
-            for member in self.joining(group, &changes.add) {
+            for member in self.members_to_add(group, &changes.add) {
                 let place = format!("its member `{}` is missing", members::name(&member));
-                let joining = MemberChanges {
+                let addition = MemberChanges {
                     add: vec![member],
                     remove: Vec::new(),
                 };
                 if let Err(error) =
-                    change_members(client, found.id().unwrap_or(&found.name), joining).await
+                    change_members(client, matched.id().unwrap_or(&matched.name), addition).await
                 {
-                    progress.failed(&found.name, of_one_record(error.into())?.after(&place))?;
+                    progress.failed(&matched.name, record_error(error.into())?.after(&place))?;
                 }
             }
         }
         Ok(())
     }
 
-    /// Closes the objects that the source no longer has, and deletes or reports them.
+    /// Deactivates the objects that the source no longer has, and deletes or reports them.
     async fn remove_gone<P: Progress>(
         &mut self,
         client: &Client,
@@ -377,7 +376,7 @@ impl<'a> Migration<'a> {
                 continue;
             };
             let removed = async {
-                let object = self.closed(*kind, stored, self.freed(stored), true)?;
+                let object = self.deactivated(*kind, stored, self.released_values(stored), true)?;
                 self.send(&object, Some(stored), client, false).await?;
                 if self.options.deletes
                     || self
@@ -402,15 +401,15 @@ impl<'a> Migration<'a> {
                     &Difference::one_sided(Action::Delete, kind.label(), &stored.name),
                     None,
                 )?,
-                Err(error) => progress.failed(&stored.name, of_one_record(error)?)?,
+                Err(error) => progress.failed(&stored.name, record_error(error)?)?,
             }
         }
         Ok(())
     }
 
-    /// The unique values that a service gives up before its deletion, so that another client can
-    /// have them.
-    fn freed(&self, stored: &Stored) -> Values {
+    /// The unique attributes to clear before a service is deleted, so that another client can use
+    /// their values.
+    fn released_values(&self, stored: &Stored) -> Values {
         let held = UNIQUE.into_iter().filter(|attribute| {
             self.options.deletes && !self.directory.values(stored, *attribute).is_empty()
         });
@@ -430,53 +429,53 @@ impl<'a> Migration<'a> {
                 .flat_map(|attribute| self.directory.values(stored, *attribute))
                 .chain([&stored.name])
         });
-        self.options.deletes && held.any(|value| wants(source, value))
+        self.options.deletes && held.any(|value| uses_identifier(source, value))
     }
 
-    /// Sends an object, and returns the changes that concern users.
+    /// Sends an object, and returns the changes to display, without the migration's bookkeeping
+    /// attributes.
     async fn send(
         &self,
         object: &Object,
         stored: Option<&Stored>,
         client: &Client,
-        skips_dry_run: bool,
+        skip_in_dry_run: bool,
     ) -> Result<Vec<Change>> {
         let changes = object.changes(&self.directory.schema, stored);
-        let mut shown = Object::describe(&changes, stored);
-        shown.retain(|change| {
+        let mut visible = Object::describe(&changes, stored);
+        visible.retain(|change| {
             [SOURCE_ID, MIGRATED_VALUES]
                 .iter()
                 .all(|state| change.name != self.directory.names.by_number(*state))
         });
-        if !(skips_dry_run && client.is_dry_run()) {
+        if !(skip_in_dry_run && client.is_dry_run()) {
             object.send(client, stored, changes).await?;
         }
-        Ok(shown)
+        Ok(visible)
     }
 
-    /// Reports the result of a record. Returns the error that leaves it out, and closes its object
-    /// then.
+    /// Reports the result of a record. If it failed, deactivates its object and returns the error.
     async fn report<P: Progress>(
         &self,
         (label, kind): (&str, Kind),
         record: &Record,
-        found: &Match,
-        sent: Result<Vec<Change>>,
+        matched: &Match,
+        result: Result<Vec<Change>>,
         client: &Client,
         progress: &mut P,
     ) -> Result<Option<Error>, P::Error> {
         let title = if kind == Kind::Group {
-            &found.name
+            &matched.name
         } else {
             &record.source_name
         };
         for note in &record.notes {
             progress.warn(&format!(
                 "the {label} `{title}` {}",
-                note.to_text(&found.name)
+                note.to_text(&matched.name)
             ));
         }
-        let error = match sent {
+        let error = match result {
             Ok(changes) => {
                 let label = if label == "provider" {
                     "provider"
@@ -485,20 +484,20 @@ impl<'a> Migration<'a> {
                 };
                 let difference = Difference::new(
                     label,
-                    &found.name,
-                    matches!(found.state, State::New),
+                    &matched.name,
+                    matches!(matched.state, State::New),
                     changes,
                 );
                 difference.map_or(Ok(()), |difference| progress.done(&difference, None))?;
                 return Ok(None);
             }
-            Err(error) => of_one_record(error)?,
+            Err(error) => record_error(error)?,
         };
         let mut outcome = "is left out";
-        if let Some(id) = found.id() {
+        if let Some(id) = matched.id() {
             let directory = Directory::read(client).await?;
             if let Some(stored) = directory.by_id(id) {
-                let object = self.closed(kind, stored, Values::new(), false)?;
+                let object = self.deactivated(kind, stored, Values::new(), false)?;
                 self.send(&object, Some(stored), client, false).await?;
             }
             outcome = if kind == Kind::Group {
@@ -508,7 +507,7 @@ impl<'a> Migration<'a> {
             };
         }
         progress.failed(
-            &found.name,
+            &matched.name,
             error
                 .clone()
                 .after(&format!("the {label} `{title}` {outcome}")),
@@ -521,8 +520,8 @@ impl<'a> Migration<'a> {
         Ok(())
     }
 
-    fn stored(&self, found: &Match) -> Option<&Stored> {
-        self.directory.by_id(found.id()?)
+    fn stored(&self, matched: &Match) -> Option<&Stored> {
+        self.directory.by_id(matched.id()?)
     }
 
     fn owns(&self, stored: &Stored) -> bool {
@@ -531,28 +530,28 @@ impl<'a> Migration<'a> {
 }
 
 impl Match {
-    fn settle(&mut self, error: Option<Error>) {
+    fn skip_on_error(&mut self, error: Option<Error>) {
         if let Some(error) = error {
-            self.state = State::Refused(error);
+            self.state = State::Skipped(error);
         }
     }
 }
 
-/// Runs the requests for a record, unless it is left out, or is still deleted because this is a dry
-/// run.
-async fn if_due(
-    found: &Match,
+/// Runs a record's requests, unless the record is skipped or (in a dry run) still deleted.
+async fn send_unless_skipped(
+    matched: &Match,
     requests: impl Future<Output = Result<Vec<Change>>>,
 ) -> Result<Vec<Change>> {
-    match &found.state {
-        State::Refused(error) => Err(error.clone()),
+    match &matched.state {
+        State::Skipped(error) => Err(error.clone()),
         State::Deleted(_) => Ok(Vec::new()),
         State::New | State::Stored(_) => requests.await,
     }
 }
 
-/// Returns an error that concerns one record. Fails with one that would stop the others too.
-fn of_one_record(error: Error) -> Result<Error> {
+/// Returns `Ok(error)` if the error affects only one record, and `Err(error)` if it must abort the
+/// run.
+fn record_error(error: Error) -> Result<Error> {
     if error.concerns_one_object() || matches!(error.kind, ErrorKind::Input) {
         Ok(error)
     } else {
@@ -560,8 +559,8 @@ fn of_one_record(error: Error) -> Result<Error> {
     }
 }
 
-/// Whether a client has this text as its client id or its subject.
-fn wants(source: &keycloak::Client, value: &String) -> bool {
+/// Whether a client uses `value` as its client id or its subject.
+fn uses_identifier(source: &keycloak::Client, value: &String) -> bool {
     source.record.source_name == *value
         || [MACHINE_SUBJECT, MAIL]
             .iter()

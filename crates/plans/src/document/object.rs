@@ -1,4 +1,4 @@
-//! A group or a service account as a file wants it, and the requests that make it so.
+//! The desired state of a group or service account, and the requests that apply it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +14,9 @@ use super::{
 };
 use crate::{Change, Error, Result, entry::Attributes};
 
-/// Attributes that stay unless a file names them: an account that was disabled in an emergency,
-/// numbers that own files, and the mark that keeps a service closed without its last group.
+/// Attributes that are kept unless the file sets them: an account may have been disabled in an
+/// emergency, POSIX numbers own files, and `open_to` keeps a service restricted after its last
+/// group is removed.
 const KEPT: [&str; 3] = ["disabled", "posix_number", "open_to"];
 
 #[derive(Debug)]
@@ -27,7 +28,7 @@ pub(super) struct Object {
     pub(super) attributes: BTreeMap<String, Vec<String>>,
     /// Whether the object loses the attributes that are not listed.
     pub(super) is_whole: bool,
-    /// Usual names of the attributes that other keys of its entry set.
+    /// Built-in names of the attributes that the entry sets through dedicated keys.
     pub(super) keyed: BTreeSet<&'static str>,
     pub(super) members: Members,
     pub(super) secret: Option<Password>,
@@ -49,7 +50,7 @@ impl Object {
         }
     }
 
-    /// Checks and adds attributes. `is_allowed` refuses those that another key of the file sets.
+    /// Checks and adds attributes. `is_allowed` rejects those that another key of the file sets.
     pub(super) fn set_all(
         &mut self,
         schema: &Schema,
@@ -71,25 +72,27 @@ impl Object {
     }
 
     pub(super) fn set(&mut self, row: &SchemaAttribute, texts: &[String]) -> Result {
-        let refuse = |why: String| Error::input(format!("{}: {why}", row.name));
+        let invalid = |why: String| Error::input(format!("{}: {why}", row.name));
         let (kind, plural) = match self.kind {
             Kind::Group => (ObjectKind::Group, "groups"),
             Kind::Service => (ObjectKind::Service, "services"),
         };
         if !row.kinds.contains(&kind) {
-            return Err(refuse(format!("{plural} do not have this attribute")));
+            return Err(invalid(format!("{plural} do not have this attribute")));
         }
         let mut values = Vec::new();
         for text in texts {
             let value = row
                 .syntax
                 .parse(text)
-                .map_err(|why| refuse(why.to_string()))?
+                .map_err(|why| invalid(why.to_string()))?
                 .to_string();
-            values.extend((!values.contains(&value)).then_some(value));
+            if !values.contains(&value) {
+                values.push(value);
+            }
         }
         if values.len() > row.values_max {
-            return Err(refuse(format!(
+            return Err(invalid(format!(
                 "it takes at most {} values",
                 row.values_max
             )));
@@ -98,19 +101,18 @@ impl Object {
         Ok(())
     }
 
-    /// The error for a name that belongs to an object of the `other` owner, which is empty if there
-    /// is none.
-    pub(super) fn taken(&self, other: &str, owner: &str) -> Error {
+    /// The error for a name that is taken by an object of owner `other` (empty if unmanaged).
+    pub(super) fn name_taken_error(&self, other: &str, owner: &str) -> Error {
         let command = match self.kind {
             Kind::Group => "quorid group modify",
             Kind::Service => "quorid modify",
         };
-        let whose = if other.is_empty() {
+        let holder = if other.is_empty() {
             "an object that was created in Quorid".to_owned()
         } else {
             format!("an object that is managed by `{other}`")
         };
-        Error::input(format!("its name is taken by {whose}")).hint(format!(
+        Error::input(format!("its name is taken by {holder}")).hint(format!(
             "another name for one of them; or, if they are the same: {command} '{}' --set 'managed_by={owner}'",
             self.name
         ))
@@ -126,8 +128,8 @@ impl Object {
         schema: &'a Schema,
         stored: Option<&'a Stored>,
     ) -> impl Iterator<Item = (&'a String, bool)> {
-        let present = stored.into_iter().flat_map(|stored| &stored.attributes);
-        present.filter_map(|(name, values)| {
+        let current = stored.into_iter().flat_map(|stored| &stored.attributes);
+        current.filter_map(|(name, values)| {
             let row = schema.by_name(name).ok()?;
             let is_omitted = is_listed(row)
                 && !self.attributes.contains_key(name)
@@ -139,11 +141,11 @@ impl Object {
 
     /// The attributes that differ, with their new values.
     pub(super) fn changes(&self, schema: &Schema, stored: Option<&Stored>) -> Vec<Attribute> {
-        let surplus = self.omitted(schema, stored).filter(|(_, is_kept)| !is_kept);
+        let removed = self.omitted(schema, stored).filter(|(_, is_kept)| !is_kept);
         let names: BTreeSet<_> = self
             .attributes
             .keys()
-            .chain(surplus.map(|(name, _)| name))
+            .chain(removed.map(|(name, _)| name))
             .collect();
         let differing = names.into_iter().filter_map(|name| {
             let row = schema.by_name(name).ok()?;
@@ -240,7 +242,7 @@ impl Object {
     }
 }
 
-/// Values without their order and spelling. A flag that is false equals none.
+/// Normalizes values for comparison, ignoring order. A false flag equals no value.
 fn comparable(row: &SchemaAttribute, texts: Option<&Vec<String>>) -> BTreeSet<String> {
     let texts = texts
         .into_iter()

@@ -40,7 +40,7 @@ pub trait Progress {
     /// Error of the interface.
     type Error: From<Error>;
 
-    /// A difference is gone. `secret` is a client secret that was generated.
+    /// A difference was applied. `secret` is a newly generated client secret.
     fn done(&mut self, difference: &Difference, secret: Option<&str>) -> Result<(), Self::Error>;
 
     /// An app has failed. The other apps are still changed.
@@ -50,12 +50,12 @@ pub trait Progress {
     fn warn(&mut self, warning: &str);
 }
 
-/// The kind of a run.
+/// Options for a run.
 #[derive(Clone, Copy)]
 pub struct Options {
     /// Whether owned objects are deleted if the document no longer has them.
     pub prunes: bool,
-    /// The present time.
+    /// The current time.
     pub now: SystemTime,
 }
 
@@ -64,22 +64,22 @@ pub struct Plan<'a> {
     document: &'a Document,
     options: Options,
     files: &'a dyn Files,
-    /// It has the new names of groups.
+    /// The directory, with planned group renames applied.
     directory: Directory,
     /// The schema with the attributes of the document.
     schema: Schema,
     /// Renamed and restored objects. The other steps are planned again after these.
     identities: Vec<Identity>,
-    /// Single sign-on and attributes, which objects need.
+    /// Steps that objects depend on, such as single sign-on and attributes.
     first: Vec<site::Step>,
     objects: Vec<Step>,
     apps: Batch,
     targets: Vec<targets::Step>,
-    /// They follow the objects, because a new source starts to sync at once.
+    /// Applied after the objects, because a new source starts to sync immediately.
     sources: site::Sources,
-    /// They come last, because they may ask more of the admin who applies them.
+    /// Applied last, because they may impose stricter requirements on the admin who runs the plan.
     settings: Option<site::Step>,
-    /// Services before groups, which may open them.
+    /// Services before groups, which may grant access to them.
     pruned: Vec<(Kind, Difference)>,
     leftovers: Leftovers,
     /// Listed users who do not exist.
@@ -180,8 +180,8 @@ impl<'a> Plan<'a> {
         self.follow_rule(client, object, &mut members).await?;
         let directory = &self.directory;
         let stored = object.stored(directory);
-        let of_app = if wanted.label == "app" { stored } else { None };
-        let mut secrets = Secrets::read(client, of_app, object.secret.as_ref()).await?;
+        let stored_app = if wanted.label == "app" { stored } else { None };
+        let mut secrets = Secrets::read(client, stored_app, object.secret.as_ref()).await?;
         if object.secret.is_none() {
             secrets.generated.append(&mut secrets.outdated);
         } else if object.is_whole {
@@ -206,7 +206,7 @@ impl<'a> Plan<'a> {
                 .flat_map(|provider| provider.changes.clone()),
         );
         fields.extend(app.iter().flat_map(|app| app.changes.clone()));
-        fields.extend((members != MemberChanges::default()).then(|| members::shown(&members)));
+        fields.extend((members != MemberChanges::default()).then(|| members::to_change(&members)));
         fields.extend((!secrets.are_equal()).then(|| Change::without_values("secret")));
         let groups = app
             .iter()
@@ -267,12 +267,12 @@ impl<'a> Plan<'a> {
     }
 
     /// The differences that no run removes, although the file is whole: an account that was
-    /// disabled by hand, a further secret, or an object that is not pruned.
+    /// disabled manually, an additional secret, or an object that is not pruned.
     pub fn leftovers(&self) -> &[Difference] {
         &self.leftovers.differences
     }
 
-    /// A sentence for each stored thing that is not compared, because the file is not whole or does
+    /// A sentence for each stored item that is not compared, because the file is not whole or does
     /// not own it.
     pub fn uncompared(&self) -> &[String] {
         &self.leftovers.remarks
@@ -283,7 +283,8 @@ impl<'a> Plan<'a> {
         self.absent.iter()
     }
 
-    /// Whether an entry stands for a deleted object, about which the servers can say nothing yet.
+    /// Whether an entry refers to a deleted object, which the server cannot validate until it is
+    /// restored.
     fn is_restored(&self, object: &Object) -> bool {
         self.identities.iter().any(
             |Identity {
@@ -298,12 +299,12 @@ impl<'a> Plan<'a> {
 
     /// The warnings of the groups, the apps, single sign-on and the settings.
     pub fn warnings(&self) -> impl Iterator<Item = &String> {
-        let of_site = self
+        let site_warnings = self
             .first
             .iter()
             .chain(&self.settings)
             .flat_map(|step| &step.warnings);
-        of_site
+        site_warnings
             .chain(&self.warnings)
             .chain(self.apps.iter().flat_map(|app| &app.warnings))
     }
@@ -327,7 +328,8 @@ impl<'a> Plan<'a> {
             .chain(self.pruned.iter().map(|pruned| &pruned.1))
     }
 
-    /// Lets the servers validate each object, without what refers to things that do not exist yet.
+    /// Has the server validate each object, omitting references to anything that does not exist
+    /// yet.
     pub async fn validate(&self, client: &Client) -> Result {
         self.sources.validate(client).await?;
         let client = client.dry_run();
@@ -385,9 +387,10 @@ impl<'a> Plan<'a> {
             progress.done(&step.difference, None)?;
         }
         self.execute_apps(client, progress).await?;
-        // Only now, so that those who move along with an app keep their logins.
-        let movers = self.joining();
-        self.remove_members(client, |member| movers.contains(&member.to_string()))
+        // Remove these members only now, so that users who move to an app's new group keep their
+        // sessions.
+        let added_elsewhere = self.added_members();
+        self.remove_members(client, |member| added_elsewhere.contains(&member.to_string()))
             .await?;
         for step in &self.targets {
             step.execute(client).await?;
@@ -403,9 +406,9 @@ impl<'a> Plan<'a> {
         Ok(())
     }
 
-    /// All objects exist before any refers to another. Members join before others leave, because a
-    /// login that loses its access for a moment has ended. Those who also join a group do not leave
-    /// yet.
+    /// Creates all objects before setting references between them. Adds members before removing
+    /// any, because even a brief loss of access ends a session. Members who also join another group
+    /// are removed later.
     async fn execute_objects(&self, client: &Client) -> Result {
         if self.objects.is_empty() {
             return Ok(());
@@ -451,31 +454,31 @@ impl<'a> Plan<'a> {
             done.await
                 .map_err(|error: Error| error.after(&object.place))?;
         }
-        let movers = self.joining();
-        self.remove_members(client, |member| !movers.contains(&member.to_string()))
+        let added_elsewhere = self.added_members();
+        self.remove_members(client, |member| !added_elsewhere.contains(&member.to_string()))
             .await
     }
 
     /// The names of all members that join a group.
-    fn joining(&self) -> BTreeSet<String> {
+    fn added_members(&self) -> BTreeSet<String> {
         let members = self.objects.iter().flat_map(|step| &step.members.add);
         members.map(MemberName::to_string).collect()
     }
 
-    /// If the old and the new nesting together would be a cycle or too deep, the old one is removed
-    /// first.
+    /// Adds members. If the old and new nesting together would form a cycle or be too deep, removes
+    /// the old nesting first.
     async fn add_members(&self, client: &Client, group: &str, members: &[MemberName]) -> Result {
-        let joining = MemberChanges {
+        let additions = MemberChanges {
             add: members.to_vec(),
             ..MemberChanges::default()
         };
-        match change_members(client, group, joining.clone()).await {
+        match change_members(client, group, additions.clone()).await {
             Err(ApiError::Rejected(rejection))
                 if matches!(rejection.reason, Reason::GroupCycle | Reason::LimitExceeded) =>
             {
                 self.remove_members(client, |member| matches!(member, MemberName::Group(_)))
                     .await?;
-                Ok(change_members(client, group, joining).await?)
+                Ok(change_members(client, group, additions).await?)
             }
             added => Ok(added?),
         }
@@ -485,24 +488,24 @@ impl<'a> Plan<'a> {
     async fn remove_members(
         &self,
         client: &Client,
-        is_due: impl Fn(&MemberName) -> bool,
+        should_remove: impl Fn(&MemberName) -> bool,
     ) -> Result {
         for step in &self.objects {
             let object = &step.wanted.object;
-            let mut leaving = MemberChanges {
+            let mut removals = MemberChanges {
                 remove: step.members.remove.clone(),
                 ..MemberChanges::default()
             };
-            leaving.remove.retain(&is_due);
-            change_members(client, &object.name, leaving)
+            removals.remove.retain(&should_remove);
+            change_members(client, &object.name, removals)
                 .await
                 .map_err(|error| Error::from(error).after(&object.place))?;
         }
         Ok(())
     }
 
-    /// Batch the apps again, now that their accounts and groups exist. An app that lacks only its
-    /// secret gets that too.
+    /// Plans the apps again, now that their accounts and groups exist, and applies them. Also
+    /// generates the secret of an app that is missing only that.
     async fn execute_apps<P: Progress>(
         &self,
         client: &Client,
@@ -538,8 +541,8 @@ impl<'a> Plan<'a> {
         executed.await
     }
 
-    /// Deletes what was owned when the plan was made. Its own changes of members and grants may
-    /// have changed the etag.
+    /// Deletes an object that was owned at planning time. Sends no etag, because the run's own
+    /// changes to members and grants may have changed it.
     async fn prune(&self, kind: Kind, name: &str, client: &Client) -> Result {
         let stored = self.directory.get(kind, name);
         stored
@@ -576,7 +579,7 @@ fn planned(
         let new = objects.filter(|wanted| wanted.object.stored(directory).is_none());
         new.map(|wanted| key(&wanted.object.name)).collect()
     };
-    let of = |kind, action| {
+    let identities_with = |kind, action| {
         let all = identities
             .iter()
             .filter(move |identity| identity.kind == kind && identity.difference.action == action);
@@ -592,10 +595,10 @@ fn planned(
         groups: new("group"),
         providers: new("provider"),
         attributes: site::added_attributes(first),
-        renamed: of(Kind::Group, Action::Change)
+        renamed: identities_with(Kind::Group, Action::Change)
             .map(|(name, group)| (name, group.id.clone()))
             .collect(),
-        restored: of(Kind::Service, Action::Restore)
+        restored: identities_with(Kind::Service, Action::Restore)
             .map(|(name, identity)| (name, service(identity)))
             .collect(),
     }

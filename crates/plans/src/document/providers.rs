@@ -11,14 +11,14 @@ use super::{file::ProviderEntry, object::Object};
 use crate::{Change, Error, Result};
 
 /// The settings to store for a provider.
-pub(super) struct Saving {
+pub(super) struct ProviderUpdate {
     settings: ProviderSettings,
     secret: Option<Password>,
     /// The attributes that differ, and `secret`.
     pub(super) changes: Vec<Change>,
 }
 
-impl Saving {
+impl ProviderUpdate {
     /// Checks an entry, and compares it. `None` if the stored provider equals it.
     pub(super) fn new(entry: &ProviderEntry, stored: Option<&Provider>) -> Result<Option<Self>> {
         let old = stored
@@ -89,8 +89,8 @@ fn attributes(settings: &ProviderSettings) -> [(&'static str, Vec<String>); 9] {
     ]
 }
 
-/// Adds the flags and the quirks of an entry to the attributes of its service account. One that is
-/// left out is cleared.
+/// Adds the flags and the quirks of an entry to the attributes of its service account. Omitted ones
+/// are cleared.
 pub(super) fn set_permissions(
     entry: &ProviderEntry,
     schema: &Schema,
@@ -122,7 +122,7 @@ pub(super) fn set_permissions(
     )
 }
 
-/// The settings of an entry as the servers complete them.
+/// An entry's settings, with the defaults that the server would fill in.
 fn settings(entry: &ProviderEntry, stored: &ProviderSettings) -> Result<ProviderSettings> {
     let text = |value: &Option<String>| value.as_deref().unwrap_or_default().trim().to_owned();
     let issuer = entry

@@ -9,7 +9,8 @@ use quorid_directory::PresentedToken;
 use super::directory::Stored;
 use crate::Result;
 
-/// Label of the client secrets that a file or a migration has supplied. The next one replaces them.
+/// Label of the client secrets that a file or a migration has supplied. A newly supplied secret
+/// replaces them.
 const SUPPLIED: &str = "from a file";
 
 /// The stored secrets of an app, by their ids.
@@ -17,7 +18,7 @@ const SUPPLIED: &str = "from a file";
 pub(super) struct Secrets {
     /// Whether the supplied secret is not stored.
     pub(super) is_missing: bool,
-    /// The supplied one.
+    /// The currently supplied secret, if it is stored.
     pub(super) present: Option<String>,
     /// Those that were supplied earlier.
     pub(super) outdated: Vec<String>,

@@ -100,8 +100,8 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
             failure.hint("issuer = \"https://id.example.org\" under [sso], or quorid sso init")
         );
     }
-    let is_another = !["", issuer].contains(&stored.issuer.as_str());
-    if is_another
+    let replaces_issuer = !["", issuer].contains(&stored.issuer.as_str());
+    if replaces_issuer
         && entry
             .former_issuer
             .as_deref()
@@ -116,15 +116,15 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
             .after(place)
             .hint(format!("quorid sso init {issuer} --replace")));
     }
-    let warnings = if is_another {
+    let warnings = if replaces_issuer {
         Stranded::at(issuer, client).await?.warnings()
     } else {
         Vec::new()
     };
-    let none = || (document.whole == Some(Whole::Directory)).then(String::new);
+    let clear_if_whole = || (document.whole == Some(Whole::Directory)).then(String::new);
     let mut change = ChangeSsoRequest {
         issuer: if stored.issuer == issuer { "" } else { issuer }.to_owned(),
-        replace_issuer: is_another,
+        replace_issuer: replaces_issuer,
         dark_logo: entry
             .dark_image
             .clone()
@@ -132,12 +132,12 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
         name: entry
             .name
             .clone()
-            .or_else(none)
+            .or_else(clear_if_whole)
             .filter(|name| name.trim() != stored.name),
         color: entry
             .accent
             .clone()
-            .or_else(none)
+            .or_else(clear_if_whole)
             .filter(|color| !color.eq_ignore_ascii_case(&stored.color)),
         logo: entry.image.clone().filter(|image| *image != stored.logo),
         ..ChangeSsoRequest::default()
@@ -154,7 +154,7 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
         changed(
             "issuer",
             &stored.issuer,
-            &is_another.then(|| issuer.to_owned()),
+            &replaces_issuer.then(|| issuer.to_owned()),
         ),
         changed("name", &stored.name, &change.name),
         changed("accent", &stored.color, &change.color),
@@ -172,7 +172,7 @@ pub(super) async fn sso(document: &Document, client: &Client) -> Result<Option<S
         let new = entry
             .text(text)
             .take()
-            .or_else(none)
+            .or_else(clear_if_whole)
             .filter(|new| new.trim().replace("\r\n", "\n") != old);
         changes.push(changed(name, &old, &new));
         change.texts.extend(new.map(|value| proto::SiteText {
@@ -197,17 +197,17 @@ pub(super) fn attributes(document: &Document, stored: &Schema) -> Result<(Vec<St
     for entry in &document.attribute {
         let row = AttributeDefinition::from(&entry.value);
         let place = entry.place.clone();
-        let refuse =
+        let invalid =
             |why: String| Error::input(format!("{place}: attribute `{}`: {why}", row.name));
-        let definition = schema::definition(row.clone()).map_err(|error| refuse(error.message))?;
+        let definition = schema::definition(row.clone()).map_err(|error| invalid(error.message))?;
         match schema
             .by_name(&row.name)
             .ok()
             .filter(|row| row.number.is_site_attribute())
         {
-            Some(present) if *present == definition.clone().numbered(present.number) => {}
+            Some(existing) if *existing == definition.clone().numbered(existing.number) => {}
             Some(_) => {
-                return Err(refuse(
+                return Err(invalid(
                     "it already exists with a different definition, which cannot be changed"
                         .to_owned(),
                 ));
@@ -251,7 +251,7 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
     let known = client.settings().await?;
     let mut changes = Vec::new();
     let mut place = "the settings".to_owned();
-    let mut shown = Vec::new();
+    let mut displayed = Vec::new();
     for (name, entry) in &document.settings {
         // Exports of earlier versions contain this setting, which no longer has an effect.
         if name == quorid_directory::DirectorySetting::Confirmations.as_str() {
@@ -273,7 +273,7 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
             .find(|setting| setting.name == *name && setting.value != value)
         {
             let [old, new] = [setting.value, value].map(|value| [settings::shown(setting, value)]);
-            shown.push(Change::between(name, &old, &new));
+            displayed.push(Change::between(name, &old, &new));
             changes.push(SettingChange {
                 name: name.clone(),
                 value: Some(value),
@@ -287,14 +287,14 @@ pub(super) async fn settings(document: &Document, client: &Client) -> Result<Opt
             warnings.push(omission_warning(&setting.name));
             let [old, new] = [setting.value, setting.default_value]
                 .map(|value| [settings::shown(setting, value)]);
-            shown.push(Change::between(&setting.name, &old, &new));
+            displayed.push(Change::between(&setting.name, &old, &new));
             changes.push(SettingChange {
                 name: setting.name.clone(),
                 value: Some(setting.default_value),
             });
         }
     }
-    let difference = Difference::new("settings", "", false, shown);
+    let difference = Difference::new("settings", "", false, displayed);
     Ok(difference.map(|difference| Step {
         difference,
         warnings,

@@ -1,4 +1,4 @@
-//! The targets of a file. Each is a few attributes of its app, and a secret.
+//! The provisioning targets of a file. Each consists of a few attributes of its app and a secret.
 
 use quorid_api::{
     AccountName, Client, Password, Receiver, proto::control_receiver_request::Control,
@@ -99,7 +99,7 @@ impl Step {
                 header = None;
             }
         }
-        // The address of a webhook often contains its secret.
+        // A webhook URL often contains a secret, so hide its value.
         let changes = app.changes(&directory.schema, app.stored(directory));
         let fields = Object::describe(&changes, app.stored(directory))
             .into_iter()
@@ -165,7 +165,8 @@ impl Step {
                     self.app.changes(&directory.schema, Some(stored)),
                 )
                 .await?;
-            // Nothing is sent to a new target before it has its secret.
+            // Set the header first: a new target starts receiving requests as soon as it has its
+            // secret.
             let header = self
                 .header
                 .iter()

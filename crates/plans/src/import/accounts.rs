@@ -25,18 +25,18 @@ use uuid::Uuid;
 pub(super) use self::mfa::MfaGroup;
 use super::{
     Import,
-    difference::{AccountDiff, has_factor, is_as_new, is_missing_reference, is_reference},
+    difference::{AccountDiff, has_factor, matches_new_account, is_missing_reference, is_reference},
     ledger::content_hash,
     pace::PasswordRequestLimit,
     refusal::Released,
     report::{Effect, Imported, Rejection},
-    sync::{PrivilegedRules, Writer, shortfall},
+    sync::{PrivilegedRules, Writer, access_warning},
 };
 use crate::{Error, ErrorKind, Result, names::values};
 
 /// Maximum number of attempts to import a line whose account is changed by other clients at the
 /// same time.
-pub(super) const TRIES: usize = 8;
+pub(super) const ATTEMPTS_MAX: usize = 8;
 
 /// Result of importing one line.
 pub(super) enum LineOutcome {
@@ -59,9 +59,9 @@ pub(super) struct AccountImporter {
     /// Whether the import changes accounts that exist already.
     pub(super) update: bool,
     pub(super) rejects_denied: bool,
-    /// Rules that no change may bring an existing account to match.
-    pub(super) closed_rules: PrivilegedRules,
-    /// The rules of a sync, whose lines have an id exactly if their account exists.
+    /// Rules of privileged groups. No change may make an existing account match one.
+    pub(super) privileged_rules: PrivilegedRules,
+    /// Set during a sync. A line then has an id if and only if its account exists.
     pub(super) writer: Option<Writer>,
     pub(super) released: Released,
     /// The group for users whose MFA methods could not be imported.
@@ -71,9 +71,8 @@ pub(super) struct AccountImporter {
     /// Usernames of lines that were rejected because another account has them, in any spelling.
     namesakes: Mutex<HashSet<String>>,
     passwords: PasswordRequestLimit,
-    /// Whether the account of the last imported line existed already. Then the next account
-    /// probably exists too, so it is looked up first. This saves the server from hashing a password
-    /// that is not needed.
+    /// Whether the previous line's account already existed. If so, the next one probably does too,
+    /// and looking it up first saves the server from hashing a password needlessly.
     last_existed: AtomicBool,
 }
 
@@ -85,7 +84,7 @@ impl AccountImporter {
             schema: import.schema.clone(),
             update: import.update,
             rejects_denied: import.rejects_denied,
-            closed_rules: PrivilegedRules::default(),
+            privileged_rules: PrivilegedRules::default(),
             writer: None,
             released: Released::new(),
             mfa_group: MfaGroup::Shared(tokio::sync::Mutex::default()),
@@ -99,7 +98,7 @@ impl AccountImporter {
     /// Any failure that concerns more than one line stops the import, because other lines would
     /// fail too.
     fn failed(&self, username: String, failure: Error) -> LineOutcome {
-        Rejection::of_failure(username, failure, self.rejects_denied)
+        Rejection::from_error(username, failure, self.rejects_denied)
             .map_or_else(LineOutcome::Stopped, LineOutcome::Rejected)
     }
 
@@ -126,7 +125,7 @@ impl AccountImporter {
             }
         }
         if effect == Effect::Unchanged {
-            // An import that was interrupted has created the account, but not set its references.
+            // An interrupted import may have created the account without setting its references.
             let missing = line
                 .attributes
                 .iter()
@@ -141,7 +140,7 @@ impl AccountImporter {
         };
         // The plan of a sync has its own warnings.
         if self.writer.is_none() {
-            object.warning = shortfall(&self.schema, line, &account.attributes);
+            object.warning = access_warning(&self.schema, line, &account.attributes);
         }
         if effect != Effect::Unchanged {
             object.attributes = account.attributes;
@@ -165,7 +164,7 @@ impl AccountImporter {
             "it looks like a hash without a scheme; put hashes in password_hash, with their scheme prefix"
                 .to_owned()
         } else {
-            match self.write_whole(line).await {
+            match self.write_unmodified(line).await {
                 Err(error) if error.is_rejection(&Reason::WeakPassword) => error.message,
                 Err(error)
                     if error.is_rejection(&Reason::InvalidPasswordHash)
@@ -176,14 +175,14 @@ impl AccountImporter {
                 result => return result,
             }
         };
-        // In an open directory, anyone could take over an account without a password.
+        // If anonymous writes are allowed, anyone could take over an account without a password.
         if !self.client.leader_status().await?.denies_anonymous_writes {
             let why = format!("the password is not accepted: {why}");
             return Err(Error::new(ErrorKind::Refused(Reason::WeakPassword), why));
         }
         line.drop_password();
-        let (effect, fields, account) = self.write_whole(line).await?;
-        // Other lines would have left an existing password alone anyway.
+        let (effect, fields, account) = self.write_unmodified(line).await?;
+        // Without `replaces_password`, an existing password would have been kept anyway.
         if !account.has_password {
             line.left_out
                 .push(format!("the password was left out: {why}"));
@@ -195,7 +194,7 @@ impl AccountImporter {
         Ok((effect, fields, account))
     }
 
-    async fn write_whole(&self, line: &mut ParsedAccount) -> Result<AccountImportResult> {
+    async fn write_unmodified(&self, line: &mut ParsedAccount) -> Result<AccountImportResult> {
         if let Some(writer) = &self.writer {
             self.update_partially(writer, line).await
         } else if self.update {
@@ -259,13 +258,13 @@ impl AccountImporter {
         }
     }
 
-    /// Creates the account of a line, together with its second factors and links.
+    /// Creates the account of a line, together with its MFA methods and links.
     async fn send_new(&self, line: &ParsedAccount) -> Result<Account, ApiError> {
         let mut new = new_account(line);
         let ownership = self
             .writer
             .as_ref()
-            .and_then(|writer| writer.first_ownership(line));
+            .and_then(|writer| writer.initial_ownership(line));
         new.attributes.extend(ownership);
         match &line.credentials {
             Some(credentials) => {
@@ -284,7 +283,7 @@ impl AccountImporter {
         if self.last_existed.load(Ordering::Relaxed) {
             let name = AccountName::Login(line.login_name.clone());
             if let Ok(Some(account)) = self.account(&name).await
-                && is_as_new(&self.schema, &account, line)
+                && matches_new_account(&self.schema, &account, line)
             {
                 return Ok((Effect::Unchanged, Vec::new(), account));
             }
@@ -309,9 +308,9 @@ impl AccountImporter {
             .as_ref()
             .filter(|account| self.kind_differs(account, line))
         {
-            return Err(other_kind(account));
+            return Err(kind_mismatch_error(account));
         }
-        let Some(account) = account.filter(|account| is_as_new(&self.schema, account, line)) else {
+        let Some(account) = account.filter(|account| matches_new_account(&self.schema, account, line)) else {
             return Err(ApiError::from(rejected).into());
         };
         self.last_existed.store(true, Ordering::Relaxed);
@@ -324,19 +323,19 @@ impl AccountImporter {
         let mut tries = 0;
         loop {
             tries += 1;
-            let (made, done, fields) = match self.find(line).await? {
+            let (result, effect, fields) = match self.find(line).await? {
                 Some(account) if self.kind_differs(&account, line) => {
-                    return Err(other_kind(&account));
+                    return Err(kind_mismatch_error(&account));
                 }
                 Some(mut account) => {
                     let difference = match &self.writer {
                         Some(writer) => writer.diff(&account, line),
                         None => AccountDiff::new(&self.schema, &account, line)
-                            .keeping_holds(&self.schema, &account),
+                            .preserving_holds(&self.schema, &account),
                     };
                     let mut fields = difference.fields();
-                    let is_same = fields.is_empty();
-                    // Factors come first, so that a new password never works without them.
+                    let is_unchanged = fields.is_empty();
+                    // Import MFA methods first, so that a new password never works without them.
                     if let Some(credentials) = line.credentials.as_ref().filter(|credentials| {
                         credentials.replace || !has_factor(&self.schema, &account)
                     }) {
@@ -351,7 +350,7 @@ impl AccountImporter {
                                 .await?;
                         }
                     }
-                    if is_same {
+                    if is_unchanged {
                         let effect = if fields.is_empty() {
                             Effect::Unchanged
                         } else {
@@ -360,7 +359,7 @@ impl AccountImporter {
                         return Ok((effect, fields, account));
                     }
                     let change = self
-                        .closed_rules
+                        .privileged_rules
                         .check(&self.client, &self.schema, difference.change(&account))
                         .await?;
                     let changed = self.client.update_account(change);
@@ -372,17 +371,17 @@ impl AccountImporter {
                     (created, Effect::Created, fields_of_new(line))
                 }
             };
-            match made {
-                Ok(account) => return Ok((done, fields, account)),
+            match result {
+                Ok(account) => return Ok((effect, fields, account)),
                 Err(ApiError::Rejected(rejected))
-                    if tries < TRIES && is_concurrent_change(done, &rejected.reason) => {}
+                    if tries < ATTEMPTS_MAX && is_concurrent_change(effect, &rejected.reason) => {}
                 Err(error) => return Err(error.into()),
             }
         }
     }
 
     /// Returns true if the existing account is a user and the import line describes a service
-    /// account, or the reverse. If the line of an update does not state a kind, it fits both.
+    /// account, or the reverse. If the line of an update does not state a kind, it matches both.
     fn kind_differs(&self, account: &Account, line: &ParsedAccount) -> bool {
         let is_service = account.kind == SERVICE;
         match line.service {
@@ -395,7 +394,8 @@ impl AccountImporter {
     /// server, or else by its username.
     async fn find(&self, line: &ParsedAccount) -> Result<Option<Account>> {
         if self.writer.is_some() {
-            // The planner has matched the line. A namesake that has appeared since is no match.
+            // The planner has already matched the line. Ignore an account that has taken the
+            // username since.
             let Some(id) = line.id else { return Ok(None) };
             let name = AccountName::Id(id);
             return Ok(Some(
@@ -437,8 +437,8 @@ impl AccountImporter {
         subjects.first().map(|subject| subject.trim())
     }
 
-    /// Rejects a foreign record for an account that does not come from it. Anybody may have signed
-    /// up there with the name.
+    /// Rejects a record from another server if the account was not imported from it: anyone could
+    /// have signed up there with the same username.
     fn check_subject(&self, line: &ParsedAccount, account: &Account) -> Result {
         let attribute = self.schema.name(FORMER_SUBJECT).name;
         let stored = values(&account.attributes, &attribute);
@@ -456,9 +456,9 @@ impl AccountImporter {
         Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))
     }
 
-    /// Rejects a line whose username the account has in another spelling. Where the file comes
-    /// from, `İnci` and `inci` may be two people, and neither must get the address or the groups of
-    /// the other.
+    /// Rejects a line whose username differs from the account's only in spelling. In the source
+    /// system, `İnci` and `inci` may be two users, and neither must get the other's email address
+    /// or groups.
     fn check_spelling(&self, line: &ParsedAccount, account: Option<&Account>) -> Result {
         let name = normal_name(&line.login_name);
         let fold = |name: &str| AttributeSyntax::LoginName.fold(name);
@@ -475,7 +475,8 @@ impl AccountImporter {
         Err(Error::new(ErrorKind::Refused(Reason::LoginNameTaken), why))
     }
 
-    /// Marks the members as unknown whose names belong to other accounts.
+    /// Marks group members as unknown if their usernames were rejected as belonging to other
+    /// accounts.
     pub(super) fn leave_out_namesakes(&self, groups: &mut [LdifGroup]) {
         let namesakes = self.namesakes.lock();
         if namesakes.is_empty() {
@@ -500,18 +501,18 @@ impl AccountImporter {
     }
 }
 
-/// Whether a change was refused because another client has created, changed or deleted the account
+/// Whether a change was rejected because another client has created, changed or deleted the account
 /// meanwhile.
-fn is_concurrent_change(done: Effect, reason: &Reason) -> bool {
-    match done {
+fn is_concurrent_change(effect: Effect, reason: &Reason) -> bool {
+    match effect {
         Effect::Created => *reason == Reason::LoginNameTaken,
         Effect::Updated => [Reason::EtagMismatch, Reason::AccountNotFound].contains(reason),
         Effect::Unchanged => false,
     }
 }
 
-/// Fails if a line of the import file lacks the fields that a new account needs. Called when an
-/// update finds no account for the line.
+/// Fails if a line of the import file is missing the fields that a new account needs. Called when
+/// an update finds no account for the line.
 fn check_new_account(line: &ParsedAccount) -> Result {
     if line.id.is_none() && line.login_name.is_empty() {
         let why = "the line has neither an id nor a login_name";
@@ -543,7 +544,7 @@ pub(super) fn already_exists(account: &Account) -> Error {
     )
 }
 
-fn other_kind(account: &Account) -> Error {
+fn kind_mismatch_error(account: &Account) -> Error {
     let Account {
         login_name: username,
         id,

@@ -26,17 +26,17 @@ pub(super) struct AccountDiff {
 }
 
 impl AccountDiff {
-    /// Compares an account with the line of the import file that updates it. Fields without a value
-    /// in the line stay as they are. So does an existing password, because it cannot be compared
-    /// and its owner may have chosen it since. A user who has chosen a passkey instead gets none.
-    /// With `replaces_password`, the line sets it.
+    /// Compares an account with the line of the import file that updates it. Fields that the line
+    /// omits are kept. So is an existing password, because it cannot be compared and the user may
+    /// have changed it, and a user who has set up a passkey instead gets no password.
+    /// `replaces_password` overrides both.
     pub(super) fn new(schema: &Schema, account: &Account, line: &ParsedAccount) -> Self {
-        let is_same = |asked: &Attribute| has(schema, account, asked);
+        let is_same = |requested: &Attribute| has(schema, account, requested);
         Self::compare(schema, account, line, &line.cleared, is_same)
     }
 
-    /// Like [`new`](Self::new), but also follows the case and the order of values, and removes
-    /// these attributes instead of those that the line names.
+    /// Like [`new`](Self::new), but also compares the case and order of values, and clears the
+    /// attributes in `cleared` instead of those in the line.
     pub(super) fn exact(
         schema: &Schema,
         account: &Account,
@@ -44,7 +44,7 @@ impl AccountDiff {
         cleared: &[String],
     ) -> Self {
         let is_same =
-            |asked: &Attribute| is_stored(schema, &account.attributes, &account.referenced, asked);
+            |requested: &Attribute| is_stored(schema, &account.attributes, &account.referenced, requested);
         Self::compare(schema, account, line, cleared, is_same)
     }
 
@@ -55,12 +55,12 @@ impl AccountDiff {
         cleared: &[String],
         is_same: impl Fn(&Attribute) -> bool,
     ) -> Self {
-        let edits = line.attributes.iter().filter(|asked| !is_same(asked));
+        let edits = line.attributes.iter().filter(|requested| !is_same(requested));
         let edits = edits
             .map(|attribute| AttributeEdit::replace(&attribute.name, attribute.values.clone()));
         let assigns = line.assign_posix_number && !has_posix_number(account);
         let assigned = assigns.then(|| AttributeEdit::assign(POSIX_NUMBER_NAME));
-        let is_there = |name: &&String| {
+        let exists = |name: &&String| {
             account
                 .attributes
                 .iter()
@@ -68,7 +68,7 @@ impl AccountDiff {
         };
         let removals = cleared
             .iter()
-            .filter(is_there)
+            .filter(exists)
             .map(|name| AttributeEdit::clear(name));
         let password = match (&line.password, &line.password_hash) {
             _ if (account.has_password || has_factor(schema, account))
@@ -88,7 +88,7 @@ impl AccountDiff {
         Self {
             login_name: Some(&line.login_name)
                 .filter(|name| !name.is_empty())
-                .filter(|name| !is(AttributeSyntax::LoginName, name, &account.login_name))
+                .filter(|name| !equals_normalized(AttributeSyntax::LoginName, name, &account.login_name))
                 .cloned(),
             real_name: line
                 .real_name
@@ -100,8 +100,9 @@ impl AccountDiff {
         }
     }
 
-    /// Drops what would lift a hold. A plain import has none of its own, and may be an old list.
-    pub(super) fn keeping_holds(mut self, schema: &Schema, account: &Account) -> Self {
+    /// Drops the edits that would lift a hold or enable the account. A plain import owns no holds,
+    /// and its file may be outdated.
+    pub(super) fn preserving_holds(mut self, schema: &Schema, account: &Account) -> Self {
         let (disabled, holds) = (schema.name(DISABLED).name, schema.name(HOLDS).name);
         let is_disabled = values(&account.attributes, &disabled)
             .iter()
@@ -116,7 +117,7 @@ impl AccountDiff {
                 *edit = AttributeEdit::add(&holds, edit.values.clone());
                 return !edit.values.is_empty();
             }
-            // The server rejects an invalid flag.
+            // Keep an invalid flag, so that the server rejects it.
             let is_invalid = |flag: &String| AttributeSyntax::Flag.parse(flag).is_err();
             edit.attribute != disabled || edit.values.iter().any(is_invalid)
         });
@@ -151,17 +152,17 @@ impl AccountDiff {
 
 /// Whether an existing account has the full name, the kind and the attributes that the line of the
 /// import file would give to a new account. References, which an import sets last, may be missing.
-pub(super) fn is_as_new(schema: &Schema, account: &Account, line: &ParsedAccount) -> bool {
+pub(super) fn matches_new_account(schema: &Schema, account: &Account, line: &ParsedAccount) -> bool {
     let same_kind = line.is_new_service() == (account.kind == SERVICE);
     same_kind
-        && is(
+        && equals_normalized(
             AttributeSyntax::LoginName,
             &line.login_name,
             &account.login_name,
         )
         && is_full_name(account, &line.new_full_name())
-        && line.attributes.iter().all(|asked| {
-            has(schema, account, asked) || is_missing_reference(schema, account, asked)
+        && line.attributes.iter().all(|requested| {
+            has(schema, account, requested) || is_missing_reference(schema, account, requested)
         })
         && (!line.assign_posix_number || has_posix_number(account))
 }
@@ -180,16 +181,16 @@ pub(super) fn is_reference(schema: &Schema, attribute: &Attribute) -> bool {
 }
 
 /// Whether an attribute of a line is a reference, and the account has no value of it.
-pub(super) fn is_missing_reference(schema: &Schema, account: &Account, asked: &Attribute) -> bool {
-    is_reference(schema, asked)
+pub(super) fn is_missing_reference(schema: &Schema, account: &Account, requested: &Attribute) -> bool {
+    is_reference(schema, requested)
         && account
             .attributes
             .iter()
-            .all(|attribute| attribute.name != asked.name)
+            .all(|attribute| attribute.name != requested.name)
 }
 
-/// The full name that follows from the line's given and family name, if the account's full name
-/// consists of its own.
+/// The new full name, built from the line's given and family name. `None` unless the account's
+/// current full name was built the same way.
 fn derived_full_name(
     account: &Account,
     line: &ParsedAccount,
@@ -220,17 +221,17 @@ pub(super) fn is_full_name(account: &Account, name: &str) -> bool {
     if name.is_empty() {
         return account.real_name.is_empty();
     }
-    is(AttributeSyntax::RealName, name, &account.real_name)
+    equals_normalized(AttributeSyntax::RealName, name, &account.real_name)
 }
 
 /// Whether a text of the import file, in its normal form, equals the stored value of the account.
-fn is(syntax: AttributeSyntax, text: &str, there: &str) -> bool {
+fn equals_normalized(syntax: AttributeSyntax, text: &str, stored: &str) -> bool {
     let value = syntax.parse(text);
-    value.is_ok_and(|value| value.as_text() == Some(there))
+    value.is_ok_and(|value| value.as_text() == Some(stored))
 }
 
-pub(super) fn has(schema: &Schema, account: &Account, asked: &Attribute) -> bool {
-    has_values(schema, &account.attributes, &account.referenced, asked)
+pub(super) fn has(schema: &Schema, account: &Account, requested: &Attribute) -> bool {
+    has_values(schema, &account.attributes, &account.referenced, requested)
 }
 
 /// Whether writing an attribute would change nothing, not even the case or the order of its values.
@@ -238,21 +239,21 @@ pub(super) fn is_stored(
     schema: &Schema,
     stored: &[Attribute],
     referenced: &[ReferencedAccount],
-    asked: &Attribute,
+    requested: &Attribute,
 ) -> bool {
-    let present = values(stored, &asked.name);
-    if present == asked.values {
+    let current = values(stored, &requested.name);
+    if current == requested.values {
         return true;
     }
-    let Ok(row) = schema.by_name(&asked.name) else {
+    let Ok(row) = schema.by_name(&requested.name) else {
         return false;
     };
     if row.syntax.is_reference() {
-        return has_values(schema, stored, referenced, asked);
+        return has_values(schema, stored, referenced, requested);
     }
     let mut keys = BTreeSet::new();
     let mut wanted = Vec::new();
-    for text in &asked.values {
+    for text in &requested.values {
         let Ok(value) = row.syntax.parse(text) else {
             return false;
         };
@@ -260,7 +261,7 @@ pub(super) fn is_stored(
             wanted.push(row.syntax.fold(&value.to_string()));
         }
     }
-    present.iter().map(|text| row.syntax.fold(text)).eq(wanted)
+    current.iter().map(|text| row.syntax.fold(text)).eq(wanted)
 }
 
 /// The key under which all spellings of a value are equal. `None` if the value is invalid.
@@ -271,28 +272,28 @@ pub(super) fn value_key(row: &SchemaAttribute, text: &str) -> Option<Vec<u8>> {
 /// Whether an object has exactly the requested values of an attribute, in any order.
 pub(super) fn has_values(
     schema: &Schema,
-    there: &[Attribute],
+    stored: &[Attribute],
     referenced: &[ReferencedAccount],
-    asked: &Attribute,
+    requested: &Attribute,
 ) -> bool {
-    let Ok(attribute) = schema.by_name(&asked.name) else {
+    let Ok(attribute) = schema.by_name(&requested.name) else {
         return false;
     };
     let key = |text: &String| {
         let value = attribute.syntax.parse(text).ok()?;
         let mut referenced = referenced.iter();
-        let names_it = |referenced: &&ReferencedAccount| {
-            referenced.attribute == asked.name && value.as_text() == Some(&referenced.login_name)
+        let has_this_username = |referenced: &&ReferencedAccount| {
+            referenced.attribute == requested.name && value.as_text() == Some(&referenced.login_name)
         };
-        let value = match referenced.find(names_it) {
+        let value = match referenced.find(has_this_username) {
             Some(account) => attribute.syntax.parse(&account.id).ok()?,
             None => value,
         };
         Some(attribute.syntax.folded_key(&value))
     };
     let keys = |values: &[String]| values.iter().map(key).collect::<BTreeSet<_>>();
-    let there = there.iter().find(|there| there.name == asked.name);
-    there.is_some_and(|there| keys(&there.values) == keys(&asked.values))
+    let stored = stored.iter().find(|stored| stored.name == requested.name);
+    stored.is_some_and(|stored| keys(&stored.values) == keys(&requested.values))
 }
 
 #[cfg(test)]

@@ -80,7 +80,7 @@ impl<'a> GroupImporter<'a> {
         groups: Vec<LdifGroup>,
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
-        let groups = self.without_unwanted(groups, report).await?;
+        let groups = self.filter_importable(groups, report).await?;
         let names = groups
             .iter()
             .map(|group| Member::group(&group.line.group_name));
@@ -88,7 +88,7 @@ impl<'a> GroupImporter<'a> {
         // Some members are deferred: groups from the same import source are added after all groups
         // exist. A dry run validates neither these members nor accounts that the import would
         // create.
-        let is_later = |member: &Member| match member {
+        let is_deferred = |member: &Member| match member {
             Member::Account(name) => report.would_create(name),
             Member::Group(_) => names.contains(member),
         };
@@ -96,7 +96,7 @@ impl<'a> GroupImporter<'a> {
             let accounts = group.line.members.iter().map(|name| Member::account(name));
             let inner = group.line.member_groups.iter();
             let members = accounts.chain(inner.map(|name| Member::group(name)));
-            let (later, now) = members.partition(is_later);
+            let (later, now) = members.partition(is_deferred);
             (group, now, later)
         });
         let groups: Vec<(_, Vec<_>, Vec<_>)> = groups.collect();
@@ -111,31 +111,31 @@ impl<'a> GroupImporter<'a> {
                 let why = format!(
                     "its member `{dn}` is not among the accounts and groups that were read"
                 );
-                let bad = Rejection::invalid(&shown(&group.line), why);
-                report.rejected(group.position, bad)?;
+                let rejection = Rejection::invalid(&report_name(&group.line), why);
+                report.rejected(group.position, rejection)?;
             }
             match imported {
                 Ok(imported) => nested.push((group, imported)),
                 Err(failure) => {
-                    let bad = Rejection::of_failure(
-                        shown(&group.line),
+                    let rejection = Rejection::from_error(
+                        report_name(&group.line),
                         failure,
                         self.import.rejects_denied,
                     )?;
-                    report.rejected(group.position, bad)?;
+                    report.rejected(group.position, rejection)?;
                 }
             }
         }
         let nested = stream::iter(nested).map(async |(group, (mut object, mut refused, later))| {
-            let asked = later.len();
-            let before = refused.len();
-            if asked > 0 {
+            let requested = later.len();
+            let errors_before = refused.len();
+            if requested > 0 {
                 match self.add_deferred(&group.line, later).await {
-                    Ok(further) => refused.extend(further),
+                    Ok(errors) => refused.extend(errors),
                     Err(failure) => refused.push(failure),
                 }
             }
-            if refused.len() - before < asked {
+            if refused.len() - errors_before < requested {
                 object.adds("members");
             }
             (group, object, refused)
@@ -143,22 +143,22 @@ impl<'a> GroupImporter<'a> {
         let mut nested = pin!(nested.buffered(self.import.in_flight));
         while let Some((group, object, refused)) = nested.next().await {
             for failure in refused {
-                let bad =
-                    Rejection::of_failure(shown(&group.line), failure, self.import.rejects_denied)?;
-                report.rejected(group.position, bad)?;
+                let rejection =
+                    Rejection::from_error(report_name(&group.line), failure, self.import.rejects_denied)?;
+                report.rejected(group.position, rejection)?;
             }
             report.record(group.position, object)?;
         }
         Ok(())
     }
 
-    /// Adds the members that had to wait for other lines. Returns the errors for refused ones.
+    /// Adds the members that had to wait for other lines. Returns the errors for rejected ones.
     async fn add_deferred(&self, line: &ParsedGroup, add: Vec<MemberName>) -> Result<Vec<Error>> {
         let members = MemberChanges {
             add,
             ..MemberChanges::default()
         };
-        let change = change_of(line, None, Vec::new());
+        let change = update_request(line, None, Vec::new());
         let client = &self.import.client;
         if client.is_dry_run() {
             client
@@ -167,12 +167,12 @@ impl<'a> GroupImporter<'a> {
                 .await?;
             return Ok(Vec::new());
         }
-        let (_, refused) = self.put(GroupRequest::Update(change), members).await?;
+        let (_, refused) = self.save(GroupRequest::Update(change), members).await?;
         Ok(refused)
     }
 
     /// Leaves out the groups that do not exist, unless the import creates them.
-    async fn without_unwanted<R: Report>(
+    async fn filter_importable<R: Report>(
         &self,
         groups: Vec<LdifGroup>,
         report: &mut Recorder<R>,
@@ -209,7 +209,7 @@ impl<'a> GroupImporter<'a> {
     }
 
     /// Creates or changes the group of an import line, and adds the members in `now`. Returns the
-    /// imported group, the errors for refused members, and the members in `later` that still have
+    /// imported group, the errors for rejected members, and the members in `later` that still have
     /// to be added.
     async fn group(
         &self,
@@ -219,12 +219,12 @@ impl<'a> GroupImporter<'a> {
     ) -> Result<(Imported, Vec<Error>, Vec<MemberName>)> {
         let group = self.find(line).await?;
         let name = GroupName::Name(line.group_name.clone());
-        let mut there = HashSet::new();
+        let mut current_members = HashSet::new();
         if group.is_some() {
             let mut members = pin!(self.import.client.members(name, Read::Linearizable));
             while let Some(member) = members.next().await {
                 let member = member?;
-                there.insert(if member.group_name.is_empty() {
+                current_members.insert(if member.group_name.is_empty() {
                     Member::Account(member.login_name)
                 } else {
                     Member::group(&member.group_name)
@@ -232,7 +232,7 @@ impl<'a> GroupImporter<'a> {
             }
         }
         let missing = |members: &[Member]| -> Vec<MemberName> {
-            let missing = members.iter().filter(|member| !there.contains(member));
+            let missing = members.iter().filter(|member| !current_members.contains(member));
             missing.cloned().map(Member::name).collect()
         };
         let members = MemberChanges {
@@ -249,11 +249,11 @@ impl<'a> GroupImporter<'a> {
         let mut object = Imported {
             members: line.members.len() + line.member_groups.len(),
             content: content_hash(line),
-            ..Imported::new(effect, shown(line), fields)
+            ..Imported::new(effect, report_name(line), fields)
         };
-        let asked = members.add.len();
-        let (changed, refused) = self.put(request, members).await?;
-        if refused.len() < asked {
+        let requested = members.add.len();
+        let (changed, refused) = self.save(request, members).await?;
+        if refused.len() < requested {
             object.adds("members");
         }
         if let Some(group) = changed {
@@ -321,14 +321,14 @@ impl<'a> GroupImporter<'a> {
         }
         let fields = edits.iter().map(|edit| edit.attribute.clone()).collect();
         let etag = (!edits.is_empty()).then_some(group.etag.clone());
-        let change = change_of(line, etag, edits);
+        let change = update_request(line, etag, edits);
         (GroupRequest::Update(change), fields)
     }
 
-    /// Creates or changes a group together with its members, in one request if their names fit. A
-    /// refused member does not prevent changes of other members. Returns the changed group and the
-    /// errors for refused members.
-    async fn put(
+    /// Creates or changes a group together with its members, in one request if the names fit into
+    /// one. A rejected member does not prevent changes of other members. Returns the changed group
+    /// and the errors for rejected members.
+    async fn save(
         &self,
         request: GroupRequest,
         members: MemberChanges,
@@ -348,13 +348,12 @@ impl<'a> GroupImporter<'a> {
                 {
                     return Err(failure);
                 }
-                // The server refuses the request because of a member or because of the group
-                // itself. To find out which, the request is repeated without members, and then with
-                // one member at a time.
+                // Either a member or the group itself was rejected. To find out which, retry
+                // without members, and then with one member at a time.
                 Err(_) => {
                     if next.changes_attributes() && group.is_none() {
                         group = Some(self.send(&next, MemberChanges::default()).await?);
-                        next = self.after(next);
+                        next = self.follow_up_request(next);
                     }
                     for member in parts(part, 0) {
                         match self.send(&next, member).await {
@@ -369,7 +368,7 @@ impl<'a> GroupImporter<'a> {
                     }
                 }
             }
-            next = self.after(next);
+            next = self.follow_up_request(next);
         }
         Ok((group, refused))
     }
@@ -377,7 +376,7 @@ impl<'a> GroupImporter<'a> {
     /// Returns the request with which more members are sent after `request` has created or changed
     /// the group. In a dry run, a create request is repeated, because the group still does not
     /// exist.
-    fn after(&self, request: GroupRequest) -> GroupRequest {
+    fn follow_up_request(&self, request: GroupRequest) -> GroupRequest {
         let name = match request {
             GroupRequest::Create(_) if self.import.client.is_dry_run() => return request,
             GroupRequest::Create(new) => GroupName::Name(new.group_name),
@@ -402,7 +401,7 @@ impl<'a> GroupImporter<'a> {
     }
 }
 
-fn change_of(line: &ParsedGroup, etag: Option<String>, edits: Vec<AttributeEdit>) -> UpdateGroup {
+fn update_request(line: &ParsedGroup, etag: Option<String>, edits: Vec<AttributeEdit>) -> UpdateGroup {
     UpdateGroup {
         group: GroupName::Name(line.group_name.clone()),
         etag,
@@ -412,6 +411,6 @@ fn change_of(line: &ParsedGroup, etag: Option<String>, edits: Vec<AttributeEdit>
 }
 
 /// Name of a group in reports: `group:staff`.
-fn shown(line: &ParsedGroup) -> String {
+fn report_name(line: &ParsedGroup) -> String {
     format!("{GROUP}{}", line.group_name)
 }

@@ -56,8 +56,8 @@ impl Ledger {
     /// Records the dry-run result of an import line, and corrects the result if an earlier line
     /// would create the same account or group. Rejects the line if an earlier line would get its
     /// username or one of its unique values.
-    pub(super) fn enter(&mut self, line: u64, mut object: Imported) -> Result<Imported, Rejection> {
-        let taken = |reason: Reason, what: String, holder: &str, by: u64| {
+    pub(super) fn record(&mut self, line: u64, mut object: Imported) -> Result<Imported, Rejection> {
+        let taken_error = |reason: Reason, subject: String, holder: &str, other_line: u64| {
             let kind = if holder.starts_with(GROUP) {
                 "group"
             } else {
@@ -67,7 +67,7 @@ impl Ledger {
                 login_name: object.name.clone(),
                 error: Error::new(
                     ErrorKind::Refused(reason),
-                    format!("{what} would belong to the {kind} on line {by}"),
+                    format!("{subject} would belong to the {kind} on line {other_line}"),
                 ),
             }
         };
@@ -86,9 +86,9 @@ impl Ledger {
                 Some(_) if self.update || object.name.starts_with(GROUP) => {
                     effect = Effect::Updated
                 }
-                Some((by, _)) => {
-                    let what = format!("username `{}`", object.name);
-                    return Err(taken(Reason::LoginNameTaken, what, &object.name, *by));
+                Some((other_line, _)) => {
+                    let subject = format!("username `{}`", object.name);
+                    return Err(taken_error(Reason::LoginNameTaken, subject, &object.name, *other_line));
                 }
                 None => {}
             }
@@ -98,8 +98,8 @@ impl Ledger {
             let Ok(row) = self.schema.by_name(name) else {
                 continue;
             };
-            // The server has compared the values that stay, and two accounts may have spellings of
-            // one of them.
+            // Check only changed attributes. The server has already validated the others, and two
+            // existing accounts may hold different spellings of one value.
             let is_new = row.unique && object.fields.contains(name);
             if !is_new {
                 continue;
@@ -112,15 +112,15 @@ impl Ledger {
                     attribute: row.number,
                     key: row.syntax.folded_key(&value),
                 };
-                if let Some((holder, by)) = self.values.get(&key)
+                if let Some((holder, other_line)) = self.values.get(&key)
                     && *holder != key_name
                 {
                     let reason = match row.number {
                         LOGIN_NAME => Reason::LoginNameTaken,
                         _ => Reason::ValueTaken,
                     };
-                    let what = format!("{} `{value}`", self.schema.name(row.number));
-                    return Err(taken(reason, what, holder, *by));
+                    let subject = format!("{} `{value}`", self.schema.name(row.number));
+                    return Err(taken_error(reason, subject, holder, *other_line));
                 }
                 keys.push(key);
             }

@@ -1,5 +1,4 @@
-//! Memberships that the accounts of an import name: by the column `groups`, or by the number of
-//! their primary group.
+//! Memberships that imported accounts specify, in the `groups` column or as a primary group number.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},

@@ -1,15 +1,15 @@
-//! Limits the number of passwords that an import has a server hash at the same time.
+//! Limits how many passwords an import makes the server hash concurrently.
 //!
-//! A small machine needs half a second for a hash. With many passwords under way, the last ones
-//! would time out in its queue, and users who log in would wait behind them.
+//! A small host needs half a second per hash. With too many in flight, the last ones would time out
+//! in the queue, and logins would wait behind them.
 
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::{sync::Semaphore, time::Instant};
 
-/// Number of requests with a password that are under way at first.
-const FIRST_LIMIT: usize = 2;
+/// Initial limit for concurrent requests with a password.
+const INITIAL_LIMIT: usize = 2;
 /// The limit grows by one with each request that is faster than this, and shrinks with each that
 /// takes twice as long.
 const FAST: Duration = Duration::from_millis(500);
@@ -24,8 +24,8 @@ pub(super) struct PasswordRequestLimit {
 impl PasswordRequestLimit {
     pub(super) fn up_to(limit_max: usize) -> Self {
         Self {
-            permits: Semaphore::new(FIRST_LIMIT),
-            limit: Mutex::new(FIRST_LIMIT),
+            permits: Semaphore::new(INITIAL_LIMIT),
+            limit: Mutex::new(INITIAL_LIMIT),
             limit_max,
         }
     }
@@ -37,14 +37,14 @@ impl PasswordRequestLimit {
             .acquire()
             .await
             .expect("the semaphore is never closed");
-        let began = Instant::now();
+        let start = Instant::now();
         let result = request.await;
-        let took = began.elapsed();
+        let elapsed = start.elapsed();
         let mut limit = self.limit.lock();
-        if took < FAST && *limit < self.limit_max {
+        if elapsed < FAST && *limit < self.limit_max {
             *limit += 1;
             self.permits.add_permits(1);
-        } else if took > 2 * FAST && *limit > 1 {
+        } else if elapsed > 2 * FAST && *limit > 1 {
             *limit -= 1;
             permit.forget();
         }
@@ -64,15 +64,15 @@ mod tests {
             let limit = PasswordRequestLimit::up_to(64);
             let thread = Semaphore::new(1);
             let request = || async {
-                let began = Instant::now();
+                let start = Instant::now();
                 let _hashing = thread.acquire().await;
                 tokio::time::sleep(Duration::from_millis(hash_ms)).await;
-                began.elapsed()
+                start.elapsed()
             };
-            let took = join_all((0..200).map(|_| limit.run(request()))).await;
+            let elapsed = join_all((0..200).map(|_| limit.run(request()))).await;
             assert!(
-                took.iter().all(|time| *time < 3 * FAST),
-                "{hash_ms}: {took:?}"
+                elapsed.iter().all(|time| *time < 3 * FAST),
+                "{hash_ms}: {elapsed:?}"
             );
             assert!(*limit.limit.lock() >= limit_min, "{hash_ms}");
         }

@@ -1,5 +1,5 @@
 //! Sets references such as `manager` after all accounts of an import exist, so that lines may refer
-//! to each other in any order, also in a circle.
+//! to each other in any order, even in a cycle.
 
 use std::{collections::HashMap, pin::pin};
 
@@ -24,12 +24,12 @@ pub(super) struct DeferredReferences {
     pub(super) position: FilePosition,
     pub(super) login_name: String,
     pub(super) references: Vec<Attribute>,
-    /// Result of the line if its account existed before. A new account has been reported already.
+    /// The line's result, if the account already existed. A new account has already been reported.
     pub(super) unreported: Option<Imported>,
 }
 
-/// Sets the references, for each account in the order of its lines. Reports those to accounts that
-/// do not exist.
+/// Sets the references, for each account in the order of its lines. Reports references to accounts
+/// that do not exist.
 pub(super) async fn set_all<R: Report>(
     importer: &AccountImporter,
     turns: &Turns,
@@ -76,7 +76,7 @@ pub(super) async fn set_all<R: Report>(
             }
             Err(failure) => {
                 let rejected =
-                    Rejection::of_failure(line.login_name, failure, importer.rejects_denied)?;
+                    Rejection::from_error(line.login_name, failure, importer.rejects_denied)?;
                 report.rejected(line.position, rejected)?;
             }
         }
@@ -164,13 +164,13 @@ impl DeferredReferences {
             && let Some(account) = importer.account(&name).await?
         {
             references.retain(|reference| !has(&importer.schema, &account, reference));
-            let has_other = |asked: &Attribute| {
+            let has_different_value = |requested: &Attribute| {
                 account
                     .attributes
                     .iter()
-                    .any(|attribute| attribute.name == asked.name)
+                    .any(|attribute| attribute.name == requested.name)
             };
-            if !importer.update && references.iter().any(has_other) {
+            if !importer.update && references.iter().any(has_different_value) {
                 return Err(already_exists(&account));
             }
             stored = account.attributes;
@@ -210,7 +210,7 @@ impl DeferredReferences {
                 &importer.client
             };
             let change = importer
-                .closed_rules
+                .privileged_rules
                 .check(client, &importer.schema, change)
                 .await?;
             client.update_account(change).await?;

@@ -1,4 +1,4 @@
-//! Single values that a server refuses. A sync leaves such a value out, and writes the rest.
+//! Individual values that the server rejects. A sync drops such a value and writes the rest.
 
 use std::collections::{HashMap, HashSet};
 
@@ -8,13 +8,13 @@ use quorid_directory::Schema;
 use super::difference::value_key;
 use crate::{Error, ErrorKind};
 
-/// The unique attributes from which a sync first removes a value, each with the id of the object.
+/// Unique attributes from which the sync releases a value first, as (attribute name, object id).
 pub(super) type Released = HashSet<(String, String)>;
 
 /// The value to which a rejection refers.
 pub(super) struct RefusedValue {
     pub(super) attribute: String,
-    /// `None` if the attribute is refused as a whole.
+    /// `None` if the attribute is rejected as a whole.
     value: Option<String>,
     /// Id of the account or group that has the value.
     pub(super) holder: Option<String>,
@@ -32,14 +32,14 @@ impl RefusedValue {
             return None;
         };
         let detail = |key: &str| rejected.metadata.get(key).cloned();
-        let about_values = [
+        let value_reasons = [
             Reason::ValueTaken,
             Reason::SchemaViolation,
             Reason::ReferenceInvalid,
         ];
         let (attribute, value) = if rejected.reason == Reason::LoginNameTaken {
             ("login_name".to_owned(), detail("login_name"))
-        } else if about_values.contains(&rejected.reason) {
+        } else if value_reasons.contains(&rejected.reason) {
             (detail("attribute")?, detail("value"))
         } else {
             return None;
@@ -53,8 +53,8 @@ impl RefusedValue {
         })
     }
 
-    /// Whether the value is refused only because a dry run has not released it.
-    pub(super) fn is_assumed(&self, client: &Client, released: &Released) -> bool {
+    /// Whether the value is rejected only because a dry run has not released it.
+    pub(super) fn is_dry_run_artifact(&self, client: &Client, released: &Released) -> bool {
         let holder = self.holder.clone().unwrap_or_default();
         client.is_dry_run() && released.contains(&(self.attribute.clone(), holder))
     }
@@ -73,7 +73,7 @@ impl RefusedValue {
         (!removed.is_empty()).then(|| removed.join(", "))
     }
 
-    /// Why the value is refused, with the name of its holder. `deleted` has usernames by id.
+    /// Why the value is rejected, with the name of its holder. `deleted` has usernames by id.
     pub(super) async fn explain(
         &self,
         client: &Client,
@@ -103,7 +103,7 @@ impl RefusedValue {
     }
 }
 
-/// Removes and returns some values of an attribute. An attribute without values goes too.
+/// Removes and returns some values of an attribute. Also removes attributes that are left empty.
 pub(super) fn remove_values(
     attributes: &mut Vec<Attribute>,
     name: &str,

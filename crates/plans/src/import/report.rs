@@ -43,7 +43,7 @@ pub trait Report {
     /// A line was imported as it is, with a remark.
     fn warn(&mut self, position: FilePosition, name: &str, text: &str);
 
-    /// The further results are those of groups.
+    /// All following results are for groups.
     fn begin_groups(&mut self) {}
 
     /// The source has entries and values that are not imported.
@@ -89,13 +89,13 @@ pub struct Gain {
     pub is_enabled: bool,
 }
 
-/// A report whose results of a dry run are first compared with those of earlier lines.
+/// Wraps a [`Report`]. In a dry run, checks each result for conflicts with earlier lines first.
 pub struct Recorder<R> {
     report: R,
     ledger: Option<Ledger>,
     /// Gains to report if their lines are imported.
     gains: HashMap<FilePosition, Gain>,
-    /// The fields that a sync has changed ahead of each line.
+    /// Fields that a sync changed before writing each line.
     changed: HashMap<FilePosition, Vec<String>>,
 }
 
@@ -119,11 +119,11 @@ impl<R: Report> Recorder<R> {
             // A dry run finds the same fields in another order.
             object.fields.sort();
         }
-        let entered = match &mut self.ledger {
-            Some(ledger) => ledger.enter(position.line, object),
+        let checked = match &mut self.ledger {
+            Some(ledger) => ledger.record(position.line, object),
             None => Ok(object),
         };
-        match entered {
+        match checked {
             Ok(object) => {
                 if let Some(gain) = self.gains.remove(&position) {
                     self.record_gain(position, &object, gain)?;
@@ -134,7 +134,8 @@ impl<R: Report> Recorder<R> {
         }
     }
 
-    /// Only the server knows who has set a `disabled` flag from before holds.
+    /// Reports a gain, checked against the result: only the server knows who set a `disabled` flag
+    /// that predates holds.
     fn record_gain(
         &mut self,
         position: FilePosition,
@@ -152,13 +153,13 @@ impl<R: Report> Recorder<R> {
         self.report.gains(&object.name, gain)
     }
 
-    /// Reports a gain together with the result of its line, unless that is rejected.
+    /// Registers a gain to report with its line's result, unless the line is rejected.
     pub(super) fn expect(&mut self, position: FilePosition, gain: Gain) {
         self.gains.insert(position, gain);
     }
 
-    /// Counts these fields as changed by a line, whose own request then finds them up to date.
-    pub(super) fn has_changed(&mut self, position: FilePosition, fields: Vec<String>) {
+    /// Attributes earlier changes to a line, whose own request will find these fields up to date.
+    pub(super) fn add_changed_fields(&mut self, position: FilePosition, fields: Vec<String>) {
         self.changed.entry(position).or_default().extend(fields);
     }
 
@@ -200,7 +201,7 @@ pub struct Imported {
     pub effect: Effect,
     /// Username of the account, or `group:` and the name of the group.
     pub name: String,
-    /// Id of an account; empty if the import has not looked at it.
+    /// Id of an account; empty if the import did not read it.
     pub id: String,
     /// Full name of an account.
     pub real_name: String,
@@ -224,7 +225,7 @@ pub enum Effect {
     Created,
     /// It exists, and is changed.
     Updated,
-    /// It is as the file says.
+    /// It already matches the file.
     Unchanged,
 }
 
@@ -272,9 +273,9 @@ impl Rejection {
         InvalidImportLine::invalid(username, message).into()
     }
 
-    /// Turns the error of a line's request into its rejection. Returns the error if it ends the
-    /// whole import.
-    pub(super) fn of_failure(username: String, error: Error, rejects_denied: bool) -> Result<Self> {
+    /// Turns the error of a line's request into its rejection. Returns the error if it must stop
+    /// the whole import.
+    pub(super) fn from_error(username: String, error: Error, rejects_denied: bool) -> Result<Self> {
         if error.rejects_one_line(rejects_denied) {
             Ok(Self {
                 login_name: username,

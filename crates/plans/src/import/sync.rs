@@ -2,8 +2,8 @@
 //! Keycloak realm.
 //!
 //! A [`Planner`] reads the directory once and takes the source's records from any reader. The
-//! resulting [`Plan`] disables first, then adds, and removes last, so that a mover keeps an app
-//! that both groups grant.
+//! resulting [`Plan`] disables first, then adds, and removes last, so that a user who changes
+//! groups keeps access to an app that both grant.
 //!
 //! **Invariant:** nothing changes before the whole source was read and matched.
 //!
@@ -12,14 +12,14 @@
 //!
 //! **Invariant:** the order of the records does not matter (`conflicts`, `groups::naming`).
 //!
-//! **Invariant:** a bad value costs only that value, and a bad record blocks only its own user. A
-//! record that is rejected for what it grants still takes access away (`withdrawals`).
+//! **Invariant:** an invalid value drops only that value, and an invalid record blocks only its own
+//! user. A record that is rejected for what it grants still revokes access (`withdrawals`).
 //!
 //! **Invariant:** access that one replica has revoked does not return through another (`replicas`).
 //!
 //! **Invariant:** a user with a role is enabled again only with approval.
 //!
-//! **Invariant:** an unchanged user costs no request.
+//! **Invariant:** no request is sent for an unchanged user.
 
 mod conflicts;
 mod deletions;
@@ -53,10 +53,10 @@ pub use self::{
     realm::{RealmPlan, RealmPlanner, Standing},
     run::Outcome,
 };
-pub(super) use self::{privileges::PrivilegedRules, status::shortfall, writer::Writer};
+pub(super) use self::{privileges::PrivilegedRules, status::access_warning, writer::Writer};
 use crate::names::values;
 
-/// Start of the ID of a live source.
+/// Prefix of the ID of a live source.
 const LIVE_PREFIX: &str = "ldap:";
 const EMPLOYEE_NUMBER: &str = "employee_number";
 
@@ -171,7 +171,8 @@ fn set(schema: &Schema, number: AttributeNumber, value: &str) -> AttributeEdit {
     AttributeEdit::replace(&schema.name(number).name, [value.to_owned()])
 }
 
-/// A name that an account or a group has while its old one passes to another. It is a POSIX name.
+/// A temporary name for an account or group while its old name moves to another one. It is a valid
+/// POSIX name.
 fn interim_name(id: &str) -> String {
     format!("swap-{}", &id[id.len().saturating_sub(12)..])
 }

@@ -1,4 +1,4 @@
-//! Keeps the lines of one account in their order.
+//! Keeps the lines of one account in file order.
 
 use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher};
 

@@ -1,4 +1,4 @@
-//! The options of a SCIM target, as command line, files and console take them.
+//! The options of a SCIM target, shared by the CLI, files and the console.
 
 use clap::{Args, builder::PossibleValuesParser};
 use quorid_directory::{
@@ -60,7 +60,7 @@ impl ScimOptions {
         });
         let preset = preset.transpose()?;
         if self.token_address.is_some() != self.client_id.is_some()
-            || self.client_id.is_none() && !self.scope.is_empty()
+            || (self.client_id.is_none() && !self.scope.is_empty())
         {
             return Err(Error::invalid(
                 "OAuth needs both a token URL and a client ID",

@@ -1,4 +1,4 @@
-//! The names with which users of Active Directory log in to Windows: the UPN and `DOMAIN\user`.
+//! The Windows login names of Active Directory users: the UPN and `DOMAIN\user`.
 
 use std::cmp::Reverse;
 
@@ -46,7 +46,7 @@ impl Aliases {
         let (Some(attribute), true) = (&self.attribute, is_user) else {
             return;
         };
-        // A UPN is free text, and must not pass for another user's `DOMAIN\user`.
+        // A UPN is free text, and must not be able to impersonate another user's `DOMAIN\user`.
         let upn = text(entry, "userPrincipalName");
         let upn = upn.filter(|upn| upn.contains('@') && !upn.contains('\\'));
         let aliases = [upn.map(str::to_owned), self.down_level_name(entry)];

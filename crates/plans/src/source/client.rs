@@ -31,10 +31,10 @@ use crate::{Error, ErrorKind, Result};
 const REPLICA_TIMEOUT: Duration = Duration::from_secs(4);
 /// Time limit for a test. It stays below a client's default deadline.
 const TEST_TIMEOUT: Duration = Duration::from_secs(12);
-/// Time for which a replica that has failed is tried last.
-const PENALTY: Duration = Duration::from_secs(60);
+/// How long a failed replica stays at the end of the order.
+const FAILURE_BACKOFF: Duration = Duration::from_secs(60);
 
-/// The client. Clones share what they know of failed replicas.
+/// The client. Clones share the list of failed replicas.
 #[derive(Clone)]
 pub struct Client {
     network: Arc<dyn Network>,
@@ -82,12 +82,12 @@ impl Client {
         let mut urls: Vec<_> = source.urls.iter().collect();
         {
             let mut failures = self.failures.lock();
-            failures.retain(|_, failed| failed.elapsed() < PENALTY);
+            failures.retain(|_, failed| failed.elapsed() < FAILURE_BACKOFF);
             urls.sort_by_key(|url| failures.contains_key(*url));
         }
         let mut causes = Vec::new();
         for url in urls {
-            match within(REPLICA_TIMEOUT, url, attempt(url)).await {
+            match with_timeout(REPLICA_TIMEOUT, url, attempt(url)).await {
                 Ok(answer) => return Ok(answer),
                 Err(error) => causes.push(explain(&error)),
             }
@@ -200,14 +200,14 @@ impl SourceClient for Client {
         secret: &'a str,
     ) -> BoxFuture<'a, Result<Vec<String>, String>> {
         let test =
-            |url: &'a String| within(TEST_TIMEOUT, url, self.test_replica(source, url, secret));
+            |url: &'a String| with_timeout(TEST_TIMEOUT, url, self.test_replica(source, url, secret));
         let tests = join_all(source.urls.iter().map(test));
         Box::pin(async {
             let results = tests.await;
-            let works = results.iter().all(Result::is_ok);
+            let all_passed = results.iter().all(Result::is_ok);
             let line = |result: Result<String>| result.unwrap_or_else(|error| explain(&error));
             let lines: Vec<_> = results.into_iter().map(line).collect();
-            if works {
+            if all_passed {
                 Ok(lines)
             } else {
                 Err(lines.join(". "))
@@ -228,10 +228,11 @@ impl SourceClient for Client {
             let Some((mut server, dn)) = self.first_answer(source, find).await? else {
                 return Ok(BindOutcome::Denied);
             };
-            // No other replica is tried from here on, because each could count a wrong password.
+            // Do not try another replica from here on: each could count the wrong password toward a
+            // lockout.
             is_sent.store(true, Ordering::Relaxed);
             let url = server.name().to_owned();
-            within(REPLICA_TIMEOUT, &url, server.check_password(&dn, password)).await
+            with_timeout(REPLICA_TIMEOUT, &url, server.check_password(&dn, password)).await
         };
         Box::pin(async { checked.await.map_err(|error| explain(&error)) })
     }
@@ -254,15 +255,15 @@ pub(super) fn columns<'a>(
 }
 
 pub(super) fn query(source: &LdapSource) -> Result<Query> {
-    let or = |text: &str, default: &str| if text.is_empty() { default } else { text }.to_owned();
+    let or_default = |text: &str, default: &str| if text.is_empty() { default } else { text }.to_owned();
     Query::stored(
         Some(source.base.clone()).filter(|base| !base.is_empty()),
-        &or(&source.user_filter, USERS),
-        &or(&source.group_filter, GROUPS),
+        &or_default(&source.user_filter, USERS),
+        &or_default(&source.group_filter, GROUPS),
     )
 }
 
-/// An error with its hints, for a place that has room for one text.
+/// Formats an error and its hints as one string.
 pub(super) fn explain(error: &Error) -> String {
     match error.hints.as_slice() {
         [] => error.message.clone(),
@@ -270,7 +271,7 @@ pub(super) fn explain(error: &Error) -> String {
     }
 }
 
-async fn within<T>(limit: Duration, url: &str, work: impl Future<Output = Result<T>>) -> Result<T> {
+async fn with_timeout<T>(limit: Duration, url: &str, work: impl Future<Output = Result<T>>) -> Result<T> {
     timeout(limit, work).await.unwrap_or_else(|_| {
         let why = format!("{url} did not respond within {} s", limit.as_secs());
         Err(Error::new(ErrorKind::Unreachable, why))

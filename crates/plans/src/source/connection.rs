@@ -36,9 +36,9 @@ use self::codec::Codec;
 use crate::{Error, ErrorKind, Result};
 
 /// Time-out for the next message of the LDAP server.
-const PATIENCE: Duration = Duration::from_secs(60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Number of entries in a page of LDAP search results. Many servers do not return more at a time.
-const PAGE: i64 = 500;
+const PAGE_SIZE: i64 = 500;
 /// Requests no attributes (RFC 4511, 4.5.1.8).
 const NO_ATTRIBUTES: &str = "1.1";
 /// Object identifier of StartTLS, which begins TLS on an open connection (RFC 4511, 4.14).
@@ -80,7 +80,7 @@ impl FromStr for LdapServerAddress {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         const EXPECTED: &str = "use a URL such as ldaps://ldap.example.org or ldap://10.0.0.1:1389";
         let (scheme, rest) = text.split_once("://").ok_or(EXPECTED)?;
-        let (tls_first, usual) = match scheme.to_ascii_lowercase().as_str() {
+        let (tls_first, default_port) = match scheme.to_ascii_lowercase().as_str() {
             "ldaps" => (true, 636),
             "ldap" => (false, 389),
             _ => return Err(EXPECTED),
@@ -92,7 +92,7 @@ impl FromStr for LdapServerAddress {
         };
         let port = match port.strip_prefix(':') {
             Some(port) => port.parse().map_err(|_| EXPECTED)?,
-            None if port.is_empty() => usual,
+            None if port.is_empty() => default_port,
             None => return Err(EXPECTED),
         };
         if host.is_empty() || host.contains('/') {
@@ -121,7 +121,7 @@ pub struct LdapConnection {
     last_id: i32,
     /// Maximum number of entries, referrals and pages in the result of one search.
     entries_max: usize,
-    /// Their number in the present search.
+    /// Number of results so far in the current search.
     entries: usize,
 }
 
@@ -145,34 +145,34 @@ impl LdapConnection {
         let server = address.to_string();
         let authority = address.authority();
         let connecting = network.connect(&authority);
-        let stream = match timeout(PATIENCE, connecting).await {
-            Ok(stream) => stream.map_err(|why| lost(format!("{server}: {why}")))?,
+        let stream = match timeout(RESPONSE_TIMEOUT, connecting).await {
+            Ok(stream) => stream.map_err(|why| unreachable_error(format!("{server}: {why}")))?,
             Err(_) => return Err(timed_out(&server)),
         };
         let Some(roots) = roots else {
-            return Ok(Self::over(stream, server));
+            return Ok(Self::from_stream(stream, server));
         };
         if address.tls_first {
-            return Ok(Self::over(tls(stream, address, roots).await?, server));
+            return Ok(Self::from_stream(tls(stream, address, roots).await?, server));
         }
-        let mut connection = Self::over(stream, server);
+        let mut connection = Self::from_stream(stream, server);
         let request = LdapOp::ExtendedRequest(LdapExtendedRequest {
             name: START_TLS.to_owned(),
             value: None,
         });
-        let answer = connection.ask(request).await?;
-        let LdapOp::ExtendedResponse(answer) = answer else {
+        let response = connection.round_trip(request).await?;
+        let LdapOp::ExtendedResponse(response) = response else {
             return Err(connection.unexpected());
         };
         connection
-            .check(&answer.res, "StartTLS")
+            .check(&response.res, "StartTLS")
             .map_err(|failure| failure.hint("ldaps://, if the server supports it"))?;
         let parts = connection.wire.into_parts();
         let stream = tls(parts.io, address, roots).await?;
-        Ok(Self::over(stream, connection.server))
+        Ok(Self::from_stream(stream, connection.server))
     }
 
-    fn over(stream: BoxedIo, server: String) -> Self {
+    fn from_stream(stream: BoxedIo, server: String) -> Self {
         Self {
             wire: Framed::new(stream, Codec::new()),
             server,
@@ -182,7 +182,7 @@ impl LdapConnection {
         }
     }
 
-    /// Makes a search fail that returns more entries than this.
+    /// Makes searches fail if they return more than `entries_max` entries.
     pub(super) fn limit_entries(&mut self, entries_max: usize) {
         self.entries_max = entries_max;
     }
@@ -236,11 +236,11 @@ impl LdapConnection {
         });
         let control = LdapControl::PasswordPolicyRequest { criticality: false };
         self.send(request, vec![control]).await?;
-        let LdapOp::BindResponse(answer) = self.next().await?.op else {
+        let LdapOp::BindResponse(response) = self.next().await?.op else {
             return Err(self.unexpected());
         };
-        let is_expired = self.wire.codec().is_expired(&answer.res);
-        Ok((!is_expired).then_some(answer.res))
+        let is_expired = self.wire.codec().is_expired(&response.res);
+        Ok((!is_expired).then_some(response.res))
     }
 
     /// The DNs of the first entries that match a filter.
@@ -267,8 +267,8 @@ impl LdapConnection {
         attributes: &[&str],
     ) -> Result<Option<LdifEntry>> {
         let mut entry = None;
-        let take = |found| entry = Some(found);
-        let page = self.page(read(name, attributes), Vec::new(), take).await?;
+        let on_entry = |found| entry = Some(found);
+        let page = self.page(read(name, attributes), Vec::new(), on_entry).await?;
         if page.result.code != LdapResultCode::NoSuchObject {
             self.check(&page.result, &format!("the request for `{name}`"))?;
         }
@@ -278,23 +278,23 @@ impl LdapConnection {
         }
     }
 
-    /// Reads the root DSE. A server may hide it, so a refusal is no error.
+    /// Reads the root DSE. A server may hide it, so a rejected search is not an error.
     pub(super) async fn root_dse(&mut self) -> Result<RootDse> {
         let mut root = RootDse::default();
-        let take = |found| root = RootDse::parse(&into_entry(found));
-        self.page(read("", &RootDse::ATTRIBUTES), Vec::new(), take)
+        let on_entry = |found| root = RootDse::parse(&into_entry(found));
+        self.page(read("", &RootDse::ATTRIBUTES), Vec::new(), on_entry)
             .await?;
         Ok(root)
     }
 
-    /// Calls `take` for each entry that matches the filter, with all its values. Returns the URLs
-    /// of referrals, which are never followed. Any other incomplete result is an error.
+    /// Calls `on_entry` for each entry that matches the filter, with all its values. Returns the
+    /// URLs of referrals, which are never followed. Any other incomplete result is an error.
     pub(super) async fn search(
         &mut self,
         base: &str,
         filter: LdapFilter,
         attributes: &[&str],
-        mut take: impl FnMut(LdifEntry),
+        mut on_entry: impl FnMut(LdifEntry),
     ) -> Result<Vec<String>> {
         let request = search(base, filter, attributes);
         let mut referrals = Vec::new();
@@ -303,19 +303,19 @@ impl LdapConnection {
         let mut first_dns = HashSet::new();
         loop {
             let mut first_dn = None;
-            let sort = |found: LdapSearchResultEntry| {
+            let dispatch = |found: LdapSearchResultEntry| {
                 first_dn.get_or_insert_with(|| found.dn.clone());
                 let mut ranges = found
                     .attributes
                     .iter()
                     .map(|attribute| ValueRange::parse(&attribute.atype));
                 if ranges.all(|range| range == Ok(None)) {
-                    take(into_entry(found));
+                    on_entry(into_entry(found));
                 } else {
                     partial.push(found);
                 }
             };
-            let page = self.page(request.clone(), cookie, sort).await?;
+            let page = self.page(request.clone(), cookie, dispatch).await?;
             self.check(&page.result, &format!("the search under `{base}`"))?;
             referrals.extend(page.referrals);
             cookie = page.cookie;
@@ -324,21 +324,22 @@ impl LdapConnection {
             }
             if first_dn.is_some_and(|dn| !first_dns.insert(dn)) {
                 let why = format!("{} returns the same page of entries again", self.server);
-                return Err(lost(why));
+                return Err(unreachable_error(why));
             }
         }
         for found in partial {
-            take(self.complete(found).await?);
+            on_entry(self.complete(found).await?);
         }
         Ok(referrals)
     }
 
-    /// Fetches the remaining values of the attributes of which an entry has only the first range.
+    /// Fetches the remaining values of attributes for which the server returned only the first
+    /// range.
     async fn complete(&mut self, found: LdapSearchResultEntry) -> Result<LdifEntry> {
         let mut rest = Vec::new();
         for attribute in &found.attributes {
             let range = ValueRange::parse(&attribute.atype)
-                .map_err(|why| lost(format!("{}: {why}", self.server)))?;
+                .map_err(|why| unreachable_error(format!("{}: {why}", self.server)))?;
             match range {
                 Some(range) if range.start > 0 => return Err(self.unexpected()),
                 Some(range) => rest.push((range.attribute.to_owned(), range.next)),
@@ -382,20 +383,20 @@ impl LdapConnection {
             "{} returned only the first {start} values of {attribute} of `{}`",
             self.server, entry.dn
         );
-        Err(lost(why).hint("run the command again: the entry may have changed while it was read"))
+        Err(unreachable_error(why).hint("run the command again: the entry may have changed while it was read"))
     }
 
-    /// Sends one search request, and calls `take` for each entry.
+    /// Sends one search request, and calls `on_entry` for each entry.
     async fn page(
         &mut self,
         request: LdapSearchRequest,
         cookie: Vec<u8>,
-        mut take: impl FnMut(LdapSearchResultEntry),
+        mut on_entry: impl FnMut(LdapSearchResultEntry),
     ) -> Result<Page> {
         if cookie.is_empty() {
             self.entries = 0;
         }
-        let control = LdapControl::SimplePagedResults { size: PAGE, cookie };
+        let control = LdapControl::SimplePagedResults { size: PAGE_SIZE, cookie };
         let controls = match request.scope {
             LdapSearchScope::Base => Vec::new(),
             LdapSearchScope::OneLevel | LdapSearchScope::Subtree | LdapSearchScope::Children => {
@@ -416,7 +417,7 @@ impl LdapConnection {
                 return Err(Error::invalid(why).hint("a narrower --base, or narrower filters"));
             }
             match message.op {
-                LdapOp::SearchResultEntry(found) => take(found),
+                LdapOp::SearchResultEntry(found) => on_entry(found),
                 LdapOp::SearchResultReference(reference) => referrals.extend(reference.uris),
                 LdapOp::SearchResultDone(result) => {
                     let cookie = message.ctrl.into_iter().find_map(|control| match control {
@@ -434,7 +435,7 @@ impl LdapConnection {
         }
     }
 
-    async fn ask(&mut self, request: LdapOp) -> Result<LdapOp> {
+    async fn round_trip(&mut self, request: LdapOp) -> Result<LdapOp> {
         self.send(request, Vec::new()).await?;
         Ok(self.next().await?.op)
     }
@@ -443,20 +444,20 @@ impl LdapConnection {
         self.last_id += 1;
         let msgid = self.last_id;
         let sent = self.wire.send(LdapMsg { msgid, op, ctrl }).await;
-        sent.map_err(|why| lost(format!("{}: {why}", self.server)))
+        sent.map_err(|why| unreachable_error(format!("{}: {why}", self.server)))
     }
 
     /// Waits for the next LDAP message that answers the last request.
     async fn next(&mut self) -> Result<LdapMsg> {
         loop {
-            match timeout(PATIENCE, self.wire.next()).await {
+            match timeout(RESPONSE_TIMEOUT, self.wire.next()).await {
                 Ok(Some(Ok(message))) if message.msgid == self.last_id => return Ok(message),
                 Ok(Some(Ok(_))) => {}
                 Ok(Some(Err(error))) => {
                     let why = format!("{} sent an invalid LDAP message: {error}", self.server);
-                    return Err(lost(why));
+                    return Err(unreachable_error(why));
                 }
-                Ok(None) => return Err(lost(format!("{} closed the connection", self.server))),
+                Ok(None) => return Err(unreachable_error(format!("{} closed the connection", self.server))),
                 Err(_) => return Err(timed_out(&self.server)),
             }
         }
@@ -499,17 +500,17 @@ impl LdapConnection {
     }
 
     fn unexpected(&self) -> Error {
-        lost(format!("{} sent an unexpected response", self.server))
+        unreachable_error(format!("{} sent an unexpected response", self.server))
     }
 }
 
-fn lost(why: String) -> Error {
+fn unreachable_error(why: String) -> Error {
     Error::new(ErrorKind::Unreachable, why)
 }
 
 fn timed_out(server: &str) -> Error {
-    let seconds = PATIENCE.as_secs();
-    lost(format!("{server} did not respond within {seconds} s"))
+    let seconds = RESPONSE_TIMEOUT.as_secs();
+    unreachable_error(format!("{server} did not respond within {seconds} s"))
 }
 
 fn into_entry(found: LdapSearchResultEntry) -> LdifEntry {
@@ -563,7 +564,7 @@ async fn tls(
     let name = ServerName::try_from(address.host.clone());
     let name = name.map_err(|why| Error::invalid(format!("{}: {why}", address.host)))?;
     let connecting = TlsConnector::from(Arc::new(config)).connect(name, stream);
-    match timeout(PATIENCE, connecting).await {
+    match timeout(RESPONSE_TIMEOUT, connecting).await {
         Ok(Ok(stream)) => Ok(Box::new(stream)),
         Ok(Err(error)) => Err(handshake_failure(address, &error)),
         Err(_) => Err(timed_out(&address.to_string())),
@@ -572,7 +573,7 @@ async fn tls(
 
 fn handshake_failure(address: &LdapServerAddress, error: &io::Error) -> Error {
     let failure =
-        |why: &dyn fmt::Display| lost(format!("no secure connection to {address}: {why}"));
+        |why: &dyn fmt::Display| unreachable_error(format!("no secure connection to {address}: {why}"));
     let host = &address.host;
     match error.get_ref().and_then(|cause| cause.downcast_ref()) {
         Some(rustls::Error::InvalidCertificate(CertificateError::NotValidForNameContext {
@@ -613,7 +614,7 @@ mod tests {
             for op in [entry.clone(), entry.clone(), entry, done] {
                 server.send(LdapMsg::new(1, op)).await.unwrap();
             }
-            let mut client = LdapConnection::over(Box::new(client), "dc1".to_owned());
+            let mut client = LdapConnection::from_stream(Box::new(client), "dc1".to_owned());
             client.limit_entries(entries_max);
             let filter = LdapFilter::Present("uid".to_owned());
             let found = client.search("", filter, &[], drop).await;

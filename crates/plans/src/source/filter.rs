@@ -12,7 +12,7 @@ const DEPTH_MAX: usize = 64;
 /// Parses a filter in the syntax of RFC 4515. `None` if it is invalid, or if a value is not UTF-8.
 ///
 /// Stored sources and their exports may use the dialect of `ldap3_proto`: `(cn="Ana Lima")`. It
-/// knows no escapes such as `\20`, and no unquoted value with a space or `=`.
+/// supports neither escapes such as `\20` nor unquoted values with a space or `=`.
 #[must_use]
 pub fn parse(text: &str) -> Option<LdapFilter> {
     let dialect = parse_ldap_filter_str(text).ok();

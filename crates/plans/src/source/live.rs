@@ -35,7 +35,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// Maximum number of results of the search for users, and of that for groups.
 const ENTRIES_MAX: usize = 1_000_000;
 
-/// A sync and what it works with.
+/// The state of one sync.
 pub(super) struct Run<'a> {
     pub(super) client: &'a Client,
     source: &'a SyncSource,
@@ -116,8 +116,8 @@ impl Run<'_> {
         Ok(outcome.failure)
     }
 
-    /// Plans from the first replica that answers, and also returns its name.
-    /// `settled` has the doubts that do not apply to a certain replica.
+    /// Plans from the first replica that answers, and also returns its name. `settled` is a
+    /// replica's name and the doubts that are resolved if that replica answers again.
     async fn plan(
         &self,
         settled: (&str, HashSet<Doubt>),
@@ -146,7 +146,7 @@ impl Run<'_> {
             let line = line.map_err(|error| Error::input(error.to_string()))?;
             match &line.content {
                 Ok(_) => has_users = true,
-                Err(bad) => drop(first_problem.get_or_insert_with(|| bad.message.clone())),
+                Err(invalid_line) => drop(first_problem.get_or_insert_with(|| invalid_line.message.clone())),
             }
             planner.add(line);
         }

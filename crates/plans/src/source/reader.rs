@@ -20,7 +20,7 @@ pub const GROUPS: &str = "(|(objectClass=groupOfNames)(objectClass=groupOfUnique
 
 /// LDAP attributes to request for each entry. `*` does not include the operational attributes for
 /// locks, password changes and ids, so they are named.
-const ASKED_FOR: [&str; 6] = [
+const REQUESTED_ATTRIBUTES: [&str; 6] = [
     "*",
     "pwdChangedTime",
     "nsAccountLock",
@@ -39,13 +39,13 @@ pub struct Query {
     pub(super) aliases: Aliases,
 }
 
-/// What a server holds.
+/// The entries read from a server.
 pub struct Entries {
     /// The users and groups.
     pub content: LdifContent,
     /// The base that was searched.
     pub base: String,
-    /// A sentence for each referral behind which users may be.
+    /// A warning for each referral that may hide users.
     pub referrals: Vec<String>,
 }
 
@@ -69,8 +69,8 @@ impl Query {
 
     /// Reads all entries. Finding none is an error.
     ///
-    /// The searches share no snapshot, and a group shows the new DN of a member that moves between
-    /// them. So the IDs and DNs are also listed before and after.
+    /// The searches do not share a snapshot, so if a member moves between them, its group shows the
+    /// new DN. IDs and DNs are therefore also listed before and after.
     pub async fn read(
         self,
         server: &mut LdapConnection,
@@ -99,9 +99,9 @@ impl Query {
         let filters = [self.users, self.groups];
         for filter in filters.clone() {
             let take = |entry| add(&mut converter, entry);
-            urls.extend(server.search(&base, filter, &ASKED_FOR, take).await?);
+            urls.extend(server.search(&base, filter, &REQUESTED_ATTRIBUTES, take).await?);
         }
-        // An entry that moves can also slip between the pages of one search.
+        // An entry that moves can also be missed between two pages of one search.
         let mut missed = Vec::new();
         for filter in filters {
             let locate = |entry: LdifEntry| {
@@ -112,7 +112,7 @@ impl Query {
             server.search(&base, filter, &ID_ATTRIBUTES, locate).await?;
         }
         for dn in missed {
-            if let Some(entry) = server.read_entry(&dn, &ASKED_FOR).await? {
+            if let Some(entry) = server.read_entry(&dn, &REQUESTED_ATTRIBUTES).await? {
                 add(&mut converter, entry);
             }
         }

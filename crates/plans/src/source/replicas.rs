@@ -15,12 +15,12 @@ use quorid_formats::{
 use super::{connection::LdapConnection, live::Run};
 use crate::{Error, Result, import::sync::Doubt, names::values};
 
-/// The facts about an entry that decide on access, sorted, by its immutable ID.
+/// For each entry's immutable ID, the sorted values that determine access.
 type Contents = HashMap<String, Vec<String>>;
 
 impl Run<'_> {
-    /// Returns the doubts about entries that are the same at the other replica and at `current`.
-    /// A replica that cannot be read settles nothing.
+    /// Returns the doubts that are resolved because the entry is identical on the other replica and
+    /// on `current`. An unreadable replica resolves none.
     pub(super) async fn settle(&self, current: &str, mut doubts: Vec<Doubt>) -> HashSet<Doubt> {
         if doubts.is_empty() {
             return HashSet::new();
@@ -29,11 +29,11 @@ impl Run<'_> {
         let mut contents = HashMap::new();
         let mut servers = Vec::new();
         for url in &self.ldap.urls {
-            let only = LdapSource {
+            let single_replica = LdapSource {
                 urls: vec![url.clone()],
                 ..self.ldap.clone()
             };
-            servers.extend(self.client.connect(&only, self.secret).await);
+            servers.extend(self.client.connect(&single_replica, self.secret).await);
         }
         doubts.retain(|doubt| servers.iter().any(|(_, name)| *name == doubt.replica));
         if doubts.is_empty() {

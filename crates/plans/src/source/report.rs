@@ -19,7 +19,7 @@ pub(super) struct RunReport {
     /// Users and groups whose gains need approval too.
     pub(super) held_back: usize,
     rejected: u32,
-    /// Losses and gains. They come first, because the list may be cut.
+    /// Losses and gains. They come first, because the list may be truncated.
     notable: Vec<String>,
     rejections: Vec<String>,
     pub(super) warnings: Vec<String>,
@@ -108,7 +108,7 @@ impl Report for &mut RunReport {
     fn rejected(&mut self, _: FilePosition, line: Rejection) -> Result {
         let name = match line.login_name.as_str() {
             "" => "an entry".to_owned(),
-            name => shown(name),
+            name => display_name(name),
         };
         self.reject(&name, &line.error.message);
         Ok(())
@@ -116,7 +116,7 @@ impl Report for &mut RunReport {
 
     fn left_out(&mut self, _: FilePosition, name: &str, message: String) -> Result {
         self.left_out
-            .push(format!("warning for {}: {message}", shown(name)));
+            .push(format!("warning for {}: {message}", display_name(name)));
         Ok(())
     }
 
@@ -141,7 +141,7 @@ impl Report for &mut RunReport {
     fn gains(&mut self, name: &str, gain: Gain) -> Result {
         for (applies, verb) in [(gain.is_adopted, "adopt"), (gain.is_enabled, "enable")] {
             if applies {
-                self.note(format!("{verb} {}", shown(name)));
+                self.note(format!("{verb} {}", display_name(name)));
             }
         }
         Ok(())
@@ -157,7 +157,7 @@ impl Report for &mut RunReport {
 }
 
 /// A username, or `group` and the name of a group.
-fn shown(name: &str) -> String {
+fn display_name(name: &str) -> String {
     let group = name.strip_prefix(GROUP);
     group.map_or_else(|| name.to_owned(), |group| format!("group {group}"))
 }

@@ -14,8 +14,8 @@ use crate::{
 
 const FILE_HINT: &str = "everybody = true, or groups = [\"NAME\"], or everybody = false for nobody";
 
-/// States `open_to` where the request implies it, and rejects a request that makes an app without
-/// saying who has access.
+/// Sets `open_to` where the request implies it, and rejects a request that creates an app without
+/// specifying who has access.
 pub(super) fn settle(
     spec: &mut CheckedSpec,
     stored: Stored<'_>,
@@ -23,32 +23,32 @@ pub(super) fn settle(
     access: &AppGroups,
 ) -> Result {
     let app = App::parse(after);
-    if !app.is_audience() || spec.has_groups() && !spec.everybody {
+    if !app.is_audience() || (spec.has_groups() && !spec.everybody) {
         return Ok(());
     }
     let name = &spec.name;
     let before = to_service(stored.account);
     let is_open = access.open_to(stored.account) == OpenTo::Everybody;
     let has_groups = access.groups_of(&stored.account.id).next().is_some();
-    let starts_closed = is_unrestricted(after) && !is_unrestricted(&before) && !has_groups;
-    let is_stated = spec
+    let becomes_unrestricted = is_unrestricted(after) && !is_unrestricted(&before) && !has_groups;
+    let is_explicit = spec
         .requested(OPEN_TO)
         .is_some_and(|values| !values.is_empty());
-    spec.everybody |= spec.is_legacy_export && spec.groups.is_some() && is_open && !is_stated;
+    spec.everybody |= spec.is_legacy_export && spec.groups.is_some() && is_open && !is_explicit;
     if spec.everybody {
-        if starts_closed {
+        if becomes_unrestricted {
             spec.set(OPEN_TO, vec![EVERYBODY.to_owned()]);
         }
     } else if spec.groups.is_none() && stored.mode == Mode::Whole && app.kind != Kind::Machine {
         let why = "a file with `whole` set must specify who has access";
         return Err(Error::input(why).hint(FILE_HINT));
-    } else if spec.groups.is_some() && !is_stated {
+    } else if spec.groups.is_some() && !is_explicit {
         if is_open && App::parse(&before).kind != Kind::Machine {
             let why = format!("`{name}` is open to everyone, and `groups = []` would close it");
             return Err(Error::input(why).hint(FILE_HINT));
         }
         spec.set(OPEN_TO, vec![GROUPS.to_owned()]);
-    } else if starts_closed {
+    } else if becomes_unrestricted {
         let hint = if stored.mode == Mode::Add {
             "--group GROUP, or --everybody"
         } else {

@@ -26,7 +26,7 @@ use crate::{
     names::Names,
 };
 
-/// Attributes with several values, to which `quorid app add` adds.
+/// Multi-valued attributes that `quorid app add` appends to.
 const LISTS: [&str; 10] = [
     REDIRECT_URI,
     LOGOUT_URI,
@@ -40,7 +40,7 @@ const LISTS: [&str; 10] = [
     WORKLOAD,
 ];
 
-/// An app's stored attributes, and the way in which a command changes them.
+/// An app's stored attributes, and how a command changes them.
 #[derive(Clone, Copy)]
 pub(super) struct Stored<'a> {
     /// Has no attributes if the app is new.
@@ -54,9 +54,10 @@ impl Stored<'_> {
     }
 
     fn only_adds(self, spec: &CheckedSpec, attribute: &str) -> bool {
-        // A former consumer would stay the default, and get the assertions for the new entity.
-        let is_described = attribute == REDIRECT_URI && spec.requested(SAML_ENTITY).is_some();
-        self.mode == Mode::Add && LISTS.contains(&attribute) && !is_described
+        // A new SAML entity replaces the redirect URIs. Otherwise the old consumer URL would stay
+        // the default and receive the new entity's assertions.
+        let is_saml_consumer = attribute == REDIRECT_URI && spec.requested(SAML_ENTITY).is_some();
+        self.mode == Mode::Add && LISTS.contains(&attribute) && !is_saml_consumer
     }
 
     /// Values that an attribute has after the command.
@@ -97,7 +98,7 @@ impl Stored<'_> {
         source: &Source,
         files: &dyn Files,
     ) -> Result {
-        // A file is applied again and again, often unattended. It must not accept what the
+        // A file is applied repeatedly, often unattended, so it must not pick up what the
         // document's owner adds later.
         let is_copied =
             self.has(REDIRECT_URI) && values(self.account, CLIENT_ALIAS).contains(&source.url);
@@ -107,15 +108,15 @@ impl Stored<'_> {
         let has_key = self.has_key(spec);
         let document = source.read(has_key, files).await?;
         if let Some(keys) = document.keys {
-            let (attribute, named) = match keys {
+            let (attribute, document_keys) = match keys {
                 Keys::Listed(keys) => (CLIENT_KEY, distinct(keys)),
                 Keys::Published(address) => (CLIENT_KEYS_ADDRESS, vec![address]),
             };
-            let present = self.after(spec, attribute);
-            // The present keys may be an admin's own choice.
+            let current = self.after(spec, attribute);
+            // Keep existing keys: an admin may have chosen them.
             if !has_key {
-                spec.set(attribute, named);
-            } else if named.len() != present.len() || named.iter().any(|key| !present.contains(key))
+                spec.set(attribute, document_keys);
+            } else if document_keys.len() != current.len() || document_keys.iter().any(|key| !current.contains(key))
             {
                 let name = &spec.name;
                 spec.warnings.push(format!(
@@ -136,16 +137,16 @@ impl Stored<'_> {
     /// Adds the defaults of the preset, and those of APIs.
     pub(super) fn add_defaults(self, spec: &mut CheckedSpec) {
         for (attribute, template) in spec.preset.into_iter().flat_map(SsoAppPreset::defaults) {
-            let at = |url: &str| template.replace("{url}", url.trim_end_matches('/'));
-            // A value that the preset has set moves with the app's address.
+            let expand = |url: &str| template.replace("{url}", url.trim_end_matches('/'));
+            // A value that came from the preset follows the app's URL when that changes.
             let mut urls = values(self.account, APP_ADDRESS).iter();
-            let is_default = urls.any(|url| values(self.account, attribute) == [at(url)]);
+            let is_default = urls.any(|url| values(self.account, attribute) == [expand(url)]);
             // An app that is in use may rely on the lifetime of its tokens and sessions, so it gets
             // only a name.
             let is_missing =
                 !self.has(attribute) && (attribute == APP_NAME || !self.has(REDIRECT_URI));
             if is_default || is_missing {
-                spec.set_default(attribute, Some(&at(&spec.url)));
+                spec.set_default(attribute, Some(&expand(&spec.url)));
             }
         }
         if let Some(preset) = spec.saml.preset
@@ -169,7 +170,7 @@ impl Stored<'_> {
         if spec.has_groups() && !spec.everybody && values(self.account, OPEN_TO) == [EVERYBODY] {
             spec.set_default(OPEN_TO, Some(GROUPS));
         }
-        // An app that is in use knows its users by their present names.
+        // Only for a new app: one that is in use identifies its users by their current subjects.
         if spec
             .saml
             .metadata
@@ -179,7 +180,7 @@ impl Stored<'_> {
         {
             spec.set_default(SUBJECT, Some("mail"));
         }
-        // The algorithm also signs an app's ID tokens, and some programs verify only RS256.
+        // The algorithm also signs an app's ID tokens, and some apps verify only RS256.
         let is_new_api = spec.requested(API_ADDRESS).is_some() && !self.has(API_ADDRESS);
         if is_new_api && self.after(spec, REDIRECT_URI).is_empty() && !self.has(SIGNING_ALGORITHM) {
             spec.set_default(SIGNING_ALGORITHM, Some("ES256"));
@@ -211,21 +212,23 @@ impl Stored<'_> {
     pub(super) fn edits(self, spec: &CheckedSpec) -> Vec<AttributeEdit> {
         let mut edits = self.replaced_claims(spec);
         for (name, wanted) in &spec.attributes {
-            let present = values(self.account, name);
-            let missing = wanted.iter().filter(|value| !present.contains(value));
+            let current = values(self.account, name);
+            let missing = wanted.iter().filter(|value| !current.contains(value));
             let missing: Vec<_> = missing.cloned().collect();
-            // The first alias is the client id that apps are told.
+            // The first alias is the client id that is shown for the app's configuration.
             let is_same = missing.is_empty()
-                && wanted.len() == present.len()
-                && (*name != CLIENT_ALIAS || wanted.first() == present.first());
+                && wanted.len() == current.len()
+                && (*name != CLIENT_ALIAS || wanted.first() == current.first());
             let stays_false = wanted.is_empty()
-                && present == ["false"]
+                && current == ["false"]
                 && syntax_of(name) == AttributeSyntax::Flag;
             if stays_false {
                 continue;
             }
             if self.only_adds(spec, name) {
-                edits.extend((!missing.is_empty()).then(|| AttributeEdit::add(name, missing)));
+                if !missing.is_empty() {
+                    edits.push(AttributeEdit::add(name, missing));
+                }
             } else if !is_same && wanted.is_empty() {
                 edits.push(AttributeEdit::clear(name));
             } else if !is_same {

@@ -95,8 +95,8 @@ fn check_registration(
         );
         return Err(Error::invalid(why).hint(hint));
     }
-    let is_stored = before.is_set(ALLOWS_REGISTRATION) && !before.is_set(ASKS_CONSENT);
-    if spec.disables_consent && (has_document || registers && !is_stored) {
+    let already_skips_consent = before.is_set(ALLOWS_REGISTRATION) && !before.is_set(ASKS_CONSENT);
+    if spec.disables_consent && (has_document || (registers && !already_skips_consent)) {
         let why = "an app with registration or a metadata document always asks for consent";
         return Err(Error::invalid(why));
     }

@@ -1,5 +1,5 @@
-//! Names the app that already has a client ID. The directory rejects such a change too, but its
-//! rejection has only the ID of the other account.
+//! Checks that client IDs are free. The directory checks this too, but its error gives only the
+//! other account's ID, not the app's name.
 
 use std::pin::pin;
 
@@ -16,7 +16,7 @@ use crate::{
     names::Names,
 };
 
-/// Refuses a new alias or a new client whose client id belongs to another client. `own` is the
+/// Rejects a new alias or a new client whose client id belongs to another client. `own` is the
 /// stored account.
 pub(super) async fn check(
     spec: &CheckedSpec,
@@ -24,7 +24,7 @@ pub(super) async fn check(
     names: &Names,
     client: &Client,
 ) -> Result {
-    let taken = |id: &str, other: &Account| {
+    let taken_error = |id: &str, other: &Account| {
         let why = format!("`{id}` is a client ID of the app `{}`", other.login_name);
         Err(Error::invalid(why).hint(format!("quorid app show {}", other.login_name)))
     };
@@ -36,7 +36,7 @@ pub(super) async fn check(
         let name = AccountName::meant_by(alias);
         let other = stored::get(&name, Read::Linearizable, names, client).await?;
         if let Some(other) = other.filter(|other| is_client(other) && other.login_name == *alias) {
-            return taken(alias, &other);
+            return taken_error(alias, &other);
         }
     }
     if is_client(own) {
@@ -45,7 +45,7 @@ pub(super) async fn check(
     let filter = format!("{}={}", names.actual(CLIENT_ALIAS), spec.name);
     let holders = client.accounts_of(AccountKinds::Services, &filter, Read::Linearizable);
     match pin!(holders).try_next().await? {
-        Some(other) if other.id != own.id => taken(&spec.name, &other),
+        Some(other) if other.id != own.id => taken_error(&spec.name, &other),
         _ => Ok(()),
     }
 }

@@ -1,4 +1,4 @@
-//! The requests of plans that bear on access, collected in a draft.
+//! The requests of plans that affect access, collected in a draft.
 
 use quorid_api::{AccountName, AttributeEdit, Client, Draft, UpdateAccount};
 use quorid_directory::access::EVERYBODY;
@@ -14,7 +14,7 @@ impl Plan {
     pub async fn draft(plans: &[&Self], client: &Client, draft: &Draft) -> Result {
         let drafting = client.drafting(draft);
         for plan in plans {
-            if plan.present.is_none() {
+            if plan.existing.is_none() {
                 plan.create(&drafting, |_, _| true).await?;
             }
         }
@@ -24,17 +24,16 @@ impl Plan {
         Ok(())
     }
 
-    /// Drafts all but the creation of the account.
+    /// Drafts everything except the creation of the account.
     pub(crate) async fn draft_changes(&self, drafting: &Client) -> Result {
         let groups = &self.group_changes;
-        let app = self
-            .present
+        let app = self.existing
             .as_ref()
             .map_or(&self.spec.name, |account| &account.id);
         send(drafting, groups.revocations(&self.names)).await?;
         send(drafting, groups.access(app, &self.names)).await?;
         send(drafting, groups.grants(&self.names)).await?;
-        let mut edits = self.edits_of(&self.present.clone().unwrap_or_default());
+        let mut edits = self.edits_for(&self.existing.clone().unwrap_or_default());
         // These may name attributes and providers that do not exist yet.
         edits.retain(|edit| ![CLAIM, STAFF_CLAIM, WORKLOAD].contains(&edit.attribute.as_str()));
         edits.extend(

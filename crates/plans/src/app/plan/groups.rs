@@ -1,4 +1,4 @@
-//! Plans the changes of groups for an app: which of them open it, and which grant its scopes and
+//! Plans the group changes for an app: which groups have access, and which grant its scopes and
 //! roles.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,13 +36,13 @@ pub(super) struct GroupChanges {
     revoked: GrantsByGroup,
     /// Whether the app is restricted now, and is to be opened to everybody.
     pub(super) opens_to_all: bool,
-    /// Whether everybody may open the app after the changes.
+    /// Whether everyone has access to the app after the changes.
     pub(super) everybody: bool,
-    /// Names of all groups whose members may open the app after the changes.
+    /// Names of all groups whose members have access to the app after the changes.
     pub(super) open_to: Vec<String>,
     /// Old and new values of `groups` and `grants`, as far as they change.
     pub(super) changes: Vec<Change>,
-    /// Warnings of roles that become scopes.
+    /// Warnings about roles that become scopes.
     pub(super) warnings: Vec<String>,
 }
 
@@ -112,7 +112,7 @@ impl GroupChanges {
             .iter()
             .flatten()
             .map(|name| &named[name.as_str()]);
-        let replaces = spec.everybody || stored.mode != Mode::Add && spec.groups.is_some();
+        let replaces = spec.everybody || (stored.mode != Mode::Add && spec.groups.is_some());
         let mut known = BTreeSet::new();
         for group in access.groups_of(&stored.account.id) {
             known.insert(&group.id);
@@ -149,8 +149,8 @@ impl GroupChanges {
         }
     }
 
-    /// Grants refer to an app by name. A new app starts without those of an earlier namesake,
-    /// whether that was purged, has expired or was renamed.
+    /// Grants refer to an app by name. A new app does not inherit the grants of an earlier app with
+    /// the same name, whether that was purged, expired or renamed.
     fn compare_grants(
         &mut self,
         spec: &CheckedSpec,
@@ -184,7 +184,7 @@ impl GroupChanges {
             } else {
                 spec.roles.is_some()
             };
-            if is_new || is_listed && stored.mode != Mode::Add {
+            if is_new || (is_listed && stored.mode != Mode::Add) {
                 let revoked = self.revoked.entry(group.id.clone()).or_default();
                 revoked.insert(value.to_owned());
                 change.old.push(format!("{value}={}", group.group_name));
@@ -213,9 +213,9 @@ impl GroupChanges {
             .chain(self.revoked.keys())
     }
 
-    /// Gives groups the scopes and roles that move to them, unless their members may be about to
-    /// lose the app. A member of both groups would otherwise lose the login that needs such a
-    /// scope.
+    /// Grants the scopes and roles that move between groups before revoking them; otherwise a
+    /// member of both groups would lose a session that needs such a scope. Skips groups whose
+    /// members may be about to lose access to the app.
     pub(super) fn moved_grants(&self, names: &Names) -> Vec<UpdateGroup> {
         let mut moved = self.granted.clone();
         moved.retain(|group, values| {
@@ -236,7 +236,8 @@ impl GroupChanges {
         self.revoked.iter().map(revoke).collect()
     }
 
-    /// Changes who may open the app. Additions come first, so that nobody is locked out in between.
+    /// Changes who has access to the app. Additions come first, so that nobody is locked out in
+    /// between.
     pub(super) fn access(&self, app_id: &str, names: &Names) -> Vec<UpdateGroup> {
         let attribute = names.actual(OPENS_APP);
         let id = || [app_id.to_owned()];

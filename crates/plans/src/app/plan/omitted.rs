@@ -17,18 +17,18 @@ use crate::app::{
 const COPIED: [&str; 4] = [REDIRECT_URI, APP_NAME, CLIENT_KEYS_ADDRESS, PUBLIC_CLIENT];
 
 impl Stored<'_> {
-    /// In a whole file, requests what a new app would have for all that the spec leaves out.
-    /// Otherwise returns the names.
+    /// With `Mode::Whole`, resets every property that the spec omits to the default of a new app.
+    /// Otherwise returns the names of the omitted properties.
     pub(super) fn settle_omitted(
         self,
         spec: &mut CheckedSpec,
         access: &AppGroups,
     ) -> Vec<&'static str> {
-        let mut fresh = spec.clone();
+        let mut defaults = spec.clone();
         let account = &Account::default();
-        Stored { account, ..self }.add_defaults(&mut fresh);
+        Stored { account, ..self }.add_defaults(&mut defaults);
         if spec.requested(SAML_ENTITY).is_some() {
-            fresh.set_default(SAML_STRICT, Some("true"));
+            defaults.set_default(SAML_STRICT, Some("true"));
         }
         let is_omitted = |attribute: &&str| {
             let stored = values(self.account, attribute);
@@ -38,7 +38,7 @@ impl Stored<'_> {
                 && *attribute != OPEN_TO
                 && !stored.is_empty()
                 && stored != ["false"]
-                && stored != fresh.values(attribute)
+                && stored != defaults.values(attribute)
         };
         let mut omitted: Vec<_> = KEYED_ATTRIBUTES
             .iter()
@@ -61,7 +61,7 @@ impl Stored<'_> {
             spec.scopes = Some(Vec::new());
         }
         for attribute in omitted {
-            spec.set(attribute, fresh.values(attribute).to_vec());
+            spec.set(attribute, defaults.values(attribute).to_vec());
         }
         Vec::new()
     }

@@ -23,9 +23,9 @@ use crate::{
 /// Maximum number of values of `saml_app_key`.
 const KEYS_MAX: usize = 4;
 
-/// Adds these parts to a spec. Returns the warnings of what the app will not get.
+/// Completes a spec. Returns warnings about what the app will not get.
 pub(super) fn complete(spec: &mut CheckedSpec, stored: Stored<'_>) -> Result<Vec<String>> {
-    // An app that is in use may rely on what it has got so far.
+    // Only new apps default to strict: one that is in use may rely on the current behavior.
     let is_new =
         spec.requested(SAML_ENTITY).is_some() && values(stored.account, SAML_ENTITY).is_empty();
     if is_new && spec.requested(SAML_STRICT).is_none() {
@@ -35,7 +35,7 @@ pub(super) fn complete(spec: &mut CheckedSpec, stored: Stored<'_>) -> Result<Vec
     let Some(app) = spec.saml.metadata.take() else {
         return Ok(warnings);
     };
-    // Keys that the app has withdrawn must not end sessions.
+    // Keys that the app has withdrawn must no longer be accepted for logout.
     if !values(stored.account, SAML_APP_KEY).is_empty() {
         for attribute in [SAML_APP_KEY, SAML_LOGOUT_URL, SAML_LOGOUT_POST] {
             spec.set(attribute, Vec::new());
@@ -70,8 +70,8 @@ pub(super) fn complete(spec: &mut CheckedSpec, stored: Stored<'_>) -> Result<Vec
     Ok(warnings)
 }
 
-/// Takes the logout endpoint of metadata. Returns a warning if it is unusable, which must not keep
-/// the app from logins.
+/// Sets the logout endpoint from the metadata. An unusable one returns only a warning, because it
+/// must not block logins.
 fn set_logout(spec: &mut CheckedSpec, logout: &LogoutEndpoint, keys: &[String]) -> Option<String> {
     let urls = logout.urls.iter();
     let urls = urls.map(|url| valid(AttributeSyntax::RedirectUri, url, "logout URL"));
@@ -108,8 +108,8 @@ fn missing_attributes(
         let is_chosen =
             SCOPED_ATTRIBUTES.contains(&name) || requested.iter().any(|chosen| chosen == name);
         written.iter().any(|pair| claim_name(pair) == name)
-            || written.is_empty() && STANDARD_CLAIMS.contains(&name)
-            || is_chosen && usual_value(name, &scope).is_some()
+            || (written.is_empty() && STANDARD_CLAIMS.contains(&name))
+            || (is_chosen && usual_value(name, &scope).is_some())
     };
     let missing = app
         .attributes
@@ -122,7 +122,7 @@ fn missing_attributes(
              is_required,
          }| {
             let verb = if *is_required { "requires" } else { "requests" };
-            let shown = if friendly_name.is_empty() || friendly_name == name {
+            let label = if friendly_name.is_empty() || friendly_name == name {
                 name.clone()
             } else {
                 format!("{name} ({friendly_name})")
@@ -137,13 +137,13 @@ fn missing_attributes(
                     spec.name
                 )
             };
-            format!("the app {verb} the attribute {shown}, but will not get it without {advice}")
+            format!("the app {verb} the attribute {label}, but will not get it without {advice}")
         },
     );
     distinct(warnings.collect())
 }
 
-/// A preset with another tenant replaces the attributes for the former one.
+/// Warns if a preset with another tenant replaces the attributes of the previous tenant.
 fn replaced_by_preset(spec: &CheckedSpec, stored: Stored<'_>) -> Option<String> {
     spec.saml.preset?;
     let kept = stored.after(spec, SAML_ATTRIBUTE);

@@ -17,7 +17,7 @@ use crate::{
 pub struct SamlSpec {
     /// Attributes of the service account, with their values.
     pub attributes: Vec<(&'static str, Vec<String>)>,
-    /// The known program whose settings are used.
+    /// The preset from the app catalog.
     pub preset: Option<&'static SamlPreset>,
     /// The app's metadata.
     pub metadata: Option<ServiceProvider>,
@@ -98,8 +98,8 @@ impl AppSpec {
 }
 
 fn read_metadata(file: &Path, files: &dyn Files) -> Result<ServiceProvider> {
-    let doing = format!("cannot read {}", files.describe("the metadata", file));
-    let refuse = |why: String| Error::input(why).after(&doing);
-    let text = files.read(file).map_err(|why| refuse(why.to_string()))?;
-    ServiceProvider::parse(&text).map_err(|why| refuse(why.to_string()))
+    let context = format!("cannot read {}", files.describe("the metadata", file));
+    let invalid = |why: String| Error::input(why).after(&context);
+    let text = files.read(file).map_err(|why| invalid(why.to_string()))?;
+    ServiceProvider::parse(&text).map_err(|why| invalid(why.to_string()))
 }

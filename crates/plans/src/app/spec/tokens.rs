@@ -1,4 +1,4 @@
-//! Checks of the properties that concern APIs, machines and the claims of tokens.
+//! Checks of the properties that concern APIs, M2M apps and the claims of tokens.
 
 use std::collections::BTreeMap;
 
@@ -72,7 +72,7 @@ impl AppSpec {
         Ok(attributes)
     }
 
-    /// Further client ids, with the one to print first. `None` keeps the stored ones.
+    /// Additional client ids, with the one to print first. `None` keeps the stored ones.
     fn aliases(&self, name: &str) -> Option<Vec<String>> {
         let spelling = (self.name != name).then_some(&self.name);
         let given = self.client_ids.iter().flatten();

@@ -1,4 +1,4 @@
-//! Lets an export bring its `http://` URLs, which its cluster may have stored without
+//! Keeps the `http://` URLs of an export valid: the exporting cluster may have stored them without
 //! `allows_plain_http`.
 
 use quorid_api::{AccountName, Client, Read};
@@ -46,7 +46,7 @@ impl Document {
     }
 }
 
-/// Whether a service would get a new `http://` URL that the servers reject, or has got the flag
+/// Whether a service would get a new `http://` URL that the servers reject, or already has the flag
 /// from an earlier run.
 async fn needs_flag(
     name: &str,

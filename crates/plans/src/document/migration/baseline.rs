@@ -1,15 +1,14 @@
-//! Compares three states of an object: the source now, what the last run has set, and the
-//! directory.
+//! Three-way merge between the source, the values that the last run set, and the directory.
 //!
-//! The last run is known by the digests in `migrated_values`, which change in the same request as
-//! the values.
+//! The last run's values are stored as digests in `migrated_values`, which is updated in the same
+//! request as the values.
 
 use std::collections::BTreeSet;
 
 use quorid_formats::keycloak::digest;
 
-/// Bytes of a digest. Two equal ones at one object would keep a value that is gone, or remove one
-/// that was added here.
+/// Digest length. A collision within one object would keep a value that the source removed, or
+/// remove one that an admin added.
 const DIGEST_BYTES: usize = 6;
 
 /// The values that a run has set.
@@ -30,7 +29,7 @@ impl Baseline {
             .join(" ")
     }
 
-    /// `key` is the usual name of an attribute, or a word for another fact.
+    /// `key` is an attribute's built-in name, or a constant that names another fact.
     pub(super) fn has(&self, key: &str, value: &str) -> bool {
         self.0.contains(&digest(&[key, value], DIGEST_BYTES))
     }
@@ -44,9 +43,9 @@ impl Baseline {
         self.0.remove(&digest(&[key, value], DIGEST_BYTES))
     }
 
-    /// The values that an attribute gets. It loses those that the source has lost, and gets the
-    /// source's new ones. An admin's additions and removals stay, but a new value replaces the
-    /// stored one if there can be only one.
+    /// Returns an attribute's new values, applying the source's additions and removals since the
+    /// last run. An admin's additions and removals are kept, except that a new source value
+    /// replaces the stored one if `is_single`.
     pub(super) fn merge(
         &self,
         key: &str,
@@ -54,14 +53,14 @@ impl Baseline {
         stored: &[String],
         is_single: bool,
     ) -> Vec<String> {
-        let wanted = source
+        let from_source = source
             .iter()
             .filter(|value| !self.has(key, value) || stored.contains(value));
-        let added = stored
+        let added_by_admin = stored
             .iter()
             .filter(|value| !self.has(key, value) && !source.contains(value));
-        let most = if is_single { 1 } else { usize::MAX };
-        wanted.chain(added).take(most).cloned().collect()
+        let limit = if is_single { 1 } else { usize::MAX };
+        from_source.chain(added_by_admin).take(limit).cloned().collect()
     }
 }
 

@@ -15,18 +15,18 @@ use crate::{
     Change, Result,
     document::{
         directory::{Kind, Stored, key},
-        members::Present,
+        members::CurrentMembers,
     },
     members::change_members,
 };
 
-/// Key of a baseline for the id that a member has at the source.
+/// Baseline key for a member's id at the source.
 const MEMBER: &str = "member";
 
-/// A member that the source wants.
+/// A member of the group at the source.
 struct Member<'a> {
     kind: Kind,
-    found: &'a Match,
+    matched: &'a Match,
     source_id: &'a str,
 }
 
@@ -34,25 +34,25 @@ impl Migration<'_> {
     fn all_members<'a>(&'a self, group: &'a Group) -> impl Iterator<Item = Member<'a>> {
         let groups = group.member_groups.iter().map(|&index| Member {
             kind: Kind::Group,
-            found: &self.groups[index],
+            matched: &self.groups[index],
             source_id: &self.site.groups()[index].record.source_id,
         });
         let clients = group.member_clients.iter().map(|&index| Member {
             kind: Kind::Service,
-            found: &self.clients[index],
+            matched: &self.clients[index],
             source_id: &self.site.clients[index].record.source_id,
         });
         groups.chain(clients)
     }
 
     /// The members whose records have not failed.
-    fn members<'a>(&'a self, group: &'a Group) -> impl Iterator<Item = Member<'a>> {
+    fn valid_members<'a>(&'a self, group: &'a Group) -> impl Iterator<Item = Member<'a>> {
         self.all_members(group)
-            .filter(|member| !matches!(member.found.state, State::Refused(_)))
+            .filter(|member| !matches!(member.matched.state, State::Skipped(_)))
     }
 
-    /// Removes the members that an earlier run has added and the source no longer has. Returns all
-    /// changes of members. `group` is `None` if it is gone.
+    /// Removes the members that an earlier run has added and the source no longer has. Returns
+    /// those removals and the pending additions. `group` is `None` if the source no longer has it.
     pub(super) async fn remove_members(
         &self,
         group: Option<&Group>,
@@ -61,29 +61,29 @@ impl Migration<'_> {
     ) -> Result<MemberChanges> {
         let wanted: Vec<_> = group
             .into_iter()
-            .flat_map(|group| self.members(group))
+            .flat_map(|group| self.valid_members(group))
             .collect();
         let mut changes = MemberChanges::default();
-        let mut present_ids = BTreeSet::new();
+        let mut current_ids = BTreeSet::new();
         if let Some(stored) = stored {
-            let last = self.baseline(stored);
-            let present = Present::read(client, &self.directory, &stored.id).await?;
-            let groups = present.groups.keys().map(|name| (Kind::Group, name));
+            let previous = self.baseline(stored);
+            let current = CurrentMembers::read(client, &self.directory, &stored.id).await?;
+            let groups = current.groups.keys().map(|name| (Kind::Group, name));
             for (kind, name) in
-                groups.chain(present.services.keys().map(|name| (Kind::Service, name)))
+                groups.chain(current.services.keys().map(|name| (Kind::Service, name)))
             {
                 let Some(member) = self.directory.get(kind, name) else {
                     continue;
                 };
-                present_ids.insert(member.id.as_str());
-                let was_added = match &last {
-                    Some(last) => last.has(MEMBER, self.directory.text(member, SOURCE_ID)),
+                current_ids.insert(member.id.as_str());
+                let was_added = match &previous {
+                    Some(previous) => previous.has(MEMBER, self.directory.text(member, SOURCE_ID)),
                     None => kind == Kind::Group && self.owns(member),
                 };
                 if was_added
                     && wanted
                         .iter()
-                        .all(|wanted| wanted.found.id() != Some(&member.id))
+                        .all(|wanted| wanted.matched.id() != Some(&member.id))
                 {
                     changes.remove.push(member_name(kind, &member.name));
                 }
@@ -94,50 +94,50 @@ impl Migration<'_> {
         }
         let mut seen = BTreeSet::new();
         let missing = wanted.iter().filter(|member| {
-            member.found.id().is_none_or(|id| !present_ids.contains(id))
-                && seen.insert((member.kind, key(&member.found.name)))
+            member.matched.id().is_none_or(|id| !current_ids.contains(id))
+                && seen.insert((member.kind, key(&member.matched.name)))
         });
         changes
             .add
-            .extend(missing.map(|member| member_name(member.kind, &member.found.name)));
+            .extend(missing.map(|member| member_name(member.kind, &member.matched.name)));
         Ok(changes)
     }
 
     pub(super) async fn send_group(
         &self,
         source: &Group,
-        found: &Match,
+        matched: &Match,
         client: &Client,
     ) -> Result<Vec<Change>> {
-        let stored = self.stored(found);
-        let last = stored.map(|stored| {
+        let stored = self.stored(matched);
+        let previous = stored.map(|stored| {
             self.baseline(stored)
-                .unwrap_or_else(|| self.former_grants(stored))
+                .unwrap_or_else(|| self.legacy_grants(stored))
         });
-        let mut wanted = Wanted::new(Kind::Group, &found.name, &source.record);
+        let mut wanted = Wanted::new(Kind::Group, &matched.name, &source.record);
         let grants = source
             .grants
             .iter()
             .map(|(index, role)| (&self.clients[*index], role));
-        let grants = grants.filter(|(app, _)| !matches!(app.state, State::Refused(_)));
+        let grants = grants.filter(|(app, _)| !matches!(app.state, State::Skipped(_)));
         wanted.values.insert(
             GRANTS,
             grants
                 .map(|(app, role)| grant_value(&app.name, role))
                 .collect(),
         );
-        // One that has failed in this run is still a member, which a later run must remove.
+        // Record members whose import failed too, so that a later run can remove them.
         self.all_members(source)
             .for_each(|member| wanted.facts.add(MEMBER, member.source_id));
-        let object = self.merged(wanted, stored, &last.unwrap_or_default())?;
+        let object = self.merged(wanted, stored, &previous.unwrap_or_default())?;
         self.send(&object, stored, client, false).await
     }
 
-    /// The members among `missing` whose records have not failed since.
-    pub(super) fn joining(&self, source: &Group, missing: &[MemberName]) -> Vec<MemberName> {
+    /// Filters `missing` to the members whose records have not failed in the meantime.
+    pub(super) fn members_to_add(&self, source: &Group, missing: &[MemberName]) -> Vec<MemberName> {
         let names: Vec<_> = self
-            .members(source)
-            .map(|member| member_name(member.kind, &member.found.name))
+            .valid_members(source)
+            .map(|member| member_name(member.kind, &member.matched.name))
             .collect();
         missing
             .iter()

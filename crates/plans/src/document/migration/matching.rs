@@ -14,7 +14,7 @@ use crate::{
     },
 };
 
-/// The place of a record in the directory.
+/// The directory object that a record maps to.
 pub(super) struct Match {
     /// Its name after the run.
     pub(super) name: String,
@@ -23,19 +23,19 @@ pub(super) struct Match {
 
 pub(super) enum State {
     New,
-    /// It has the object with this id.
+    /// Matched to the existing object with this id.
     Stored(String),
     /// An earlier run has deleted the object with this id.
     Deleted(String),
-    /// It is left out.
-    Refused(Error),
+    /// The record is skipped because of this error.
+    Skipped(Error),
 }
 
 impl Match {
     pub(super) fn id(&self) -> Option<&str> {
         match &self.state {
             State::Stored(id) => Some(id),
-            State::New | State::Deleted(_) | State::Refused(_) => None,
+            State::New | State::Deleted(_) | State::Skipped(_) => None,
         }
     }
 }
@@ -45,12 +45,12 @@ pub(super) struct Matcher<'a> {
     directory: &'a Directory,
     /// The objects of this migration by their ids at the source, each with whether it is deleted.
     by_source: HashMap<(Kind, &'a str), (&'a Stored, bool)>,
-    /// Keys of the names that no further record can get.
+    /// Normalized names that are already in use.
     taken: BTreeSet<(Kind, String)>,
-    /// The ids at the source that have their match.
+    /// Source ids that were already matched.
     seen: BTreeSet<(Kind, String)>,
-    /// Keys of the groups that are not matched by their names.
-    doubtful: BTreeSet<String>,
+    /// Normalized group names that are too ambiguous to match by.
+    ambiguous: BTreeSet<String>,
 }
 
 impl<'a> Matcher<'a> {
@@ -63,10 +63,11 @@ impl<'a> Matcher<'a> {
             .iter()
             .map(|((kind, _), stored)| (*kind, stored, false));
         let all = deleted.chain(present);
-        // A file may have taken an object over. Another realm may have the same ids.
+        // Include objects that a file has taken over. Exclude those of other realms, whose ids may
+        // collide.
         let own = all.clone().filter(|(_, stored, _)| {
-            let other = directory.owner(stored);
-            other == owner || !other.starts_with(KEYCLOAK_SOURCE)
+            let current_owner = directory.owner(stored);
+            current_owner == owner || !current_owner.starts_with(KEYCLOAK_SOURCE)
         });
         Self {
             owner,
@@ -83,70 +84,69 @@ impl<'a> Matcher<'a> {
                 .map(|(kind, stored, _)| (kind, key(&stored.name)))
                 .collect(),
             seen: BTreeSet::new(),
-            doubtful: BTreeSet::new(),
+            ambiguous: BTreeSet::new(),
         }
     }
 
-    /// Finds the names that an object of version 0.3, which has no id, may have had for another
-    /// group. That is so if the export has a further group with that name, and the directory lacks
-    /// it.
-    pub(super) fn doubt(&mut self, groups: &[Group]) {
+    /// Version 0.3 stored no source ids, so its groups are matched by name. Marks a name as
+    /// ambiguous if the export has another group of that name that is missing from the directory.
+    pub(super) fn mark_ambiguous_names(&mut self, groups: &[Group]) {
         let new = groups
             .iter()
             .map(|group| &group.record)
             .filter(|record| self.directory.get(Kind::Group, &record.name).is_none());
-        self.doubtful = new
+        self.ambiguous = new
             .filter(|record| !record.values(GROUP_PATH).is_empty())
             .map(|record| key(&record.source_name))
             .collect();
     }
 
     pub(super) fn find(&mut self, kind: Kind, record: &Record, is_provider: bool) -> Match {
-        let refused = |error| Match {
+        let skipped = |error| Match {
             name: record.name.clone(),
-            state: State::Refused(error),
+            state: State::Skipped(error),
         };
         if !self.seen.insert((kind, record.source_id.clone())) {
-            return refused(Error::input("its ID appears twice in the export"));
+            return skipped(Error::input("its ID appears twice in the export"));
         }
         let directory = self.directory;
-        let namesake = directory.get(kind, &record.name);
+        let same_name = directory.get(kind, &record.name);
         // Versions before 0.4 stored no ids, and an admin can hand an object to the migration.
-        let is_doubtful = kind == Kind::Group && self.doubtful.contains(&key(&record.name));
-        let unnumbered =
-            namesake.filter(|stored| directory.text(stored, SOURCE_ID).is_empty() && !is_doubtful);
-        let found = self
+        let is_ambiguous = kind == Kind::Group && self.ambiguous.contains(&key(&record.name));
+        let without_source_id =
+            same_name.filter(|stored| directory.text(stored, SOURCE_ID).is_empty() && !is_ambiguous);
+        let matched = self
             .by_source
             .get(&(kind, record.source_id.as_str()))
             .copied();
-        let found = found.or(unnumbered
-            .or(namesake.filter(|stored| directory.owner(stored) != self.owner))
+        let matched = matched.or(without_source_id
+            .or(same_name.filter(|stored| directory.owner(stored) != self.owner))
             .map(|stored| (stored, false)));
-        let Some((stored, is_deleted)) = found else {
+        let Some((stored, is_deleted)) = matched else {
             return Match {
                 name: self.free_name(kind, record),
                 state: State::New,
             };
         };
-        let other = directory.owner(stored);
-        // An interrupted run may have saved a provider, and not marked it yet.
+        let current_owner = directory.owner(stored);
+        // An interrupted run may have saved a provider, without setting its owner.
         let is_unmarked = is_provider
-            && other.is_empty()
+            && current_owner.is_empty()
             && !directory.values(stored, PROVIDER_ISSUER).is_empty();
-        if other != self.owner && !is_unmarked {
-            return refused(Object::new(kind, &stored.name, "").taken(other, self.owner));
+        if current_owner != self.owner && !is_unmarked {
+            return skipped(Object::new(kind, &stored.name, "").name_taken_error(current_owner, self.owner));
         }
-        let last = directory.text(stored, MIGRATED_VALUES);
-        let baseline = Baseline::parse(last);
+        let baseline_text = directory.text(stored, MIGRATED_VALUES);
+        let baseline = Baseline::parse(baseline_text);
         if is_deleted && !baseline.has(GONE, "") {
-            return refused(Error::input("it was deleted in Quorid").hint(format!(
+            return skipped(Error::input("it was deleted in Quorid").hint(format!(
                 "quorid restore or quorid purge for `{}`",
                 stored.name
             )));
         }
-        // The links of users have the name of their provider.
+        // Never rename a provider: users' links refer to it by name.
         let is_renamed = !is_provider
-            && !last.is_empty()
+            && !baseline_text.is_empty()
             && !baseline.has(NAME, &record.source_name)
             && key(&stored.name) != key(&record.name);
         Match {

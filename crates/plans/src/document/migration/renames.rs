@@ -1,5 +1,4 @@
-//! Takes their old client ids from renamed clients, so that those stop working and others can have
-//! them.
+//! Removes the old client ids of renamed clients, so that the ids stop working and can be reused.
 
 use quorid_api::{AccountName, AttributeEdit, Client, UpdateAccount};
 use quorid_directory::{CLIENT_ALIAS, GRANTS, LOGIN_NAME, SAML_ENTITY};
@@ -16,19 +15,19 @@ use crate::{
 };
 
 impl Migration<'_> {
-    /// Whether a client has another client id than in the last run.
+    /// Whether a client has changed its client id since the last run.
     pub(super) fn has_renames(&self) -> bool {
         (0..self.clients.len()).any(|index| self.renamed(index).is_some())
     }
 
     fn renamed(&self, index: usize) -> Option<&Stored> {
         let stored = self.stored(&self.clients[index])?;
-        let last = self.baseline(stored)?;
-        (!last.has(NAME, &self.site.clients[index].record.source_name)).then_some(stored)
+        let previous = self.baseline(stored)?;
+        (!previous.has(NAME, &self.site.clients[index].record.source_name)).then_some(stored)
     }
 
-    /// Gives a client its new username, if it was renamed. It gets the new client id with its other
-    /// values.
+    /// Gives a client its new username, if it was renamed. The new client id is set later, with the
+    /// other attributes.
     pub(super) async fn rename(
         &mut self,
         index: usize,
@@ -40,7 +39,7 @@ impl Migration<'_> {
         let old = stored.name.clone();
         let new = self.clients[index].name.clone();
         if !client.is_dry_run() {
-            self.release(stored, client).await?;
+            self.release_client_ids(stored, client).await?;
             if old != new {
                 self.move_grants(&old, &new, client).await?;
                 let change = UpdateAccount {
@@ -65,23 +64,23 @@ impl Migration<'_> {
         ))
     }
 
-    /// Removes the further client ids that a run has set.
-    async fn release(&self, stored: &Stored, client: &Client) -> Result {
-        let mut next = self.baseline(stored).unwrap_or_default();
+    /// Removes the additional client ids that a run has set.
+    async fn release_client_ids(&self, stored: &Stored, client: &Client) -> Result {
+        let mut next_baseline = self.baseline(stored).unwrap_or_default();
         let mut values = Values::new();
         for attribute in [CLIENT_ALIAS, SAML_ENTITY] {
             let mut kept = self.directory.values(stored, attribute).to_vec();
-            kept.retain(|value| !next.remove(usual_name(attribute), value));
+            kept.retain(|value| !next_baseline.remove(usual_name(attribute), value));
             values.insert(attribute, kept);
         }
-        let object = self.object(Kind::Service, &stored.name, values, &next)?;
+        let object = self.object(Kind::Service, &stored.name, values, &next_baseline)?;
         self.send(&object, Some(stored), client, false)
             .await
             .map(drop)
     }
 
-    /// Groups grant the roles of a client by its username. An admin's grants follow it, and the run
-    /// sets its own anew.
+    /// Updates grants, which refer to a client by username. Grants added by an admin are renamed.
+    /// The migration's own are removed, and set again later in the run.
     async fn move_grants(&self, old: &str, new: &str, client: &Client) -> Result {
         let prefix = format!("{old}:");
         for group in self.directory.objects.values() {
@@ -89,16 +88,16 @@ impl Migration<'_> {
             if !grants.iter().any(|value| value.starts_with(&prefix)) {
                 continue;
             }
-            let mut next = self.baseline(group).unwrap_or_default();
+            let mut next_baseline = self.baseline(group).unwrap_or_default();
             let moved = grants
                 .iter()
                 .filter_map(|value| match value.strip_prefix(&prefix) {
-                    Some(_) if next.remove(usual_name(GRANTS), value) => None,
+                    Some(_) if next_baseline.remove(usual_name(GRANTS), value) => None,
                     Some(role) => Some(format!("{new}:{role}")),
                     None => Some(value.clone()),
                 });
             let values = Values::from([(GRANTS, moved.collect())]);
-            let object = self.object(Kind::Group, &group.name, values, &next)?;
+            let object = self.object(Kind::Group, &group.name, values, &next_baseline)?;
             self.send(&object, Some(group), client, false).await?;
         }
         Ok(())

@@ -14,32 +14,32 @@ use crate::{
     document::{
         directory::{Directory, Kind, Stored},
         file::ProviderEntry,
-        providers::Saving,
+        providers::ProviderUpdate,
         secrets::Secrets,
     },
     names::usual_name,
 };
 
-/// Key of a baseline for the time at which the client secret expires.
-const SECRET_END: &str = "end of the secret";
-/// Key of a baseline for the issuer of a provider, and those whom it admits.
+/// Baseline key for the expiry of the client secret.
+const SECRET_EXPIRY: &str = "end of the secret";
+/// Baseline key for a provider's issuer and admission rules.
 const ADMISSION: &str = "admission";
 
 impl Migration<'_> {
-    /// Returns the changes. `warnings` gets the reasons why the client is closed, or needs a new
+    /// Returns the changes. `warnings` gets the reasons why the client is disabled, or needs a new
     /// secret.
     pub(super) async fn send_client(
         &self,
         source: &keycloak::Client,
-        found: &Match,
+        matched: &Match,
         client: &Client,
         warnings: &mut Vec<String>,
     ) -> Result<Vec<Change>> {
-        let name = &found.name;
-        let stored = self.stored(found);
-        let mut last = stored.map_or_else(Baseline::default, |stored| {
+        let name = &matched.name;
+        let stored = self.stored(matched);
+        let mut previous = stored.map_or_else(Baseline::default, |stored| {
             self.baseline(stored)
-                .unwrap_or_else(|| self.former_baseline(source, stored))
+                .unwrap_or_else(|| self.legacy_baseline(source, stored))
         });
         let mut wanted = Wanted::new(Kind::Service, name, &source.record);
         wanted.values.extend(
@@ -49,11 +49,11 @@ impl Migration<'_> {
                 .filter(|alias| *alias != name)
                 .map(|alias| (CLIENT_ALIAS, vec![alias.clone()])),
         );
-        wanted.close(source, &mut last);
+        wanted.close(source, &mut previous);
         let was_disabled = stored.is_some_and(|stored| self.directory.is_set(stored, DISABLED));
         if !source.restrictions.is_empty() {
             let reasons = source.restrictions.join(", and ");
-            warnings.push(if was_disabled || !last.has(usual_name(DISABLED), "true") {
+            warnings.push(if was_disabled || !previous.has(usual_name(DISABLED), "true") {
                 format!("is disabled, because {reasons}; once you have restricted access to it in Quorid, run: \
                     quorid enable {name}")
             } else {
@@ -62,7 +62,7 @@ impl Migration<'_> {
         }
         if let Some(stored) = stored.filter(|stored| self.baseline(stored).is_none()) {
             let is_kept = |uri: &&String| {
-                !last.has(usual_name(REDIRECT_URI), uri)
+                !previous.has(usual_name(REDIRECT_URI), uri)
                     && !source.record.values(REDIRECT_URI).contains(uri)
             };
             let kept = self
@@ -79,14 +79,14 @@ impl Migration<'_> {
             Secret::None | Secret::Hidden => None,
         };
         let mut secrets = Secrets::read(client, stored, secret.as_ref()).await?;
-        let lifetime_s = self.settle_secret(
+        let lifetime_s = self.plan_secret(
             source,
             &mut secrets,
-            (&last, &mut wanted.facts),
+            (&previous, &mut wanted.facts),
             name,
             warnings,
         );
-        let mut object = self.merged(wanted, stored, &last)?;
+        let mut object = self.merged(wanted, stored, &previous)?;
         // Keycloak admits every user of the realm. Later runs leave the access to the admins.
         if stored.is_none()
             && source.has_logins
@@ -99,12 +99,12 @@ impl Migration<'_> {
             )?;
         }
         // A revocation changes the etag.
-        let after: Directory;
+        let reloaded: Directory;
         let mut stored = stored;
         if !client.is_dry_run() && !secrets.outdated.is_empty() {
             secrets.revoke_outdated(client).await?;
-            after = Directory::read(client).await?;
-            stored = found.id().and_then(|id| after.by_id(id));
+            reloaded = Directory::read(client).await?;
+            stored = matched.id().and_then(|id| reloaded.by_id(id));
         }
         let mut changes = self
             .send(
@@ -126,23 +126,23 @@ impl Migration<'_> {
     }
 
     /// Decides which secrets are added and revoked. Returns the lifetime of a new one in seconds,
-    /// or 0 if it has no end.
-    fn settle_secret(
+    /// or 0 if it never expires.
+    fn plan_secret(
         &self,
         source: &keycloak::Client,
         secrets: &mut Secrets,
-        (last, next): (&Baseline, &mut Baseline),
+        (previous, next): (&Baseline, &mut Baseline),
         name: &str,
         warnings: &mut Vec<String>,
     ) -> u64 {
-        if let Secret::Known(_, end_s) = &source.secret {
-            next.add(SECRET_END, &end_s.unwrap_or_default().to_string());
+        if let Secret::Known(_, expiry_s) = &source.secret {
+            next.add(SECRET_EXPIRY, &expiry_s.unwrap_or_default().to_string());
         }
         let is_replaced = !secrets.generated.is_empty()
             && secrets.outdated.is_empty()
             && secrets.present.is_none();
-        let (text, end_s) = match &source.secret {
-            Secret::Known(text, end_s) if !is_replaced => (text, *end_s),
+        let (text, expiry_s) = match &source.secret {
+            Secret::Known(text, expiry_s) if !is_replaced => (text, *expiry_s),
             Secret::None => return 0,
             Secret::Known(..) | Secret::Hidden => {
                 *secrets = Secrets::default();
@@ -156,11 +156,11 @@ impl Migration<'_> {
             .unwrap_or_default()
             .as_secs();
         let was_accepted = secrets.present.is_some();
-        let end = end_s.unwrap_or_default().to_string();
-        let has_expired = end_s.is_some_and(|end_s| end_s <= now_s);
-        let has_other_end = !last.has(SECRET_END, &end)
-            && (end_s.is_some() || last.has(NAME, &source.record.source_name));
-        if has_expired || has_other_end {
+        let expiry = expiry_s.unwrap_or_default().to_string();
+        let has_expired = expiry_s.is_some_and(|expiry_s| expiry_s <= now_s);
+        let expiry_changed = !previous.has(SECRET_EXPIRY, &expiry)
+            && (expiry_s.is_some() || previous.has(NAME, &source.record.source_name));
+        if has_expired || expiry_changed {
             secrets.outdated.extend(secrets.present.take());
             secrets.is_missing = !has_expired;
         }
@@ -169,38 +169,38 @@ impl Migration<'_> {
                 "needs a new secret, because the original has expired: quorid app secret {name}"
             ));
         } else if !PresentedToken::can_be_chosen(text) {
-            let least = PresentedToken::CHOSEN_CHARS_MIN;
-            let is_kept = self.options.allows_short_secrets || was_accepted && !secrets.is_missing;
+            let min_chars = PresentedToken::CHOSEN_CHARS_MIN;
+            let is_kept = self.options.allows_short_secrets || (was_accepted && !secrets.is_missing);
             secrets.is_missing &= is_kept;
             warnings.push(if is_kept {
                 format!("has a secret that can be guessed; replace it soon: quorid app secret {name}")
             } else {
-                format!("needs a new secret, because the original has fewer than {least} characters: quorid app \
+                format!("needs a new secret, because the original has fewer than {min_chars} characters: quorid app \
                     secret {name}; or keep it with --short-secrets")
             });
         }
-        end_s.map_or(0, |end_s| end_s.saturating_sub(now_s))
+        expiry_s.map_or(0, |expiry_s| expiry_s.saturating_sub(now_s))
     }
 
-    /// Admins decide later whom a provider admits, and whether it creates accounts. So its settings
-    /// stay until Keycloak has another client id, issuer or domain.
+    /// Sends a provider. Admins may later change whom it admits and whether it creates accounts, so
+    /// its stored settings are kept until the client id, issuer or domain changes in Keycloak.
     pub(super) async fn send_provider(
         &self,
         source: &Provider,
-        found: &Match,
+        matched: &Match,
         client: &Client,
     ) -> Result<Vec<Change>> {
-        let present = client.providers(Some(&found.name)).await?.pop();
+        let present = client.providers(Some(&matched.name)).await?.pop();
         let mut settings = source.settings.clone();
-        settings.name.clone_from(&found.name);
-        let stored = self.stored(found);
-        let last = stored.and_then(|stored| self.baseline(stored));
-        let mut wanted = Wanted::new(Kind::Service, &found.name, &source.record);
+        settings.name.clone_from(&matched.name);
+        let stored = self.stored(matched);
+        let previous = stored.and_then(|stored| self.baseline(stored));
+        let mut wanted = Wanted::new(Kind::Service, &matched.name, &source.record);
         let admission = format!("{} {}", settings.issuer, settings.admits.join(" "));
         wanted.facts.add(ADMISSION, &admission);
-        let is_unchanged = last
+        let is_unchanged = previous
             .as_ref()
-            .is_none_or(|last| last.has(ADMISSION, &admission));
+            .is_none_or(|previous| previous.has(ADMISSION, &admission));
         let kept = present
             .as_ref()
             .and_then(|provider| provider.settings.clone());
@@ -209,7 +209,7 @@ impl Migration<'_> {
             secret: Some(Password::from(source.secret.as_str())),
             ..kept.unwrap_or(settings).into()
         };
-        let saving = Saving::new(&entry, present.as_ref())?;
+        let saving = ProviderUpdate::new(&entry, present.as_ref())?;
         let mut changes = saving
             .as_ref()
             .map(|saving| saving.changes.clone())
@@ -221,9 +221,9 @@ impl Migration<'_> {
         {
             saving.send(client).await?;
             saved = Directory::read(client).await?;
-            stored = saved.get(Kind::Service, &found.name);
+            stored = saved.get(Kind::Service, &matched.name);
         }
-        let object = self.merged(wanted, stored, &last.unwrap_or_default())?;
+        let object = self.merged(wanted, stored, &previous.unwrap_or_default())?;
         changes.extend(self.send(&object, stored, client, false).await?);
         Ok(changes)
     }

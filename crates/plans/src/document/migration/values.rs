@@ -19,7 +19,7 @@ use crate::{
     names::usual_name,
 };
 
-/// Key of a baseline for a restriction that has closed a client.
+/// Baseline key for a restriction that caused a client to be disabled.
 const RESTRICTION: &str = "restriction";
 
 pub(super) type Values = BTreeMap<AttributeNumber, Vec<String>>;
@@ -30,7 +30,7 @@ pub(super) struct Wanted<'a> {
     pub(super) name: &'a str,
     pub(super) record: &'a Record,
     pub(super) values: Values,
-    /// The facts beside the values that the next run compares.
+    /// Facts other than attribute values, recorded for the next run's baseline.
     pub(super) facts: Baseline,
 }
 
@@ -49,7 +49,7 @@ impl<'a> Wanted<'a> {
 
     /// Disables a client that Keycloak has disabled or restricts. A new reason overrides an admin
     /// who has enabled it.
-    pub(super) fn close(&mut self, client: &Client, last: &mut Baseline) {
+    pub(super) fn close(&mut self, client: &Client, previous: &mut Baseline) {
         let disabled = client.is_disabled.then(|| "disabled".to_owned());
         let restrictions = client
             .restrictions
@@ -58,8 +58,8 @@ impl<'a> Wanted<'a> {
         for reason in &restrictions.chain(disabled).collect::<Vec<_>>() {
             self.values.insert(DISABLED, vec!["true".to_owned()]);
             self.facts.add(RESTRICTION, reason);
-            if !last.has(RESTRICTION, reason) {
-                last.remove(usual_name(DISABLED), "true");
+            if !previous.has(RESTRICTION, reason) {
+                previous.remove(usual_name(DISABLED), "true");
             }
         }
     }
@@ -75,8 +75,9 @@ impl Migration<'_> {
             .map(|text| Baseline::parse(text))
     }
 
-    /// The values that version 0.3 has set at a client, as far as they can be told from an admin's.
-    pub(super) fn former_baseline(&self, client: &Client, stored: &Stored) -> Baseline {
+    /// Reconstructs the baseline of a client from version 0.3, as far as its values can be
+    /// distinguished from an admin's.
+    pub(super) fn legacy_baseline(&self, client: &Client, stored: &Stored) -> Baseline {
         let mut baseline = Baseline::default();
         let has_patterns = !client.record.values(REDIRECT_PATTERN).is_empty();
         for attribute in [PUBLIC_CLIENT, ASKS_CONSENT, REDIRECT_URI] {
@@ -90,8 +91,9 @@ impl Migration<'_> {
         baseline
     }
 
-    /// The same for a group: the values of `grants` that give its role to a migrated client.
-    pub(super) fn former_grants(&self, stored: &Stored) -> Baseline {
+    /// Reconstructs the baseline of a group from version 0.3: the `grants` that give its role to a
+    /// migrated client.
+    pub(super) fn legacy_grants(&self, stored: &Stored) -> Baseline {
         let mut baseline = Baseline::default();
         for value in self.directory.values(stored, GRANTS) {
             if let Some((client, role)) = value.split_once(':')
@@ -113,7 +115,7 @@ impl Migration<'_> {
         &self,
         wanted: Wanted<'_>,
         stored: Option<&Stored>,
-        last: &Baseline,
+        previous: &Baseline,
     ) -> Result<Object> {
         let Wanted {
             kind,
@@ -122,7 +124,7 @@ impl Migration<'_> {
             values,
             facts: mut next,
         } = wanted;
-        let mut merged = self.merge(&values, stored, last);
+        let mut merged = self.merge(&values, stored, previous);
         for (attribute, values) in &values {
             values
                 .iter()
@@ -136,20 +138,20 @@ impl Migration<'_> {
         self.object(kind, name, merged, &next)
     }
 
-    /// An object that the source no longer has, or that a run cannot change. A service is disabled,
-    /// and a group loses the values that give something. The next run that has its record undoes
-    /// that.
-    pub(super) fn closed(
+    /// Deactivates an object that the source no longer has, or that the run cannot update. A
+    /// service is disabled, and a group loses the values that grant something. The next run that
+    /// imports its record undoes this.
+    pub(super) fn deactivated(
         &self,
         kind: Kind,
         stored: &Stored,
-        freed: Values,
+        released_values: Values,
         is_gone: bool,
     ) -> Result<Object> {
         let mut next = self
             .baseline(stored)
-            .unwrap_or_else(|| self.former_grants(stored));
-        let mut values = freed;
+            .unwrap_or_else(|| self.legacy_grants(stored));
+        let mut values = released_values;
         if kind == Kind::Group {
             values.extend(self.merge(&Values::new(), Some(stored), &next));
             values.remove(&NEEDS_SECOND_FACTOR);
@@ -177,18 +179,18 @@ impl Migration<'_> {
     }
 
     /// The attributes that differ from the stored ones after the merge.
-    fn merge(&self, source: &Values, stored: Option<&Stored>, last: &Baseline) -> Values {
+    fn merge(&self, source: &Values, stored: Option<&Stored>, previous: &Baseline) -> Values {
         let mut merged = Values::new();
         for row in Schema::builtin().rows() {
             let wanted = source.get(&row.number).map_or(&[][..], Vec::as_slice);
-            let present =
+            let current =
                 stored.map_or(&[][..], |stored| self.directory.values(stored, row.number));
-            let mut values = last.merge(&row.name, wanted, present, row.values_max == 1);
-            // A client without a list would have all flows.
-            if row.number == CLIENT_FLOW && values.is_empty() && !present.is_empty() {
+            let mut values = previous.merge(&row.name, wanted, current, row.values_max == 1);
+            // An empty list would allow all flows.
+            if row.number == CLIENT_FLOW && values.is_empty() && !current.is_empty() {
                 values = wanted.to_vec();
             }
-            if values != present {
+            if values != current {
                 merged.insert(row.number, values);
             }
         }

@@ -20,8 +20,9 @@ use crate::{
 /// Number of users that are looked up at the same time.
 const IN_FLIGHT: usize = 32;
 
-/// Refuses a name that will not exist, and groups that would contain themselves. Returns the listed
-/// users who do not exist, if the file is whole: a leaver's account must not stop the pipeline.
+/// Rejects a name that will not exist, and groups that would contain themselves. Returns the listed
+/// users who do not exist, if the file is whole: a departed user's deleted account must not stop
+/// the pipeline.
 pub(super) async fn references(
     document: &Document,
     wanted: &[Wanted],
@@ -57,17 +58,17 @@ pub(super) async fn references(
     }
     // Any other unknown group of an app is found by its own plan, which also takes ids.
     for entry in &document.app {
-        let mut gone = entry
+        let mut existing = entry
             .value
             .group_names()
             .filter(|name| directory.get(Kind::Group, name).is_some());
-        gone.try_for_each(|name| require(Kind::Group, name, &entry.place))?;
+        existing.try_for_each(|name| require(Kind::Group, name, &entry.place))?;
     }
     let mut users = BTreeMap::new();
     for Wanted { object, .. } in wanted {
         let members = &object.members;
         let place = object.place.as_str();
-        let of_syntax = |syntax| {
+        let values_with_syntax = |syntax| {
             object
                 .attributes
                 .iter()
@@ -78,7 +79,7 @@ pub(super) async fn references(
             .groups
             .iter()
             .flatten()
-            .chain(of_syntax(AttributeSyntax::GroupReference))
+            .chain(values_with_syntax(AttributeSyntax::GroupReference))
             .try_for_each(|name| require(Kind::Group, name, place))?;
         let followed = object
             .attributes
@@ -118,7 +119,7 @@ pub(super) async fn references(
             .after(place));
         }
         let referenced =
-            of_syntax(AttributeSyntax::Reference).filter(|name| !exists(Kind::Service, name));
+            values_with_syntax(AttributeSyntax::Reference).filter(|name| !exists(Kind::Service, name));
         users.extend(
             members
                 .users
@@ -151,14 +152,14 @@ async fn cycles(wanted: &[Wanted], directory: &Directory, client: &Client) -> Re
     let nesting = wanted
         .iter()
         .filter_map(|wanted| Some((&wanted.object, wanted.object.members.groups.as_ref()?)));
-    let mut inner: BTreeMap<_, _> = nesting
+    let mut member_groups: BTreeMap<_, _> = nesting
         .clone()
         .map(|(object, groups)| (key(&object.name), groups.clone()))
         .collect();
     for (object, _) in nesting {
-        if let Some(way) = find_cycle(client, directory, &mut inner, &key(&object.name)).await? {
+        if let Some(path) = find_cycle(client, directory, &mut member_groups, &key(&object.name)).await? {
             return Err(
-                Error::input(format!("it would contain itself: {}", way.join(" > ")))
+                Error::input(format!("it would contain itself: {}", path.join(" > ")))
                     .after(&object.place),
             );
         }

@@ -1,4 +1,4 @@
-//! Effects of a plan that are rarely meant: many losses at once, and the loss of admins.
+//! Detects effects that are rarely intended: mass removals, and the loss of admins.
 
 use std::collections::BTreeSet;
 
@@ -10,13 +10,13 @@ use crate::{
     Result,
     document::{
         directory::{Kind, Stored, key},
-        members::{self, Present, lasting},
+        members::{self, CurrentMembers, permanent_members},
     },
 };
 
 impl Plan<'_> {
-    /// A sentence for each danger. `caller` is the username by which the run has its permissions,
-    /// unless it has a certificate.
+    /// Returns one warning per danger. `caller` is the authenticated username, or `None` for a
+    /// certificate.
     pub async fn dangers(&self, caller: Option<&str>, client: &Client) -> Result<Vec<String>> {
         let mut dangers = self.losses();
         let before = self.admins(client, None).await?;
@@ -44,18 +44,18 @@ impl Plan<'_> {
             .filter(|stored| Some(self.directory.owner(stored)) == owner)
             .count();
         let deleted = self.pruned.len();
-        if exceeds_threshold(deleted as u64, owned as u64) || deleted > 1 && deleted == owned {
+        if exceeds_threshold(deleted as u64, owned as u64) || (deleted > 1 && deleted == owned) {
             losses.push(format!(
                 "{deleted} of the file's {owned} objects would be deleted"
             ));
         }
-        let of_deleted: usize = self.pruned.iter().map(|(_, group)| group.members).sum();
+        let members_of_deleted: usize = self.pruned.iter().map(|(_, group)| group.members).sum();
         let removed: usize = self
             .objects
             .iter()
             .map(|step| step.members.remove.len())
             .sum();
-        let (lost, all) = (removed + of_deleted, self.compared_members + of_deleted);
+        let (lost, all) = (removed + members_of_deleted, self.compared_members + members_of_deleted);
         if exceeds_threshold(lost as u64, all as u64) {
             losses.push(format!("{lost} of {all} memberships would be removed"));
         }
@@ -70,7 +70,7 @@ impl Plan<'_> {
                 && self
                     .pruned
                     .iter()
-                    .any(|(of, gone)| *of == kind && key(&gone.name) == key(name))
+                    .any(|(pruned_kind, gone)| *pruned_kind == kind && key(&gone.name) == key(name))
         };
         let steps = steps.unwrap_or_default();
         let stored = self
@@ -82,26 +82,26 @@ impl Plan<'_> {
             .iter()
             .map(|step| &step.wanted.object)
             .filter(|object| object.kind == Kind::Group);
-        let mut next: Vec<_> = stored
+        let mut pending: Vec<_> = stored
             .map(|(_, name)| name.clone())
             .chain(new.map(|group| key(&group.name)))
             .collect();
-        next.retain(|name| self.has(steps, Kind::Group, name, ROLE, Role::Operator.as_str()));
+        pending.retain(|name| self.will_have_value(steps, Kind::Group, name, ROLE, Role::Operator.as_str()));
         let mut seen = BTreeSet::new();
         let mut admins = BTreeSet::new();
-        while let Some(group) = next.pop() {
+        while let Some(group) = pending.pop() {
             if is_deleted(Kind::Group, &group) || !seen.insert(group.clone()) {
                 continue;
             }
-            let present = match self.directory.get(Kind::Group, &group) {
-                Some(stored) => Present::read(client, &self.directory, &stored.id).await?,
-                None => Present::default(),
+            let current = match self.directory.get(Kind::Group, &group) {
+                Some(stored) => CurrentMembers::read(client, &self.directory, &stored.id).await?,
+                None => CurrentMembers::default(),
             };
-            let mut accounts: BTreeSet<_> = lasting(&present.users)
-                .chain(lasting(&present.services))
+            let mut accounts: BTreeSet<_> = permanent_members(&current.users)
+                .chain(permanent_members(&current.services))
                 .cloned()
                 .collect();
-            let mut groups: BTreeSet<_> = lasting(&present.groups).cloned().collect();
+            let mut groups: BTreeSet<_> = permanent_members(&current.groups).cloned().collect();
             if let Some(step) = find(steps, Kind::Group, &group) {
                 for member in step.members.remove.iter().chain(&step.members.add) {
                     let names = match member {
@@ -116,17 +116,17 @@ impl Plan<'_> {
                 }
             }
             admins.append(&mut accounts);
-            next.extend(groups);
+            pending.extend(groups);
         }
         admins.retain(|name| {
             !is_deleted(Kind::Service, name)
-                && !self.has(steps, Kind::Service, name, DISABLED, "true")
+                && !self.will_have_value(steps, Kind::Service, name, DISABLED, "true")
         });
         Ok(admins)
     }
 
     /// Whether an object has a value after these steps.
-    fn has(
+    fn will_have_value(
         &self,
         steps: &[Step],
         kind: Kind,

@@ -1,4 +1,4 @@
-//! The requests of a plan that bear on access, collected in a draft.
+//! The requests of a plan that affect access, collected in a draft.
 
 use quorid_api::{Client, Draft, MemberChanges};
 
@@ -52,11 +52,11 @@ impl Plan<'_> {
         }
         self.remove_members(drafting, |_| true).await?;
         for step in &self.objects {
-            let joining = MemberChanges {
+            let additions = MemberChanges {
                 add: step.members.add.clone(),
                 ..MemberChanges::default()
             };
-            change_members(drafting, &step.wanted.object.name, joining).await?;
+            change_members(drafting, &step.wanted.object.name, additions).await?;
         }
         for app in self.apps.iter() {
             app.draft_changes(drafting).await?;

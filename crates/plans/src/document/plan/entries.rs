@@ -14,7 +14,7 @@ use crate::{
         file::Document,
         members::Members,
         object::Object,
-        providers::{Saving, set_permissions},
+        providers::{ProviderUpdate, set_permissions},
     },
     entry::Attributes,
 };
@@ -25,7 +25,7 @@ pub(super) struct Wanted {
     pub(super) label: &'static str,
     pub(super) object: Object,
     /// The settings to store, if it is a provider and they differ.
-    pub(super) provider: Option<Saving>,
+    pub(super) provider: Option<ProviderUpdate>,
     /// Number of client secrets that the entry of an app accepts.
     pub(super) secret_count: Option<usize>,
 }
@@ -38,8 +38,7 @@ impl Wanted {
         })
     }
 
-    /// Leaves to the plan of an app the attributes that it decides, and drops the members who do
-    /// not exist.
+    /// Excludes the attributes that the app's own plan manages, and drops members who do not exist.
     pub(super) fn complete(&mut self, apps: &Batch, absent: &BTreeSet<String>) {
         if let Some(app) = self.app(apps) {
             let names = Schema::builtin().rows().iter().map(usual_name);
@@ -60,8 +59,8 @@ struct Reader<'a> {
     directory: &'a Directory,
 }
 
-/// Checks each entry by itself. Providers come first, because their servers may refuse what no dry
-/// run shows.
+/// Validates each entry on its own. Providers come first, because saving one can fail in ways that
+/// a dry run does not detect.
 pub(super) async fn read(
     document: &Document,
     options: &Options,
@@ -102,7 +101,7 @@ pub(super) async fn read(
         }
         set_permissions(&entry.value, schema, &mut wanted.object)?;
         wanted.provider =
-            Saving::new(&entry.value, stored).map_err(|error| error.after(&entry.place))?;
+            ProviderUpdate::new(&entry.value, stored).map_err(|error| error.after(&entry.place))?;
         all.push(wanted);
     }
     for entry in &document.group {
@@ -181,11 +180,11 @@ impl Reader<'_> {
             .filter(|row| has_own_key(row));
         object.keyed = keyed.map(usual_name).collect();
         object.is_whole =
-            self.is_whole || self.owner.is_some() && ["group", "service"].contains(&label);
+            self.is_whole || (self.owner.is_some() && ["group", "service"].contains(&label));
         let is_allowed = |row: &SchemaAttribute| is_listed(row) && !has_own_key(row);
         let checked = object
             .set_all(self.schema, attributes, is_allowed)
-            .and_then(|()| self.own(&mut object));
+            .and_then(|()| self.set_owner(&mut object));
         checked.map_err(|error| error.after(place))?;
         Ok(Wanted {
             label,
@@ -195,9 +194,9 @@ impl Reader<'_> {
         })
     }
 
-    /// Marks an object as the document's, unless it belongs to another file. It may come from a
-    /// migration.
-    fn own(&self, object: &mut Object) -> Result {
+    /// Marks an object as the document's, unless it belongs to another file. An object from a
+    /// migration may be taken over.
+    fn set_owner(&self, object: &mut Object) -> Result {
         let Some(owner) = self.owner else {
             return Ok(());
         };
@@ -205,7 +204,7 @@ impl Reader<'_> {
             .stored(self.directory)
             .map_or("", |stored| self.directory.owner(stored));
         if !other.is_empty() && other != owner && !other.starts_with(KEYCLOAK_SOURCE) {
-            return Err(object.taken(other, owner));
+            return Err(object.name_taken_error(other, owner));
         }
         object.set(
             self.schema

@@ -1,5 +1,4 @@
-//! Finds the objects that a file means although the directory has none by their names: renamed and
-//! deleted ones.
+//! Matches entries whose names are not in the directory to renamed or deleted objects.
 
 use std::collections::BTreeSet;
 
@@ -50,8 +49,8 @@ impl Identity {
     }
 }
 
-/// Finds the groups to rename, and treats them as renamed. An owned group that the file no longer
-/// has gets an earlier name back if the file has that one, as after `git revert`.
+/// Finds the groups to rename, and treats them as renamed. An owned group that is no longer listed
+/// gets its previous name back if the file lists that name, as after `git revert`.
 pub(super) async fn renamed(
     document: &Document,
     directory: &mut Directory,
@@ -67,21 +66,21 @@ pub(super) async fn renamed(
     if missing.is_empty() {
         return Ok(Vec::new());
     }
-    let mut earlier = Vec::new();
+    let mut previous_names = Vec::new();
     for ((kind, name), stored) in &directory.objects {
         let is_owned = Some(directory.owner(stored)) == document.managed_by.as_deref();
         if *kind == Kind::Group && is_owned && !listed.contains(name) {
-            let of = kind.history(&stored.id);
+            let history_of = kind.history(&stored.id);
             let history = client
-                .list_history(&of, CHANGES_MAX, "", Read::Linearizable)
+                .list_history(&history_of, CHANGES_MAX, "", Read::Linearizable)
                 .await?;
             let mut edits = history
                 .changes
                 .into_iter()
                 .flat_map(|change| change.attributes);
-            let last = edits.find(|edit| edit.attribute == GROUP_NAME);
-            earlier.extend(
-                last.and_then(|mut edit| edit.before.pop())
+            let last_rename = edits.find(|edit| edit.attribute == GROUP_NAME);
+            previous_names.extend(
+                last_rename.and_then(|mut edit| edit.before.pop())
                     .map(|before| (key(&before), name.clone())),
             );
         }
@@ -89,7 +88,7 @@ pub(super) async fn renamed(
     let mut identities = Vec::new();
     for entry in missing {
         let new = entry.value.name.trim();
-        let reverted = earlier.iter().filter(|(before, _)| *before == key(new));
+        let reverted = previous_names.iter().filter(|(before, _)| *before == key(new));
         let mut candidates = entry
             .value
             .former_names

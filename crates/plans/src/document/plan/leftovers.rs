@@ -1,4 +1,5 @@
-//! All that the directory has and a file does not: objects, targets, attributes and secrets.
+//! Everything that is in the directory but not in the file: objects, targets, attributes and
+//! secrets.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +14,7 @@ use crate::{
         difference::{Action, Difference},
         directory::{Directory, Kind, Stored, key},
         file::{Document, Whole},
-        members::Present,
+        members::CurrentMembers,
         secrets::Secrets,
         site,
     },
@@ -29,7 +30,7 @@ pub(super) struct Leftovers {
 }
 
 impl Leftovers {
-    /// Adds what stays of an entry's object although the entry leaves it out.
+    /// Records the attributes and secrets that an object keeps although its entry omits them.
     pub(super) fn add_object(
         &mut self,
         document: &Document,
@@ -124,17 +125,17 @@ impl Leftovers {
             let is_provisioned = *kind == Kind::Group
                 && !directory.values(stored, EXTERNAL_ID).is_empty()
                 && directory.values(stored, SHARED_ROLE).is_empty();
-            let is_others = document
+            let has_other_owner = document
                 .other_owners
                 .iter()
                 .any(|owner| owner == directory.owner(stored));
-            if is_others && has_role {
+            if has_other_owner && has_role {
                 let owner = directory.owner(stored);
                 self.remarks.push(format!(
                     "the group `{}` has a role, and is managed by `{owner}`",
                     stored.name
                 ));
-            } else if !is_others && (has_role || !is_provisioned) {
+            } else if !has_other_owner && (has_role || !is_provisioned) {
                 self.differences.push(surplus(*kind, stored));
             }
         }
@@ -153,7 +154,7 @@ impl Leftovers {
 }
 
 /// The groups and services that the file does not have. Services come first, because groups may
-/// open them.
+/// grant access to them.
 pub(super) fn unlisted<'a>(wanted: &[Wanted], directory: &'a Directory) -> Vec<(Kind, &'a Stored)> {
     let names: BTreeSet<_> = wanted
         .iter()
@@ -175,7 +176,7 @@ pub(super) async fn deletion(
 ) -> Result<Difference> {
     let mut difference = surplus(kind, stored);
     if kind == Kind::Group {
-        difference.members = Present::read(client, directory, &stored.id).await?.count();
+        difference.members = CurrentMembers::read(client, directory, &stored.id).await?.count();
     }
     Ok(difference)
 }

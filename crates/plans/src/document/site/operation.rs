@@ -23,7 +23,7 @@ use crate::{
 const WITHOUT_KEYS: &str = "without `recipients`, backups revert to the key from `quorid init` if a server has one; \
     otherwise they are not encrypted";
 
-/// Compares email and backups. A whole directory without a table has none of its settings.
+/// Compares email and backups. With `whole = "directory"`, an omitted table clears its settings.
 pub(in crate::document) async fn email_and_backups(
     document: &Document,
     client: &Client,

@@ -15,7 +15,7 @@ const SHARED_GROUP: &str = "imported: needs a second factor";
 
 /// The group that requires MFA of users whose MFA methods could not be imported.
 pub(in crate::import) enum MfaGroup {
-    /// The group of all imports, with whether it is known to exist.
+    /// The group that all imports share, and whether it is known to exist.
     Shared(Mutex<bool>),
     /// The group of a Keycloak realm; `None` if it could not be created.
     Realm(Option<String>),
@@ -32,7 +32,7 @@ impl AccountImporter {
             MfaGroup::Realm(group) => self.write_in_order(line, group.as_deref()).await,
             MfaGroup::Shared(exists) => {
                 let (effect, fields, account) = self.write(line).await?;
-                // The password may come with another file.
+                // Join even without a password: a later file may set one.
                 if line.has_lost_factor {
                     self.create_shared_group(exists).await?;
                     self.join(SHARED_GROUP, &account.id).await?;
@@ -42,14 +42,14 @@ impl AccountImporter {
         }
     }
 
-    /// Writes in steps, so that neither an interruption nor a rejection lets in somebody whom the
-    /// source keeps out.
+    /// Writes in an order in which neither an interruption nor a rejection admits a user whom the
+    /// source denies.
     async fn write_in_order(
         &self,
         line: &mut ParsedAccount,
         group: Option<&str>,
     ) -> Result<AccountImportResult> {
-        // A password must not work for a moment without the MFA methods that come with it.
+        // A new password must never work, even briefly, without the MFA methods that come with it.
         if line.replaces_password && line.credentials.is_some() {
             self.write(&mut without_password(line)).await?;
         }
@@ -135,11 +135,11 @@ impl AccountImporter {
     }
 
     async fn join(&self, group: &str, account_id: &str) -> Result {
-        let joining = MemberChanges {
+        let changes = MemberChanges {
             add: vec![MemberName::Account(AccountName::meant_by(account_id))],
             remove: Vec::new(),
         };
-        Ok(change_members(&self.client, group, joining).await?)
+        Ok(change_members(&self.client, group, changes).await?)
     }
 }
 

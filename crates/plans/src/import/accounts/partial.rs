@@ -1,5 +1,5 @@
-//! Writes the record of a sync without the values that the server refuses. The plan leaves out the
-//! conflicts that it can see; only the server knows reserved usernames and deleted objects.
+//! Writes a sync record, dropping the values that the server rejects. The plan already drops the
+//! conflicts that it can see, but only the server knows reserved usernames and deleted objects.
 
 use quorid_formats::{
     account::{ParsedAccount, left_out},
@@ -22,7 +22,8 @@ impl AccountImporter {
         line: &mut ParsedAccount,
     ) -> Result<AccountImportResult> {
         let username = normal_name(&line.login_name);
-        // A dry run has released no value, so it cannot validate one that passes to this account.
+        // Fields assumed to be valid: a dry run releases no values, so it cannot validate one that
+        // moves to this account.
         let mut assumed = Vec::new();
         let (mut effect, mut fields, mut account) = loop {
             let error = match self.update(line).await {
@@ -42,9 +43,9 @@ impl AccountImporter {
             }
             let why = refused.explain(&self.client, &writer.deleted).await;
             let Some(value) = self.leave_out(writer, line, &refused).await? else {
-                return Err(naming_holder(error, &refused, &username, &why));
+                return Err(with_holder_name(error, &refused, &username, &why));
             };
-            if refused.is_assumed(&self.client, &self.released) {
+            if refused.is_dry_run_artifact(&self.client, &self.released) {
                 line.deferred.push(refused.attribute.clone());
                 assumed.push(refused.attribute);
             } else {
@@ -65,7 +66,7 @@ impl AccountImporter {
         Ok((effect, fields, account))
     }
 
-    /// Removes a value from a record, and returns it. `None` if the record cannot do without it.
+    /// Removes a value from a record, and returns it. `None` if the record requires the value.
     async fn leave_out(
         &self,
         writer: &Writer,
@@ -73,9 +74,9 @@ impl AccountImporter {
         refused: &RefusedValue,
     ) -> Result<Option<String>> {
         if refused.attribute == USERNAME {
-            let present = self.find(line).await?.map(|account| account.login_name);
-            let present = present.filter(|name| *name != normal_name(&line.login_name));
-            return Ok(present.map(|name| std::mem::replace(&mut line.login_name, name)));
+            let current_name = self.find(line).await?.map(|account| account.login_name);
+            let current_name = current_name.filter(|name| *name != normal_name(&line.login_name));
+            return Ok(current_name.map(|name| std::mem::replace(&mut line.login_name, name)));
         }
         if !writer.is_optional(&refused.attribute) {
             return Ok(None);
@@ -84,9 +85,9 @@ impl AccountImporter {
     }
 }
 
-/// The server names the holder of a username by id, and suggests another one, which a sync cannot
-/// choose.
-fn naming_holder(mut error: Error, refused: &RefusedValue, username: &str, why: &str) -> Error {
+/// Rewrites a "username taken" error. The server's message gives only the holder's id, and suggests
+/// choosing another name, which a sync cannot do.
+fn with_holder_name(mut error: Error, refused: &RefusedValue, username: &str, why: &str) -> Error {
     if refused.attribute == USERNAME && refused.holder.is_some() {
         error.message = format!("the username `{username}` is taken: {why}");
     }

@@ -1,7 +1,7 @@
 //! Decides who gets a username or another unique value that several users want.
 //!
-//! An account keeps a value while its source has it. A free value goes to the best claim, by a
-//! ranking that does not depend on the order of the records. The others are written without it.
+//! An account keeps a value as long as the source still gives it that value. A free value goes to
+//! the highest-ranked claim, regardless of record order. The other records are written without it.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -30,17 +30,17 @@ use crate::{
 
 pub(super) const NO_POSIX_NAME: &str = "the name is not a valid POSIX name";
 
-/// The rows that want the username of an account, each with the index of that account.
+/// Maps each row that wants an existing account's username to the index of that account.
 pub(super) type Swaps = BTreeMap<usize, usize>;
 
-/// A unique value as a hash. A collision only leaves a value out.
+/// Hashes a unique value. At worst, a collision causes a value to be dropped.
 pub(super) fn claim_key(row: &SchemaAttribute, value: &str) -> Option<u64> {
     Some(content_hash((row.number, value_key(row, value)?)))
 }
 
 impl Planner {
-    /// Leaves out what the records cannot have, and releases the values that pass to another user,
-    /// except for usernames.
+    /// Drops the values that records cannot get, and releases those that move to another user.
+    /// Usernames are released later, by `release_usernames`.
     pub(super) fn resolve_conflicts(
         &mut self,
         absence: &Absence,
@@ -52,7 +52,7 @@ impl Planner {
         }
         let swaps = self.assign_usernames();
         if self.writer.source.mode == Mode::Sync {
-            self.refer_to_holders();
+            self.point_names_at_holders();
         }
         for row in 0..self.rows.len() {
             self.complete_record(row);
@@ -71,14 +71,13 @@ impl Planner {
         swaps
     }
 
-    /// Makes a username in a file's references mean the row that keeps or gets it, if there is one.
-    fn refer_to_holders(&mut self) {
+    /// Points each username in a file's references at the row that keeps or gets it, if any.
+    fn point_names_at_holders(&mut self) {
         for (index, row) in self.rows.iter().enumerate() {
             let name = row.name.as_str();
             if let Some(target) = self.names.get_mut(name)
                 && (row.is_accepted()
-                    || row.account.is_some()
-                        && row.account.as_ref() == self.snapshot.by_name.get(name))
+                    || (row.account.is_some() && row.account.as_ref() == self.snapshot.by_name.get(name)))
             {
                 *target = index;
             }
@@ -124,7 +123,7 @@ impl Planner {
         swaps
     }
 
-    /// Releases the usernames of those swaps of which no row has been rejected since.
+    /// Releases the usernames of each swap, unless one of its rows was rejected in the meantime.
     pub(super) fn release_usernames(&mut self, swaps: &Swaps, withdrawals: &mut Withdrawals) {
         for (&row, &holder) in swaps {
             let name = self.rows[row].name.clone();
@@ -139,7 +138,7 @@ impl Planner {
         }
     }
 
-    /// Linked entries come before new ones, and users before leavers.
+    /// Sort key: rows with an account come before new ones, and current users before leavers.
     fn rank_for_username(&self, row: usize) -> impl Ord + use<> {
         let row = &self.rows[row];
         let attributes = row.record().map_or(&[][..], |record| &record.attributes);
@@ -171,7 +170,7 @@ impl Planner {
             }
         };
         let (for_first, for_others) = (why(self, rows[1]), why(self, rows[0]));
-        // Nothing shows which of two new employees an invitation or a later row would mean.
+        // Reject both new employees: an invitation or a later row could refer to either.
         if is_file && self.rows[rows[0]].account.is_none() {
             self.rows[rows[0]].action = Action::Reject(for_first);
         }
@@ -184,7 +183,7 @@ impl Planner {
         }
     }
 
-    /// Whether the username that a row wants comes free in a circle of renames.
+    /// Whether the username that a row wants is freed by a cycle of renames.
     fn is_swap(&self, takeovers: &Swaps, start: usize) -> bool {
         let is_written = |row: &usize| self.rows[*row].record().is_some();
         let next = |row: &usize| self.row_of[*takeovers.get(row)?].filter(is_written);
@@ -218,7 +217,7 @@ impl Planner {
             }
             record.attributes.retain_mut(|attribute| {
                 if is_reference(&self.writer.schema, attribute) {
-                    self.follow_references(attribute, &mut record.left_out);
+                    self.resolve_source_references(attribute, &mut record.left_out);
                 }
                 !attribute.values.is_empty()
             });
@@ -226,8 +225,8 @@ impl Planner {
         self.rows[row].action = action;
     }
 
-    /// Makes references mean the users of the source, whoever has their usernames in Quorid.
-    fn follow_references(&self, attribute: &mut Attribute, messages: &mut Vec<String>) {
+    /// Resolves references to the source's users, regardless of who has their usernames in Quorid.
+    fn resolve_source_references(&self, attribute: &mut Attribute, messages: &mut Vec<String>) {
         attribute.values.retain_mut(|value| {
             let key = value
                 .strip_prefix(BY_EMPLOYEE_NUMBER)
@@ -250,8 +249,8 @@ impl Planner {
         });
     }
 
-    /// Decides on the unique values of the changed records. Returns why groups cannot have certain
-    /// POSIX numbers.
+    /// Assigns the unique values of the changed records. Returns the POSIX numbers that groups want
+    /// but cannot get, each with the reason.
     fn assign_values(
         &mut self,
         numbers: Numbers,
@@ -274,8 +273,8 @@ impl Planner {
             winners.entry(key).or_insert(row);
         }
         let is_wanted = |key: &u64| winners.contains_key(key) || numbers.wanted.contains(key);
-        // The wanted values that stay with their accounts, each with the indexes of these. Two
-        // accounts can have spellings of one value.
+        // Wanted values that their current holders keep, with the holders' indexes. There can be
+        // several, because two accounts can hold different spellings of one value.
         let mut kept = HashMap::<_, Vec<_>>::new();
         if !claims.is_empty() || !numbers.wanted.is_empty() {
             for index in 0..self.snapshot.entries.len() {
@@ -299,13 +298,13 @@ impl Planner {
             (None, None) => Some(belongs_to(&planner.rows[*winners.get(&key)?].name)),
         };
         for (key, row) in claims {
-            let has_it = match kept.get(&key) {
+            let gets_value = match kept.get(&key) {
                 Some(holders) => self.rows[row]
                     .account
                     .is_some_and(|own| holders.contains(&own)),
                 None => winners[&key] == row && !numbers.kept.contains_key(&key),
             };
-            if !has_it && let Some(why) = why_taken(self, key) {
+            if !gets_value && let Some(why) = why_taken(self, key) {
                 self.leave_out(row, key, &why);
             }
         }

@@ -15,7 +15,7 @@ use crate::{
 pub(super) struct Deletions(Vec<(String, String)>);
 
 impl Deletions {
-    /// Selects all users but those with the `listed` usernames. Call it before a run renames or
+    /// Selects all users except those with the `listed` usernames. Call it before a run renames or
     /// creates any.
     pub(super) async fn find(client: &Client, listed: &HashSet<String>) -> Result<Self> {
         let mut unlisted = Vec::new();

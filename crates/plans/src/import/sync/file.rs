@@ -12,7 +12,7 @@ use quorid_formats::{
 use super::{
     EMPLOYEE_NUMBER, Planner,
     members::{Joiner, Members},
-    status::{EXPIRES, End},
+    status::{EXPIRES, Expiry},
 };
 use crate::{Error, Result, names::values};
 
@@ -21,15 +21,15 @@ const KEPT: [&str; 3] = [EMPLOYEE_NUMBER, "external_id", "valid_from"];
 const UNTERMINATED: &str = "it would rename its user or extend their access, but the file ends without a line \
      break and may be cut off; if it is complete, add one";
 
-/// The role of a last field that may be cut off.
+/// What the last field of a possibly truncated file determines.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum CutField {
-    /// Whose row it is, or whether they can log in.
+pub(super) enum TruncatedField {
+    /// The user's identity, or whether they can log in.
     Access,
     Groups,
 }
 
-impl CutField {
+impl TruncatedField {
     fn from_field(field: AccountField<'_>) -> Option<Self> {
         let is_key = ["login_name", EMPLOYEE_NUMBER].contains(&field.name());
         if is_key || ImportColumnRules::limits_logins(field) {
@@ -66,8 +66,8 @@ impl Planner {
             if let Ok(record) = &mut line.content {
                 clear_empty(&self.writer.schema, record, &columns);
             }
-            let cut = reader.unterminated.and_then(CutField::from_field);
-            self.unterminated = cut.map(|field| (self.rows.len(), field));
+            let truncated = reader.unterminated.and_then(TruncatedField::from_field);
+            self.unterminated = truncated.map(|field| (self.rows.len(), field));
             self.add(line);
         }
         if self.rows.is_empty() {
@@ -75,13 +75,14 @@ impl Planner {
                 "the file lists no users: did the export fail?",
             ));
         }
-        self.distrust_last_values();
+        self.restrict_truncated_values();
         Ok(())
     }
 
-    /// Keeps a row whose last field may be cut off from renaming its user or letting them in.
-    fn distrust_last_values(&mut self) {
-        let Some((last, CutField::Access)) = self.unterminated else {
+    /// Prevents a row whose last field may be truncated from renaming its user or extending their
+    /// access.
+    fn restrict_truncated_values(&mut self) {
+        let Some((last, TruncatedField::Access)) = self.unterminated else {
             return;
         };
         let row = &self.rows[last];
@@ -90,16 +91,17 @@ impl Planner {
         };
         let (account, after) = self.before_and_after(index, record);
         if row.name != account.login_name
-            || End::from_attributes(&after) > End::from_attributes(&account.attributes)
+            || Expiry::from_attributes(&after) > Expiry::from_attributes(&account.attributes)
             || self.gains.get(&last).is_some_and(|gain| gain.is_enabled)
         {
             self.rows[last].restrict(UNTERMINATED.to_owned());
         }
     }
 
-    /// Keeps the user of such a row from joining a group whose name starts that of another.
-    pub(super) fn distrust_last_groups(&mut self, members: &Members) {
-        let Some((last, CutField::Groups)) = self.unterminated else {
+    /// Prevents the user of a possibly truncated row from joining a group whose name is a prefix of
+    /// another group's name.
+    pub(super) fn restrict_truncated_groups(&mut self, members: &Members) {
+        let Some((last, TruncatedField::Groups)) = self.unterminated else {
             return;
         };
         let is_last = |joiner: &Joiner| matches!(joiner, Joiner::Row(row) if *row == last);
@@ -120,7 +122,7 @@ impl Planner {
     }
 }
 
-/// Lets empty cells and JSON's `null` remove the values on which rules can depend.
+/// Treats empty cells and JSON `null` as removals, for attributes that group rules can use.
 fn clear_empty(schema: &Schema, record: &mut ParsedAccount, columns: &[&str]) {
     let nulls = std::mem::take(&mut record.nulls);
     for name in columns

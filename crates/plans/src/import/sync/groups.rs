@@ -30,9 +30,9 @@ const COPIED: [&str; 2] = ["description", POSIX_NUMBER_NAME];
 pub(super) struct Groups {
     pub(super) list: Vec<PlannedGroup>,
     by_key: HashMap<String, usize>,
-    /// Saves normalizing the same name for each row.
+    /// Cache of `by_key` by raw name, to avoid normalizing the same name for each row.
     by_spelling: HashMap<String, usize>,
-    /// The groups of each member of an entry, by the member's username or handle.
+    /// The LDAP groups of each member, by the member's username or handle.
     memberships: HashMap<String, Memberships>,
     namesakes: Namesakes,
     /// The entries that get no group, each with its name and the reason.
@@ -49,7 +49,7 @@ struct Memberships {
 
 #[derive(Default)]
 pub(super) struct PlannedGroup {
-    /// The name that the group is to have.
+    /// The group's name after the run.
     pub(super) name: String,
     /// The group before the run.
     pub(super) stored: Option<Group>,
@@ -58,7 +58,7 @@ pub(super) struct PlannedGroup {
     pub(super) entry: Option<Entry>,
 }
 
-/// A group at the source, and what becomes of it.
+/// A group at the source, with the result of syncing it.
 #[derive(Default)]
 pub(super) struct Entry {
     /// Whether the source lists all its members. Otherwise only records name it.
@@ -114,7 +114,7 @@ impl Groups {
         self.by_key = keys.zip(0..).collect();
     }
 
-    /// The text by which groups and references mean the user of a record.
+    /// The identifier by which groups and references refer to a record's user.
     pub(super) fn handle(&self, position: FilePosition, username: &str) -> String {
         self.namesakes.handle(position.line, username)
     }
@@ -129,7 +129,8 @@ impl Groups {
         groups.into()
     }
 
-    /// Keeps the groups of an unreadable entry from going to an account with its username.
+    /// Prevents an unreadable entry's groups from being given to a local account with the same
+    /// username.
     pub(super) fn forget_member(&mut self, username: &str) {
         if let Some(memberships) = self.memberships.get_mut(username) {
             memberships.has_record = true;
@@ -186,7 +187,8 @@ impl Planner {
                 .expect("the group was named")
                 .groups
                 .extend(nested);
-            // A live source is read again and again, and its admin cannot fix the server's data.
+            // Only one-time imports report unknown members. A live source would repeat the error on
+            // every sync, and its admin cannot fix the server's data.
             if !is_live {
                 for dn in &entry.members {
                     group.reject(unknown_member(dn));
@@ -224,9 +226,8 @@ impl Planner {
         let mut attributes = Vec::new();
         let mut left_out = Vec::new();
         for (name, values) in &group.line.attributes {
-            if source.mode == Mode::Live && !COPIED.contains(&name.as_str())
-                || self.writer.is_bookkeeping(name)
-            {
+            let is_excluded = source.mode == Mode::Live && !COPIED.contains(&name.as_str());
+            if is_excluded || self.writer.is_bookkeeping(name) {
                 continue;
             }
             let mut attribute = Attribute {
@@ -234,7 +235,9 @@ impl Planner {
                 values: values.clone(),
             };
             keep_valid(schema, &mut attribute, &mut left_out);
-            attributes.extend((!attribute.values.is_empty()).then_some(attribute));
+            if !attribute.values.is_empty() {
+                attributes.push(attribute);
+            }
         }
         let link = format!("{}:{}", source.id, group.key);
         let attribute = |number, values| Attribute {
@@ -245,7 +248,7 @@ impl Planner {
             attributes.push(attribute(MANAGED_BY, vec![source.id.clone()]));
             attributes.push(attribute(SOURCE_ID, vec![link]));
         } else if !group.key.is_empty() {
-            // Other programs keep their ids in the same attribute.
+            // Other tools store their ids in the same attribute.
             let name = schema.name(EXTERNAL_ID).name;
             let mut ids = remove_values(&mut attributes, &name, |_| true);
             if ids.is_empty() {
@@ -270,8 +273,8 @@ impl Planner {
         }
     }
 
-    /// Gives an entry to the groups that only accepted records name. A file claims these groups, so
-    /// that a later one without them still empties them.
+    /// Creates entries for the groups that appear only in accepted records. A file source claims
+    /// these groups, so that a later file that omits them still empties them.
     pub(super) fn add_named_groups(&mut self) {
         let (schema, source) = (&self.writer.schema, &self.writer.source);
         for row in self
@@ -310,7 +313,7 @@ impl Planner {
         }
     }
 
-    /// Lets a migration find the members without a record among the directory's other accounts.
+    /// In a migration, matches members without a record to the directory's other accounts.
     pub(super) fn match_other_members(&mut self) {
         let memberships = std::mem::take(&mut self.groups.memberships);
         if self.writer.source.mode != Mode::Migration {

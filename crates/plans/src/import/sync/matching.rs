@@ -1,4 +1,4 @@
-//! Finds the account of a record: by an immutable id, or else by a name that an admin vouches for.
+//! Matches a record to an account: by immutable id, or else by a trusted username.
 
 use quorid_api::Account;
 use quorid_directory::{
@@ -20,7 +20,7 @@ pub(super) struct Match {
     /// Its index in the snapshot.
     pub(super) index: usize,
     pub(super) account: Account,
-    /// Whether only the username connects the two.
+    /// Whether the match is by username only.
     pub(super) is_by_name: bool,
 }
 
@@ -49,7 +49,7 @@ pub(super) fn find(
     if identified.is_none() && record.has_derived_name && key.is_none() {
         return Err(RecordError::NoKey { key_name });
     }
-    let named = || {
+    let find_by_name = || {
         // Anybody may have registered at Keycloak with the username of a local user.
         if source.mode == Mode::Realm {
             return None;
@@ -58,19 +58,19 @@ pub(super) fn find(
             .by_name
             .get(normal_name(&record.login_name).as_str())
     };
-    let Some(&index) = identified.or_else(named) else {
+    let Some(&index) = identified.or_else(find_by_name) else {
         return Ok(None);
     };
-    let found = Match {
+    let matched = Match {
         index,
         account: snapshot.account(index),
         is_by_name: identified.is_none(),
     };
-    let account = &found.account;
+    let account = &matched.account;
     let name = account.login_name.clone();
     let stored_key = source.key(schema, &account.attributes);
     if let (Some(new), Some(old)) = (&key, &stored_key)
-        && found.is_by_name
+        && matched.is_by_name
         && is_same_number(new, old)
     {
         return Err(RecordError::LeadingZeros {
@@ -80,7 +80,7 @@ pub(super) fn find(
             new: new.clone(),
         });
     }
-    if found.is_by_name && record.has_derived_name {
+    if matched.is_by_name && record.has_derived_name {
         return Err(RecordError::DerivedNameTaken { name, key_name });
     }
     if source.mode != Mode::Migration && account.kind == SERVICE {
@@ -93,14 +93,15 @@ pub(super) fn find(
             return Err(RecordError::OtherOwner { name, owner });
         }
     }
-    if !found.is_by_name {
-        return Ok(Some(found));
+    if !matched.is_by_name {
+        return Ok(Some(matched));
     }
-    // A successor with the username of a leaver must not get the leaver's account.
+    // A new user who reuses a leaver's username must not get the leaver's account.
     if key.is_some() && stored_key.is_some() {
         return Err(RecordError::DifferentKey { name, key_name });
     }
-    // It would keep that source's groups, and that source could no longer disable it.
+    // An account of another source would keep that source's groups, and that source could no longer
+    // disable it.
     let link = text(schema, &account.attributes, PASSWORD_SOURCE).split_once(':');
     if source.mode == Mode::Live
         && let Some((other, _)) = link
@@ -114,7 +115,7 @@ pub(super) fn find(
         let explanation = confirmation::explain(schema, &name);
         return Err(RecordError::UnconfirmedName { explanation });
     }
-    Ok(Some(found))
+    Ok(Some(matched))
 }
 
 /// Whether two keys differ at most in leading zeros.
@@ -154,7 +155,7 @@ pub(super) fn keep_references(
     }
 }
 
-/// Whether somebody already has a way to log in to an account.
+/// Whether an account already has a sign-in method.
 pub(super) fn has_credentials(schema: &Schema, account: &Account) -> bool {
     account.has_password
         || [SECOND_FACTORS, PROVIDER_LINK, SSH_PUBLIC_KEY]

@@ -20,7 +20,8 @@ use crate::Result;
 #[derive(Default)]
 pub(super) struct Members {
     pub(super) changes: Vec<GroupChange>,
-    /// The rows that join their groups before new attributes take them out of a dynamic one.
+    /// Rows whose new attributes take them out of a dynamic group. They join their other groups
+    /// first.
     movers: HashSet<usize>,
 }
 
@@ -29,9 +30,9 @@ pub(super) struct GroupChange {
     pub(super) group: usize,
     pub(super) joiners: Vec<Joiner>,
     pub(super) leavers: Vec<Leaver>,
-    /// Whether the leavers lose the membership, and not only the source's origin.
-    is_final: bool,
-    /// The edit that marks the group before a nested group leaves it.
+    /// Whether leavers lose the whole membership, and not only this source's origin of it.
+    removes_all_origins: bool,
+    /// The edit that sets the group's revocation marker before a nested group leaves it.
     pub(super) mark: Option<AttributeEdit>,
 }
 
@@ -52,7 +53,7 @@ pub(super) struct Leaver {
     pub(super) is_loss: bool,
 }
 
-/// The members that a source wants in one group, and that are not known to be there yet.
+/// The members that the source lists for one group and that have not been found in it yet.
 #[derive(Default)]
 struct Missing {
     rows: BTreeSet<usize>,
@@ -60,7 +61,7 @@ struct Missing {
     groups: BTreeSet<usize>,
 }
 
-/// Compares the present members of groups with the source.
+/// Compares the current members of groups with the source.
 struct Comparison<'a> {
     planner: &'a Planner,
     absence: &'a Absence,
@@ -70,9 +71,9 @@ struct Comparison<'a> {
 }
 
 impl Members {
-    /// Finds who joins and leaves each group. A source removes permanent members of its own groups,
-    /// and those whom it has added to others. `movers` has the indexes of the accounts that leave a
-    /// dynamic group.
+    /// Finds who joins and leaves each group. A source removes any permanent member from its own
+    /// groups, but from other groups only the members that it added. `movers` has the indexes of
+    /// the accounts that leave a dynamic group.
     pub(super) async fn compare(
         planner: &mut Planner,
         client: &Client,
@@ -93,7 +94,9 @@ impl Members {
         {
             let is_mover = row.record().is_some()
                 && row.account.is_some_and(|index| movers.contains_key(&index));
-            members.movers.extend(is_mover.then_some(number));
+            if is_mover {
+                members.movers.insert(number);
+            }
             for &group in &row.groups {
                 missing[group].rows.insert(number);
             }
@@ -152,8 +155,8 @@ impl Members {
 }
 
 impl Comparison<'_> {
-    /// Finds the leavers of a group, and takes its present members out of `missing`. `None` if the
-    /// source has no say in the group.
+    /// Finds the members who leave a group, and removes its current members from `missing`. `None`
+    /// if the source does not affect the group.
     async fn group(
         &mut self,
         client: &Client,
@@ -167,7 +170,7 @@ impl Comparison<'_> {
             group: index,
             joiners: Vec::new(),
             leavers: Vec::new(),
-            is_final: false,
+            removes_all_origins: false,
             mark: None,
         };
         let Some(stored) = &group.stored else {
@@ -175,7 +178,7 @@ impl Comparison<'_> {
         };
         let owner = text(schema, &stored.attributes, MANAGED_BY);
         let is_owned = match source.mode {
-            Mode::Sync => owner == source.id || owner.is_empty() && group.entry.is_some(),
+            Mode::Sync => owner == source.id || (owner.is_empty() && group.entry.is_some()),
             Mode::Live => owner == source.id || group.entry.is_some(),
             Mode::Migration | Mode::Realm => false,
         };
@@ -186,9 +189,9 @@ impl Comparison<'_> {
         if !may_remove && group.entry.is_none() {
             return Ok(None);
         }
-        change.is_final = is_owned || is_mirrored;
-        let mut present = pin!(client.members(GroupName::meant_by(&stored.id), Read::Linearizable));
-        while let Some(member) = present.try_next().await? {
+        change.removes_all_origins = is_owned || is_mirrored;
+        let mut current_members = pin!(client.members(GroupName::meant_by(&stored.id), Read::Linearizable));
+        while let Some(member) = current_members.try_next().await? {
             let has_origin = may_have_origin && member.origins.contains(&planner.writer.mark);
             if !member.group_name.is_empty() {
                 let leaver = self.nested_group(index, member, missing, is_mirrored || has_origin);
@@ -203,7 +206,7 @@ impl Comparison<'_> {
             let is_wanted = row.is_some_and(|row| missing.rows.remove(&row))
                 || missing.accounts.remove(&account);
             let is_unlisted = match row.map(|row| &planner.rows[row]) {
-                Some(row) => row.states_groups() && !row.groups.contains(&index),
+                Some(row) => row.lists_groups() && !row.groups.contains(&index),
                 None if source.mode == Mode::Migration => true,
                 None => planner.is_missing(self.absence, account),
             };
@@ -224,7 +227,7 @@ impl Comparison<'_> {
         Ok(Some(change))
     }
 
-    /// Returns a nested group if it leaves. One that an admin has nested stays.
+    /// Returns a nested group as a leaver if it must be removed. Groups nested by an admin stay.
     fn nested_group(
         &mut self,
         outer: usize,
@@ -245,13 +248,13 @@ impl Comparison<'_> {
         })
     }
 
-    /// Whether a group is another one, or contains it at any depth.
+    /// Whether `outer` is `inner`, or contains it at any depth.
     fn contains(&self, outer: usize, inner: usize) -> bool {
         let mut seen = HashSet::from([outer]);
-        let mut open = vec![outer];
-        while let Some(group) = open.pop() {
+        let mut pending = vec![outer];
+        while let Some(group) = pending.pop() {
             let nested = self.nesting.get(&group).into_iter().flatten();
-            open.extend(nested.filter(|nested| seen.insert(**nested)));
+            pending.extend(nested.filter(|nested| seen.insert(**nested)));
         }
         seen.contains(&inner)
     }

@@ -1,4 +1,5 @@
-//! The attributes that a source writes: which it may leave out, and which it removes again.
+//! Tracks which attributes a source has written, so that it can remove them later, and which ones
+//! it may omit.
 //!
 //! An account or a group has a value of `source_attributes` for each of its sources, such as
 //! `ldap:corp=mail,ssh_public_key`. A source replaces all values of these attributes, and clears
@@ -81,7 +82,7 @@ impl Writer {
         });
     }
 
-    /// The attributes that the source has written. `None` if the object has no record of them.
+    /// The attributes that the source has written. `None` if the object does not track them.
     pub(super) fn owned<'a>(&self, object: &'a [Attribute]) -> Option<Vec<&'a str>> {
         let mut stored = values(object, &self.schema.name(SOURCE_ATTRIBUTES).name).iter();
         let names = stored.find_map(|value| self.own_list(value))?;
@@ -104,7 +105,7 @@ impl Writer {
     /// An object's `source_attributes` after the source has written these attributes. `None` if the
     /// feature level does not have it.
     pub(super) fn ownership(&self, object: &[Attribute], provided: &[&str]) -> Option<Attribute> {
-        if !self.has_records {
+        if !self.supports_bookkeeping {
             return None;
         }
         let name = self.schema.name(SOURCE_ATTRIBUTES).name.into_owned();
@@ -116,7 +117,7 @@ impl Writer {
     }
 
     /// The `source_attributes` of a new account.
-    pub(in crate::import) fn first_ownership(&self, record: &ParsedAccount) -> Option<Attribute> {
+    pub(in crate::import) fn initial_ownership(&self, record: &ParsedAccount) -> Option<Attribute> {
         self.ownership(&[], &self.provided_by(record))
     }
 
@@ -126,7 +127,8 @@ impl Writer {
         self.provided(names.chain(record.real_name.as_ref().map(|_| FULL_NAME)))
     }
 
-    /// Compares the values of a record with its account, including those that have gone.
+    /// Compares the values of a record with its account, including those that the source has
+    /// removed.
     pub(super) fn diff_values(&self, account: &Account, record: &ParsedAccount) -> AccountDiff {
         // The record of a realm has no profile unless that has changed.
         if self.source.mode == Mode::Realm && record.real_name.is_none() {
@@ -134,18 +136,18 @@ impl Writer {
         }
         let provided = self.provided_by(record);
         let owned = self.owned(&account.attributes);
-        // An LDAP reader only guesses what its server has removed.
-        let stated = match owned {
+        // An LDAP reader can only guess which attributes were removed, so prefer the tracked list.
+        let explicitly_cleared = match owned {
             Some(_) if self.source.mode.is_ldap() => &[][..],
             Some(_) | None => &record.cleared,
         };
         if owned.as_ref() == Some(&provided) {
-            return AccountDiff::exact(&self.schema, account, record, stated);
+            return AccountDiff::exact(&self.schema, account, record, explicitly_cleared);
         }
-        let mut cleared = stated.to_vec();
+        let mut cleared = explicitly_cleared.to_vec();
         for name in owned.into_iter().flatten() {
             let is_gone = !provided.contains(&name) && self.is_optional(name);
-            if is_gone && !stated.iter().any(|other| other == name) {
+            if is_gone && !explicitly_cleared.iter().any(|other| other == name) {
                 cleared.push(name.to_owned());
             }
         }
@@ -168,16 +170,15 @@ pub(super) fn keep_valid(schema: &Schema, attribute: &mut Attribute, messages: &
         return;
     };
     // Readers check the descriptive values of users, and references may name later records.
-    let is_checked = row.is_descriptive() && !row.kinds.contains(&ObjectKind::Group)
-        || row.syntax.is_reference();
+    let is_checked = (row.is_descriptive() && !row.kinds.contains(&ObjectKind::Group)) || row.syntax.is_reference();
     values.retain(|value| {
-        let refusal = if is_checked {
+        let error = if is_checked {
             None
         } else {
             row.syntax.parse(value).err()
         };
-        messages.extend(refusal.as_ref().map(|why| left_out(name, value, why)));
-        refusal.is_none()
+        messages.extend(error.as_ref().map(|why| left_out(name, value, why)));
+        error.is_none()
     });
     for value in values.drain(row.values_max.min(values.len())..) {
         let why = format!("at most {} values are allowed", row.values_max);

@@ -1,4 +1,5 @@
-//! Concludes from all records together who loses access, and applies the deletion threshold.
+//! Determines from the complete set of records who loses access, and applies the deletion
+//! threshold.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 
@@ -35,7 +36,7 @@ pub struct Plan {
     pub(super) rows: Vec<Row>,
     /// The users who lose something, by their current usernames.
     pub(super) losses: BTreeMap<String, Loss>,
-    pub(super) exits: Vec<Exit>,
+    pub(super) lockouts: Vec<Lockout>,
     pub(super) gains: BTreeMap<usize, Gain>,
     pub(super) warnings: BTreeSet<(usize, String)>,
     pub(super) returning: Vec<Returning>,
@@ -44,20 +45,19 @@ pub struct Plan {
     pub(super) groups: Groups,
     pub(super) members: Members,
     pub(super) withdrawals: Withdrawals,
-    /// The dynamic groups that a user leaves only if the record in this row is written, with the
-    /// user's current username.
-    pub(super) left: Vec<(usize, String, BTreeSet<String>)>,
+    /// (row, current username, dynamic groups that the user leaves only if that row is written).
+    pub(super) dynamic_losses: Vec<(usize, String, BTreeSet<String>)>,
     /// The gains that wait for another replica.
     pub(super) waiting: Vec<Regain>,
-    /// The number with which an admin approves them.
+    /// The value of `--approve` that approves the waiting gains.
     pub(super) approval: usize,
     /// False if a bad row keeps the missing users enabled.
     pub(super) is_complete: bool,
     /// Whether the users without a record are deleted.
     pub(super) deletes_missing: bool,
-    pub(super) closed_rules: PrivilegedRules,
-    /// Why the plan needs approval. Only the terminations in `exits` are then applied.
-    pub(super) excess: Option<Error>,
+    pub(super) privileged_rules: PrivilegedRules,
+    /// Why the plan needs approval. Only the terminations in `lockouts` are then applied.
+    pub(super) threshold_error: Option<Error>,
     /// The current usernames of the accounts that a migration has records for.
     pub(super) listed: HashSet<String>,
 }
@@ -65,7 +65,7 @@ pub struct Plan {
 impl Plan {
     /// Whether the plan exceeds the deletion threshold, so that only terminations are applied.
     pub(crate) fn needs_approval(&self) -> bool {
-        self.excess.is_some()
+        self.threshold_error.is_some()
     }
 
     /// The entries whose gains wait until another replica agrees, and for nothing else.
@@ -83,8 +83,8 @@ impl Plan {
 pub(super) struct Rules(pub(super) Vec<(String, MemberRule)>);
 
 impl Rules {
-    /// The groups that a user leaves whose attributes change like this.
-    pub(super) fn left(
+    /// The dynamic groups that a user leaves if their attributes change from `from` to `to`.
+    pub(super) fn groups_left(
         &self,
         schema: &Schema,
         from: &[Attribute],
@@ -99,28 +99,28 @@ impl Rules {
     }
 }
 
-/// The meaning of an account without a row.
+/// How to interpret an account that has no row.
 pub(super) enum Absence {
-    /// Its user has left, unless a bad row names the account. These are the indexes of those.
+    /// The user has left, except for the accounts with these indexes, which an invalid row names.
     Departure(HashSet<usize>),
-    /// Nothing, because a bad row could be anybody's.
+    /// No conclusion is possible, because an invalid row could belong to anyone.
     Unknown,
 }
 
-/// A user to lock out. This is sent apart from the user's record, which the server may reject.
-pub(super) struct Exit {
+/// A user to lock out. This is sent separately from the user's record, which the server may reject.
+pub(super) struct Lockout {
     pub(super) id: Uuid,
     pub(super) name: String,
     /// Position of the user's record, if there is one.
     pub(super) position: Option<FilePosition>,
     pub(super) status: Status,
-    /// The edit that notes which replica has reported the exit.
+    /// The edit that records which replica reported the lockout.
     pub(super) mark: Option<AttributeEdit>,
-    /// Whether the source adopts the account with it.
+    /// Whether the source adopts the account in the same request.
     pub(super) adopts: bool,
     /// False if the user is already disabled, and only gets the source's hold too.
     is_loss: bool,
-    /// Whether the exit waits with the rest of a plan that needs approval.
+    /// Whether the lockout waits with the rest of a plan that needs approval.
     pub(super) needs_approval: bool,
 }
 
@@ -129,13 +129,13 @@ impl Planner {
     /// of the deletion threshold, or regain a role.
     pub async fn finish(self, import: &Import, approved: usize) -> Result<Plan> {
         Ok(self
-            .conclude(import, approved, Withdrawals::default())
+            .finish_with_snapshot(import, approved, Withdrawals::default())
             .await?
             .0)
     }
 
     /// Like [`finish`](Self::finish), and also returns the accounts that the rows refer to.
-    pub(super) async fn conclude(
+    pub(super) async fn finish_with_snapshot(
         mut self,
         import: &Import,
         approved: usize,
@@ -148,41 +148,41 @@ impl Planner {
         let swaps = self.resolve_conflicts(&absence, &mut withdrawals);
         self.withdraw_unrecorded(client, &mut withdrawals).await?;
         let rules = self.rules()?;
-        let mut left = self.compare_rules(&rules);
+        let mut dynamic_losses = self.compare_rules(&rules);
         self.add_named_groups();
-        let mut members = Members::compare(&mut self, client, &absence, &left).await?;
-        self.distrust_last_groups(&members);
-        let mut exits = self.exits(&absence);
+        let mut members = Members::compare(&mut self, client, &absence, &dynamic_losses).await?;
+        self.restrict_truncated_groups(&members);
+        let mut lockouts = self.lockouts(&absence);
 
         let regains = self.regains(&rules, &members);
         let doubtful = regains.iter().filter(|regain| !regain.doubts.is_empty());
-        let approval = self.losses(&exits, &members, &left).len() + doubtful.count();
-        let (passed, waiting): (Vec<_>, Vec<_>) = regains
+        let approval = self.losses(&lockouts, &members, &dynamic_losses).len() + doubtful.count();
+        let (allowed_regains, waiting): (Vec<_>, Vec<_>) = regains
             .into_iter()
             .partition(|regain| regain.doubts.is_empty() || approval <= approved);
         for regain in &waiting {
             self.hold_back(regain, &mut members);
         }
         self.release_usernames(&swaps, &mut withdrawals);
-        self.restrict_rejected(&rules, &mut left, &mut withdrawals);
-        let movers = left.keys().copied().collect();
-        self.mark(&passed, movers, &mut exits, &mut members, &mut withdrawals);
+        self.restrict_rejected(&rules, &mut dynamic_losses, &mut withdrawals);
+        let movers = dynamic_losses.keys().copied().collect();
+        self.mark(&allowed_regains, movers, &mut lockouts, &mut members, &mut withdrawals);
 
-        let losses = self.losses(&exits, &members, &left);
-        let excess = self.check_threshold(&losses, &mut exits, approved).err();
+        let losses = self.losses(&lockouts, &members, &dynamic_losses);
+        let threshold_error = self.check_threshold(&losses, &mut lockouts, approved).err();
         self.gains.retain(|row, _| self.rows[*row].is_accepted());
         self.warnings
             .retain(|(row, _)| self.rows[*row].is_accepted());
-        let left = left.into_iter().filter_map(|(index, groups)| {
+        let dynamic_losses = dynamic_losses.into_iter().filter_map(|(index, groups)| {
             let row = self.row_of[index].filter(|row| self.rows[*row].record().is_some())?;
             Some((row, self.snapshot.account(index).login_name, groups))
         });
         let plan = Plan {
-            left: left.collect(),
+            dynamic_losses: dynamic_losses.collect(),
             listed: self.listed(),
             returning: self.returning(),
             approved,
-            closed_rules: self.privileges.rules(&rules),
+            privileged_rules: self.privileges.rules(&rules),
             is_complete: matches!(absence, Absence::Departure(_)),
             deletes_missing: self.deletes_missing,
             writer: self.writer,
@@ -191,12 +191,12 @@ impl Planner {
             gains: self.gains,
             warnings: self.warnings,
             losses,
-            exits,
+            lockouts,
             members,
             withdrawals,
             waiting,
             approval,
-            excess,
+            threshold_error,
         };
         Ok((plan, self.snapshot))
     }
@@ -218,16 +218,16 @@ impl Planner {
 
     fn losses(
         &self,
-        exits: &[Exit],
+        lockouts: &[Lockout],
         members: &Members,
-        left: &BTreeMap<usize, BTreeSet<String>>,
+        dynamic_losses: &BTreeMap<usize, BTreeSet<String>>,
     ) -> BTreeMap<String, Loss> {
         let mut losses = BTreeMap::<_, Loss>::new();
         // A migration reports a termination as an update of the user's record.
         let is_migration = self.writer.source.mode.is_migration();
-        for exit in exits {
-            if exit.is_loss && (exit.needs_approval || !is_migration) {
-                losses.entry(exit.name.clone()).or_default().is_disabled = true;
+        for lockout in lockouts {
+            if lockout.is_loss && (lockout.needs_approval || !is_migration) {
+                losses.entry(lockout.name.clone()).or_default().is_disabled = true;
             }
         }
         for change in &members.changes {
@@ -240,7 +240,7 @@ impl Planner {
                     .insert(group);
             }
         }
-        for (index, groups) in left {
+        for (index, groups) in dynamic_losses {
             let name = self.snapshot.account(*index).login_name;
             losses
                 .entry(name)
@@ -275,9 +275,9 @@ impl Planner {
     /// Rejects the rows that would give a role through a rule. Returns the names of the dynamic
     /// groups that each account leaves, by its index.
     fn compare_rules(&mut self, rules: &Rules) -> BTreeMap<usize, BTreeSet<String>> {
-        let mut left = BTreeMap::new();
+        let mut dynamic_losses = BTreeMap::new();
         if rules.0.is_empty() {
-            return left;
+            return dynamic_losses;
         }
         for row in 0..self.rows.len() {
             let (Some(index), Some(record)) = (self.rows[row].account, self.rows[row].record())
@@ -286,19 +286,19 @@ impl Planner {
             };
             let schema = &self.writer.schema;
             let (account, after) = self.before_and_after(index, record);
-            let mut joined = rules.left(schema, &after, &account.attributes).into_iter();
+            let mut joined = rules.groups_left(schema, &after, &account.attributes).into_iter();
             let checked = joined
                 .try_for_each(|group| self.privileges.check_joining(&account.login_name, &group));
-            let groups = rules.left(schema, &account.attributes, &after);
+            let groups = rules.groups_left(schema, &account.attributes, &after);
             let is_disabled =
                 status::bar(schema, &account.attributes) == Some(AccountBar::Disabled);
             if let Err(why) = checked {
                 self.rows[row].restrict(why.to_string());
             } else if !groups.is_empty() && !is_disabled {
-                left.insert(index, groups);
+                dynamic_losses.insert(index, groups);
             }
         }
-        left
+        dynamic_losses
     }
 
     /// An account, and the attributes that a record gives it.
@@ -314,7 +314,7 @@ impl Planner {
         (account, after)
     }
 
-    /// A record names a manager by username, and a rule by id.
+    /// Replaces usernames with ids: a record refers to a manager by username, but a rule by id.
     fn resolve_references(&self, attributes: &mut [Attribute]) {
         let references = attributes
             .iter_mut()
@@ -331,8 +331,8 @@ impl Planner {
         if self.rows.is_empty() {
             return Absence::Unknown;
         }
-        // A large directory always has bad entries, and they must not keep leavers in. The user of
-        // an unreadable one counts as missing, because its status is unknown.
+        // A large directory always has invalid entries, and they must not keep leavers enabled. The
+        // user of an unreadable entry counts as missing, because their status is unknown.
         if self.writer.source.mode != Mode::Sync {
             return Absence::Departure(named);
         }
@@ -347,7 +347,7 @@ impl Planner {
         Absence::Departure(named)
     }
 
-    /// Whether an account is of a user who has left the source.
+    /// Whether an account belongs to a user who has left the source.
     pub(super) fn is_missing(&self, absence: &Absence, index: usize) -> bool {
         self.snapshot.entries[index].is_claimed
             && self.row_of[index].is_none()
@@ -355,14 +355,14 @@ impl Planner {
     }
 
     /// The explicit terminations, and the source's users who have gone missing.
-    pub(super) fn exits(&self, absence: &Absence) -> Vec<Exit> {
-        let mut exits = Vec::new();
+    pub(super) fn lockouts(&self, absence: &Absence) -> Vec<Lockout> {
+        let mut lockouts = Vec::new();
         for (row, status) in &self.terminations {
             let row = &self.rows[*row];
             let index = row.account.expect("only a matched row terminates");
             let entry = &self.snapshot.entries[index];
             let name = self.snapshot.account(index).login_name;
-            exits.push(Exit {
+            lockouts.push(Lockout {
                 id: entry.id,
                 position: Some(row.position),
                 mark: None,
@@ -374,7 +374,7 @@ impl Planner {
             });
         }
         if self.deletes_missing {
-            return exits;
+            return lockouts;
         }
         for (index, entry) in self.snapshot.entries.iter().enumerate() {
             if !self.is_missing(absence, index) || self.snapshot.restorable.contains(&index) {
@@ -384,7 +384,7 @@ impl Planner {
             let status = Status::missing();
             if !self.writer.status_edits(&account, &status).is_empty() {
                 let bar = status::bar(&self.writer.schema, &account.attributes);
-                exits.push(Exit {
+                lockouts.push(Lockout {
                     is_loss: bar != Some(AccountBar::Disabled),
                     id: entry.id,
                     name: account.login_name,
@@ -396,18 +396,19 @@ impl Planner {
                 });
             }
         }
-        exits
+        lockouts
     }
 
-    /// Fails if more than two users and more than a tenth lose something, or anybody a role, unless
-    /// that many are approved. It then leaves only the terminations that still apply in `exits`.
+    /// Fails if anyone would lose a role, or if more than two users and more than a tenth of all
+    /// would lose access, unless that many are approved. On failure, `lockouts` keeps only the
+    /// terminations that still apply.
     ///
     /// This is stricter than the threshold of provisioning, because nothing else notices a file
-    /// that ends early after a whole row.
+    /// that is truncated at a row boundary.
     fn check_threshold(
         &self,
         losses: &BTreeMap<String, Loss>,
-        exits: &mut Vec<Exit>,
+        lockouts: &mut Vec<Lockout>,
         approved: usize,
     ) -> Result {
         let count = losses.len();
@@ -424,7 +425,7 @@ impl Planner {
         let what = match privileged {
             Some((name, _)) => format!("`{name}` would lose a role"),
             None if self.has_referrals
-                && exits.iter().any(|exit| exit.needs_approval && exit.is_loss) =>
+                && lockouts.iter().any(|lockout| lockout.needs_approval && lockout.is_loss) =>
             {
                 "users are missing, and may be on another server that an LDAP referral points \
                  to"
@@ -433,13 +434,13 @@ impl Planner {
             None if count <= threshold => return Ok(()),
             None => format!("{count} users would be disabled or leave a group"),
         };
-        exits.retain(|exit| !exit.needs_approval);
+        lockouts.retain(|lockout| !lockout.needs_approval);
         let mode = self.writer.source.mode;
-        if exits.len() > threshold.max(approved) && !mode.is_migration() {
-            exits.clear();
+        if lockouts.len() > threshold.max(approved) && !mode.is_migration() {
+            lockouts.clear();
         }
         let what = match privileged {
-            Some((name, _)) if exits.iter().any(|exit| exit.name == *name) => {
+            Some((name, _)) if lockouts.iter().any(|lockout| lockout.name == *name) => {
                 format!("the terminated user `{name}` has a role")
             }
             Some(_) | None => what,
@@ -458,7 +459,8 @@ impl Planner {
         }
         let names = self.snapshot.by_name.iter();
         let matched = names.filter(|(_, index)| self.row_of[**index].is_some());
-        // The name of a bad record protects its account, unless that has another key.
+        // An invalid record still protects the account with its username, unless that account has
+        // another key.
         let doubtful = self.rows.iter().filter(|row| match row.action {
             Action::Unreadable(_) => true,
             Action::Reject(_) | Action::Restrict(..) => {

@@ -16,7 +16,7 @@ use uuid::Uuid;
 use super::{
     Mode, Replica, Source, Writer,
     error::RecordError,
-    file::CutField,
+    file::TruncatedField,
     groups::Groups,
     matching::{self, Match},
     privileges::Privileges,
@@ -34,12 +34,13 @@ pub struct Planner {
     pub(super) snapshot: Snapshot,
     pub(super) groups: Groups,
     pub(super) privileges: Privileges,
-    /// The users with a role, whom a live source never adopts.
+    /// Users with a role. A live source never adopts them.
     pub(super) staff: Privileges,
     pub(super) rows: Vec<Row>,
     /// Whether the records decide the groups of their users.
     pub(super) has_groups: bool,
-    /// Whether missing users may be at another server, so that any of them needs approval.
+    /// Whether missing users may be on another server, in which case disabling any of them needs
+    /// approval.
     pub has_referrals: bool,
     /// Whether a migration deletes the missing users instead of disabling them.
     pub(super) deletes_missing: bool,
@@ -54,7 +55,7 @@ pub struct Planner {
     /// The accounts whose LDAP entries could not be parsed.
     pub(super) unreadable: HashSet<usize>,
     /// The last row of a file without a final line break, and the field that may be cut off.
-    pub(super) unterminated: Option<(usize, CutField)>,
+    pub(super) unterminated: Option<(usize, TruncatedField)>,
     /// Explicit terminations by row. They apply even if the row is rejected.
     pub(super) terminations: BTreeMap<usize, Status>,
     /// Users who are enabled or adopted, by row.
@@ -66,7 +67,7 @@ pub struct Planner {
 /// A record after matching.
 pub(super) struct Row {
     pub(super) position: FilePosition,
-    /// The username that the user is to have.
+    /// The username after the run.
     pub(super) name: String,
     /// Index of the account in the snapshot.
     pub(super) account: Option<usize>,
@@ -74,11 +75,11 @@ pub(super) struct Row {
     pub(super) id: Option<Uuid>,
     /// Indexes of the user's groups.
     pub(super) groups: Box<[usize]>,
-    /// Whether the record says whose it is, by a key or a stated username.
+    /// Whether the record identifies its user, by a key or an explicit username.
     pub(super) is_identified: bool,
     /// Whether the record has the username of an account with another key.
     pub(super) is_successor: bool,
-    /// Whether the record is of a leaver.
+    /// Whether the record's user has left.
     pub(super) has_left: bool,
     pub(super) action: Action,
 }
@@ -89,11 +90,11 @@ pub(super) enum Action {
     Write(Box<ParsedAccount>),
     /// The record is accepted, and its reader provides it again during the run.
     Reread,
-    /// The record is of a leaver without an account.
+    /// The user has left and has no account.
     Skip,
     Reject(String),
-    /// The record is rejected for what it grants, and only takes access away. It is `None` if the
-    /// account has its values.
+    /// The record is rejected for what it grants, and only takes access away. The record is `None`
+    /// if the account already has its values.
     Restrict(Option<Box<ParsedAccount>>, String),
     /// The reader could not parse the record.
     Unreadable(String),
@@ -109,7 +110,7 @@ impl Action {
         }
     }
 
-    /// Adds the message about a value that an accepted record is written without.
+    /// Adds a message about a value that was dropped from an accepted record.
     pub(super) fn leave_out(&mut self, message: String) {
         if let Self::Keep(messages) = self {
             messages.push(message);
@@ -142,7 +143,7 @@ impl Row {
         record.invalid_date.is_none().then_some(record)
     }
 
-    /// Rejects an accepted row, except for the access that it takes away.
+    /// Rejects an accepted row, but still applies its revocations.
     pub(super) fn restrict(&mut self, why: String) {
         let record = match std::mem::replace(&mut self.action, Action::Skip) {
             Action::Write(record) => Some(record),
@@ -156,8 +157,8 @@ impl Row {
         self.action = Action::Restrict(record, why);
     }
 
-    /// Whether the user leaves the groups that the row does not name.
-    pub(super) fn states_groups(&self) -> bool {
+    /// Whether the row's group list is authoritative: the user leaves the groups that it omits.
+    pub(super) fn lists_groups(&self) -> bool {
         self.is_accepted() || matches!(self.action, Action::Restrict(..))
     }
 }
@@ -230,13 +231,13 @@ impl Planner {
             Ok(record) => self
                 .compare(&mut row, record)
                 .unwrap_or_else(|why| Action::Reject(why.to_string())),
-            Err(bad) => {
-                self.groups.forget_member(&normal_name(&bad.login_name));
-                let key = format!("{}:{}", self.writer.source.key_prefix(), bad.source_id);
+            Err(invalid_line) => {
+                self.groups.forget_member(&normal_name(&invalid_line.login_name));
+                let key = format!("{}:{}", self.writer.source.key_prefix(), invalid_line.source_id);
                 let account = self.snapshot.by_key.get(&*key.to_ascii_lowercase());
                 self.unreadable.extend(account);
-                row.name = bad.login_name;
-                Action::Unreadable(bad.message)
+                row.name = invalid_line.login_name;
+                Action::Unreadable(invalid_line.message)
             }
         };
         self.rows.push(row);
@@ -260,19 +261,19 @@ impl Planner {
             .writer
             .source
             .key(&self.writer.schema, &record.attributes);
-        row.is_identified = key.is_some() || !row.name.is_empty() && !record.has_derived_name;
+        row.is_identified = key.is_some() || (!row.name.is_empty() && !record.has_derived_name);
         if is_service_row {
             return Err(RecordError::ServiceAccount);
         }
         if mode == Mode::Live && key.is_none() {
             return Err(RecordError::NoEntryId);
         }
-        let found = matching::find(&self.snapshot, &self.writer, &record);
-        if row.has_left && self.is_former(&row.name, key.as_deref(), &found) {
+        let matched = matching::find(&self.snapshot, &self.writer, &record);
+        if row.has_left && self.is_skipped_leaver(&row.name, key.as_deref(), &matched) {
             return Ok(Action::Skip);
         }
-        row.is_successor = found.is_err() && self.is_successor(&row.name, key.as_deref());
-        let Some(found) = found? else {
+        row.is_successor = matched.is_err() && self.is_successor(&row.name, key.as_deref());
+        let Some(matched) = matched? else {
             if row.name.is_empty() {
                 return Err(RecordError::NoUsername);
             }
@@ -285,7 +286,7 @@ impl Planner {
             self.writer.complete_new(&mut record);
             return Ok(Action::Write(Box::new(record)));
         };
-        let account = &found.account;
+        let account = &matched.account;
         let had_derived_name = record.has_derived_name;
         let is_named = !had_derived_name && !row.name.is_empty();
         let invalid_name = (is_named && row.name != account.login_name)
@@ -299,34 +300,34 @@ impl Planner {
             record.login_name.clone_from(&account.login_name);
             record.has_derived_name = false;
         }
-        record.id = Some(self.snapshot.entries[found.index].id);
+        record.id = Some(self.snapshot.entries[matched.index].id);
         if record.service == Some(account.kind != SERVICE) {
             // The importer rejects the change of kind.
-            self.row_of[found.index].get_or_insert(self.rows.len());
+            self.row_of[matched.index].get_or_insert(self.rows.len());
             return Ok(Action::Write(Box::new(record)));
         }
-        let adoption = self.check_adoption(&found);
-        if found.is_by_name {
+        let adoption = self.check_adoption(&matched);
+        if matched.is_by_name {
             adoption.clone()?;
         }
-        row.account = Some(found.index);
+        row.account = Some(matched.index);
         row.id = record.id;
-        self.register(&found, &status)?;
+        self.register(&matched, &status)?;
         self.check_new_key(key)?;
         if mode == Mode::Sync && row.name != account.login_name {
             self.names.insert(row.name.as_str().into(), self.rows.len());
         }
         let mut groups = record.groups.iter();
-        let joining =
+        let join_check =
             groups.try_for_each(|group| self.privileges.check_joining(&account.login_name, group));
         matching::keep_references(&self.snapshot, &self.writer.schema, account, &mut record);
-        match joining {
+        match join_check {
             Err(why) if adoption.is_ok() => {
                 return Ok(Action::Restrict(Some(Box::new(record)), why.to_string()));
             }
-            joining => joining.and(adoption)?,
+            join_check => join_check.and(adoption)?,
         }
-        self.compare_values(&found, record, &status, had_derived_name)
+        self.compare_values(&matched, record, &status, had_derived_name)
     }
 
     fn is_successor(&self, name: &str, key: Option<&str>) -> bool {
@@ -342,17 +343,17 @@ impl Planner {
         stored.is_some_and(|stored| !matching::is_same_number(key, &stored))
     }
 
-    /// Whether a leaver has no account, and is not to get one.
-    fn is_former(
+    /// Whether a leaver has no account and must not get one.
+    fn is_skipped_leaver(
         &self,
         name: &str,
         key: Option<&str>,
-        found: &Result<Option<Match>, RecordError>,
+        matched: &Result<Option<Match>, RecordError>,
     ) -> bool {
         let snapshot = &self.snapshot;
-        let has_account = match found {
-            Ok(found) => found.is_some(),
-            // With a key that no account has, the error is about a namesake.
+        let has_account = match matched {
+            Ok(matched) => matched.is_some(),
+            // If no account has the key, the error is about another user with the same username.
             Err(_) => key.is_none_or(|key| snapshot.by_key.contains_key(key)),
         };
         let is_deleted = key.is_some_and(|key| snapshot.deleted_keys.contains(key))
@@ -360,37 +361,38 @@ impl Planner {
         !has_account && (self.writer.source.skips_inactive || is_deleted)
     }
 
-    fn check_adoption(&self, found: &Match) -> Result<(), RecordError> {
-        if self.snapshot.entries[found.index].is_claimed {
+    fn check_adoption(&self, matched: &Match) -> Result<(), RecordError> {
+        if self.snapshot.entries[matched.index].is_claimed {
             return Ok(());
         }
-        let name = &found.account.login_name;
+        let name = &matched.account.login_name;
         if self.staff.has_role(name) {
             return Err(RecordError::HasRole { name: name.clone() });
         }
-        // A live source replaces the password and may give a role, while API tokens stay unseen.
+        // Require `--adopt`: a live source replaces the password and may grant a role, and the
+        // planner cannot see existing API tokens.
         if self.writer.source.mode == Mode::Live && !self.writer.source.adopts {
             return Err(RecordError::LocalAccount { name: name.clone() });
         }
         if !self.snapshot.has_run
             || self.writer.source.adopts
-            || !matching::has_credentials(&self.writer.schema, &found.account)
+            || !matching::has_credentials(&self.writer.schema, &matched.account)
         {
             return Ok(());
         }
         Err(RecordError::HasCredentials { name: name.clone() })
     }
 
-    /// Ties the current row to its account, and notes its termination. Two rows of one user are
-    /// both rejected. In a file, as of a rehire, they terminate the user only if both say so. An
-    /// LDAP server returns an entry twice if it changes during the read, and either copy may be the
-    /// newer.
-    fn register(&mut self, found: &Match, status: &Status) -> Result<(), RecordError> {
+    /// Links the current row to its account, and records its termination. Two rows for one user are
+    /// both rejected. In a file (a rehire, for example), they terminate the user only if both say
+    /// so. For LDAP, one is enough: the server returns an entry twice if it changes during the
+    /// read, and either copy may be the newer one.
+    fn register(&mut self, matched: &Match, status: &Status) -> Result<(), RecordError> {
         let current = self.rows.len();
         let restriction = status.restriction(&self.writer.schema);
-        let earlier = *self.row_of[found.index].get_or_insert(current);
+        let earlier = *self.row_of[matched.index].get_or_insert(current);
         if earlier != current && !self.writer.source.mode.is_ldap() {
-            if restriction.is_none() && self.unterminated != Some((current, CutField::Access)) {
+            if restriction.is_none() && self.unterminated != Some((current, TruncatedField::Access)) {
                 self.terminations.remove(&earlier);
             }
         } else if let Some(restriction) = restriction
@@ -398,7 +400,7 @@ impl Planner {
                 .rows
                 .get(earlier)
                 .is_none_or(|row| row.account.is_some())
-            && self.is_loss(&found.account, &restriction)
+            && self.is_loss(&matched.account, &restriction)
         {
             self.terminations.insert(earlier, restriction);
         }
@@ -433,7 +435,7 @@ impl Planner {
     /// Rejects an earlier row, and returns the reason for rejecting the current one.
     fn reject_duplicate(&mut self, earlier: usize, what: &'static str) -> RecordError {
         let row = &mut self.rows[earlier];
-        if row.states_groups() {
+        if row.lists_groups() {
             row.action = Action::Reject(format!("a later line has the same {what}"));
         }
         RecordError::Duplicate {
@@ -444,13 +446,13 @@ impl Planner {
 
     fn compare_values(
         &mut self,
-        found: &Match,
+        matched: &Match,
         record: ParsedAccount,
         status: &Status,
         had_derived_name: bool,
     ) -> Result<Action, RecordError> {
         let Writer { schema, source, .. } = &self.writer;
-        let account = &found.account;
+        let account = &matched.account;
         let diff = self.writer.diff(account, &record);
         let after = status::after(schema, &account.attributes, &diff.edits);
         let gain = Gain {
@@ -468,8 +470,9 @@ impl Planner {
                     )
             ),
         };
-        // A reused key looks like this. A derived username never changes, but the full name does.
-        let is_renamed = diff.login_name.is_some() || had_derived_name && diff.real_name.is_some();
+        // Enabling and renaming an account at once suggests a reused key. A derived username never
+        // changes, so check the full name instead.
+        let is_renamed = diff.login_name.is_some() || (had_derived_name && diff.real_name.is_some());
         if gain.is_enabled && is_renamed && !source.adopts && source.mode != Mode::Live {
             return Err(RecordError::ReusedKey {
                 name: account.login_name.clone(),
@@ -480,7 +483,7 @@ impl Planner {
         if gain != Gain::default() {
             self.gains.insert(current, gain);
         }
-        if let Some(warning) = status.shortfall(schema, &after) {
+        if let Some(warning) = status.access_warning(schema, &after) {
             self.warnings.insert((current, warning));
         }
         Ok(Action::for_change(record, &diff))

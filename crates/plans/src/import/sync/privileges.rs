@@ -1,9 +1,9 @@
 //! The privileged groups that a file could change.
 //!
-//! **Invariant:** a run gives no existing account a role. While the account was ordinary, the help
-//! desk could set its password, and a user manager the name or the number by which a line finds it.
-//! A new account joins the groups of its line later, so only a rule can give it a role, in the
-//! command that creates it.
+//! **Invariant:** a run never gives a role to an existing account. While the account was
+//! unprivileged, the help desk could have set its password, and a user manager could have set the
+//! username or employee number by which a line matches it. A new account joins its line's groups
+//! only later, so only a rule can give it a role, in the command that creates it.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -34,7 +34,7 @@ impl Privileges {
         Ok(Self(members))
     }
 
-    /// Refuses a line that would add an existing account to a privileged group.
+    /// Rejects a line that would add an existing account to a privileged group.
     pub(super) fn check_joining(&self, account: &str, group: &str) -> Result<(), RecordError> {
         if self
             .0
@@ -49,7 +49,7 @@ impl Privileges {
         })
     }
 
-    /// Refuses the line of a new account that names a privileged group.
+    /// Rejects the line of a new account that names a privileged group.
     pub(super) fn check_new(&self, groups: &[String]) -> Result<(), RecordError> {
         match groups.iter().find(|group| self.contains(group)) {
             Some(group) => Err(RecordError::PrivilegedNewAccount {
@@ -75,8 +75,7 @@ impl Privileges {
 
     /// Whether a loss takes a privilege from an account.
     pub(super) fn is_affected(&self, account: &str, loss: &Loss) -> bool {
-        loss.is_disabled && self.has_role(account)
-            || loss.groups.iter().any(|group| self.contains(group))
+        (loss.is_disabled && self.has_role(account)) || loss.groups.iter().any(|group| self.contains(group))
     }
 }
 
@@ -85,9 +84,9 @@ impl Privileges {
 pub(in crate::import) struct PrivilegedRules(Vec<(String, MemberRule)>);
 
 impl PrivilegedRules {
-    /// Refuses a change after which an account would match one more rule, and ties any other to the
-    /// version that was checked. The plan cannot know this: a value may be left out, and user
-    /// managers go on working during a run.
+    /// Rejects a change that would make an account match another privileged rule, and pins any
+    /// other change to the checked version by its etag. The plan cannot decide this in advance: a
+    /// value may be dropped, and user managers keep editing during a run.
     pub(in crate::import) async fn check(
         &self,
         client: &Client,

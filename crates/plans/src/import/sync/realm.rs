@@ -34,7 +34,7 @@ pub(super) const DELETED_STATE: &str = "- - - -";
 pub struct RealmPlanner {
     planner: Planner,
     conflicts: Conflicts,
-    /// Hashes of the ids so far. A collision only rejects a user.
+    /// Hashes of the ids seen so far. At worst, a collision causes a user to be rejected.
     subjects: HashSet<u64>,
 }
 
@@ -168,7 +168,7 @@ impl RealmPlanner {
         let (resolutions, predecessors) =
             self.conflicts.resolve(&mut self.planner, &mut withdrawals);
         let row_of = self.planner.row_of.clone();
-        let (mut plan, snapshot) = self.planner.conclude(import, approved, withdrawals).await?;
+        let (mut plan, snapshot) = self.planner.finish_with_snapshot(import, approved, withdrawals).await?;
         // The run has added the attributes for claims since it read the directory.
         plan.writer.schema = import.schema.clone();
         Ok(RealmPlan {
@@ -184,7 +184,7 @@ impl RealmPlanner {
 }
 
 impl RealmPlan {
-    /// Whether the plan exceeds the deletion threshold, so that it ends with
+    /// Whether the plan exceeds the deletion threshold, in which case the run stops after
     /// [`restrict`](Self::restrict).
     pub fn needs_approval(&self) -> bool {
         self.plan.needs_approval()

@@ -1,11 +1,11 @@
-//! Keeps a replica that lags from giving back the access that another one has revoked.
+//! Prevents a lagging replica from restoring access that another replica has revoked.
 //!
-//! A user who loses access gets a *mark* in `source_revocations`: the time and the replica. So does
-//! a group that loses a nested group. A marked object gains nothing from another replica until both
-//! agree on its entry, or an admin approves. Losses never wait, and neither do other users.
+//! A user who loses access gets a *marker* in `source_revocations` with the time and the replica.
+//! So does a group that loses a nested group. A marked object gains nothing from another replica
+//! until both agree on its entry, or an admin approves. Losses and other users are never delayed.
 //!
-//! A mark expires a week before the last successful sync. A sync that holds something back fails,
-//! so no mark expires while it is needed.
+//! A marker expires once it is a week older than the last successful sync. A sync that holds
+//! something back fails, so no marker expires while it is needed.
 
 use std::{
     collections::HashSet,
@@ -19,16 +19,16 @@ use quorid_runtime::seams::{Clock as _, SystemClock};
 use super::{
     Planner,
     members::{Joiner, Members},
-    plan::{Exit, Rules},
-    status::End,
+    plan::{Lockout, Rules},
+    status::Expiry,
     withdrawals::{Withdrawals, grants_access, lost_values},
 };
 use crate::names::values;
 
 /// Time within which every replica is expected to learn of a change.
 const LAG_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
-/// Maximum number of marks of one object.
-const MARKS_MAX: usize = 16;
+/// Maximum number of markers of one object.
+const MARKERS_MAX: usize = 16;
 
 /// The replica that a sync has read.
 pub(crate) struct Replica {
@@ -65,10 +65,10 @@ enum Target {
 }
 
 impl Replica {
-    /// The marks of other replicas that have not expired, each with its replica.
-    fn other_marks<'a>(&self, marks: &'a [String]) -> impl Iterator<Item = (&'a String, &'a str)> {
+    /// The markers of other replicas that have not expired, each with its replica.
+    fn other_markers<'a>(&self, markers: &'a [String]) -> impl Iterator<Item = (&'a String, &'a str)> {
         let last_success = UNIX_EPOCH + Duration::from_millis(self.last_success.0);
-        marks.iter().filter_map(move |mark| {
+        markers.iter().filter_map(move |mark| {
             let (time, replica) = mark.split_once(' ')?;
             let is_recent = humantime::parse_rfc3339(time).ok()? + LAG_MAX > last_success;
             (is_recent && replica != self.name).then_some((mark, replica))
@@ -77,17 +77,17 @@ impl Replica {
 }
 
 impl Planner {
-    fn marks<'a>(&self, object: &'a [Attribute]) -> &'a [String] {
+    fn markers<'a>(&self, object: &'a [Attribute]) -> &'a [String] {
         values(object, &self.writer.schema.name(SOURCE_REVOCATIONS).name)
     }
 
-    /// The users and groups that would gain access, and have a mark of another replica.
+    /// The users and groups that would gain access, and have a marker of another replica.
     pub(super) fn regains(&self, rules: &Rules, members: &Members) -> Vec<Regain> {
         let Some(replica) = &self.replica else {
             return Vec::new();
         };
         let regain = |target, name: String, object: &[Attribute], entry: &str| {
-            let others = replica.other_marks(self.marks(object));
+            let others = replica.other_markers(self.markers(object));
             let mut doubts: Vec<_> = others
                 .map(|(_, other)| Doubt {
                     replica: other.to_owned(),
@@ -103,18 +103,18 @@ impl Planner {
             })
         };
         let mut regains = Vec::new();
-        let mut joining = HashSet::new();
+        let mut joining_rows = HashSet::new();
         for change in &members.changes {
             let mut has_new_group = false;
             for joiner in &change.joiners {
                 match joiner {
-                    Joiner::Row(row) => drop(joining.insert(*row)),
+                    Joiner::Row(row) => drop(joining_rows.insert(*row)),
                     Joiner::Group(_) => has_new_group = true,
                     Joiner::Account(_) => {}
                 }
             }
             let group = &self.groups.list[change.group];
-            if let (true, Some(stored), Some(entry)) = (has_new_group, &group.stored, &group.entry)
+            if has_new_group && let (Some(stored), Some(entry)) = (&group.stored, &group.entry)
             {
                 let name = format!("group {}", group.name);
                 regains.extend(regain(
@@ -127,7 +127,7 @@ impl Planner {
         }
         for (number, row) in self.rows.iter().enumerate() {
             let Some(index) = row.account else { continue };
-            if joining.contains(&number) || self.gains_by_values(number, rules) {
+            if joining_rows.contains(&number) || self.gains_by_values(number, rules) {
                 let account = self.snapshot.account(index);
                 let key = self
                     .writer
@@ -152,19 +152,18 @@ impl Planner {
         };
         let (account, after) = self.before_and_after(index, record);
         self.gains.get(&row).is_some_and(|gain| gain.is_enabled)
-            || !rules
-                .left(&self.writer.schema, &after, &account.attributes)
+            || !rules.groups_left(&self.writer.schema, &after, &account.attributes)
                 .is_empty()
-            || self.has_more(&after, &account.attributes)
+            || self.grants_more_access(&after, &account.attributes)
     }
 
-    /// Whether the first attributes give access that the second ones do not, apart from groups.
-    fn has_more(&self, first: &[Attribute], second: &[Attribute]) -> bool {
+    /// Whether `first` grants access that `second` does not, ignoring groups.
+    fn grants_more_access(&self, first: &[Attribute], second: &[Attribute]) -> bool {
         let lost = lost_values(&self.writer.schema, first, second);
         let holds = self.writer.schema.name(HOLDS).name;
         let is_held = |object| values(object, &holds).contains(&self.writer.mark);
-        End::from_attributes(first) > End::from_attributes(second)
-            || !is_held(first) && is_held(second)
+        Expiry::from_attributes(first) > Expiry::from_attributes(second)
+            || (!is_held(first) && is_held(second))
             || lost
                 .iter()
                 .any(|(row, _)| grants_access(row) && self.writer.is_optional(&row.name))
@@ -193,63 +192,63 @@ impl Planner {
         }
     }
 
-    /// Marks the objects that lose access. Those in `passed` lose the marks of other replicas.
+    /// Marks the objects that lose access. Those in `allowed` lose the markers of other replicas.
     pub(super) fn mark(
         &self,
-        passed: &[Regain],
-        mut losers: HashSet<usize>,
-        exits: &mut [Exit],
+        allowed: &[Regain],
+        mut accounts_to_mark: HashSet<usize>,
+        lockouts: &mut [Lockout],
         members: &mut Members,
         withdrawals: &mut Withdrawals,
     ) {
         let Some(replica) = &self.replica else {
             return;
         };
-        if !self.writer.has_records {
+        if !self.writer.supports_bookkeeping {
             return;
         }
-        let passed: HashSet<_> = passed.iter().map(|regain| regain.target).collect();
-        let own = format!("{} {}", SystemClock.now(), replica.name);
+        let allowed: HashSet<_> = allowed.iter().map(|regain| regain.target).collect();
+        let own_marker = format!("{} {}", SystemClock.now(), replica.name);
         let mark = |object: &[Attribute], keeps_others: bool| {
-            let mut marks = Vec::new();
+            let mut markers = Vec::new();
             if keeps_others {
-                let others = replica.other_marks(self.marks(object));
-                marks.extend(others.map(|(mark, _)| mark.clone()).take(MARKS_MAX - 1));
+                let others = replica.other_markers(self.markers(object));
+                markers.extend(others.map(|(mark, _)| mark.clone()).take(MARKERS_MAX - 1));
             }
-            marks.push(own.clone());
+            markers.push(own_marker.clone());
             let name = self.writer.schema.name(SOURCE_REVOCATIONS).name;
-            AttributeEdit::replace(&name, marks)
+            AttributeEdit::replace(&name, markers)
         };
         for change in &mut members.changes {
-            let is_passed = passed.contains(&Target::Group(change.group));
+            let is_allowed = allowed.contains(&Target::Group(change.group));
             if let Some(stored) = &self.groups.list[change.group].stored
-                && (is_passed || change.leavers.iter().any(|leaver| leaver.account.is_none()))
+                && (is_allowed || change.leavers.iter().any(|leaver| leaver.account.is_none()))
             {
-                change.mark = Some(mark(&stored.attributes, !is_passed));
+                change.mark = Some(mark(&stored.attributes, !is_allowed));
             }
-            losers.extend(change.leavers.iter().filter_map(|leaver| leaver.account));
+            accounts_to_mark.extend(change.leavers.iter().filter_map(|leaver| leaver.account));
         }
         for (number, row) in self.rows.iter().enumerate() {
             let Some(index) = row.account else { continue };
             let loses_values = row.record().is_some_and(|record| {
                 let (account, after) = self.before_and_after(index, record);
-                self.has_more(&account.attributes, &after)
+                self.grants_more_access(&account.attributes, &after)
             });
-            if loses_values || withdrawals.has(index) || passed.contains(&Target::Row(number)) {
-                losers.insert(index);
+            if loses_values || withdrawals.has(index) || allowed.contains(&Target::Row(number)) {
+                accounts_to_mark.insert(index);
             }
         }
         let mark_account = |index: usize| {
-            let is_passed =
-                self.row_of[index].is_some_and(|row| passed.contains(&Target::Row(row)));
-            mark(&self.snapshot.account(index).attributes, !is_passed)
+            let is_allowed =
+                self.row_of[index].is_some_and(|row| allowed.contains(&Target::Row(row)));
+            mark(&self.snapshot.account(index).attributes, !is_allowed)
         };
-        for exit in exits {
-            let index = self.snapshot.by_id[&exit.id];
-            losers.remove(&index);
-            exit.mark = Some(mark_account(index));
+        for lockout in lockouts {
+            let index = self.snapshot.by_id[&lockout.id];
+            accounts_to_mark.remove(&index);
+            lockout.mark = Some(mark_account(index));
         }
-        for index in losers {
+        for index in accounts_to_mark {
             withdrawals.add(self, index, mark_account(index));
         }
     }

@@ -10,7 +10,7 @@ use quorid_formats::{account::ParsedAccount, lines::InvalidImportLine, without_h
 use super::{
     Mode, Plan, Writer,
     deletions::Deletions,
-    plan::Exit,
+    plan::Lockout,
     planner::{Action, Row},
     set,
     status::Status,
@@ -19,12 +19,12 @@ use crate::{
     Error, Result,
     import::{
         Import, Task,
-        accounts::{AccountImporter, TRIES},
+        accounts::{AccountImporter, ATTEMPTS_MAX},
         report::{Effect, Loss, Recorder, Rejection, Report},
     },
 };
 
-/// The result of a run that nothing has interrupted.
+/// The result of a run that was not interrupted.
 #[derive(Debug, Default)]
 pub struct Outcome {
     /// Number of leavers without an account who did not get one.
@@ -47,8 +47,8 @@ impl Plan {
         let skipped = skipped
             .filter(|row| matches!(row.action, Action::Skip))
             .count();
-        let failure = match self.excess.take() {
-            Some(excess) => Some(self.run_terminations(import, excess, report).await?),
+        let failure = match self.threshold_error.take() {
+            Some(threshold_error) => Some(self.run_terminations(import, threshold_error, report).await?),
             None => self.run_all(import, report).await?,
         };
         let waiting = self.approval.saturating_sub(self.losses.len());
@@ -76,7 +76,7 @@ impl Plan {
         Ok(refusal.or(written?))
     }
 
-    /// Applies all but the exits. Returns why a part was not applied.
+    /// Applies everything except the lockouts. Returns the reason if a part was not applied.
     async fn write<R: Report>(
         &mut self,
         import: &Import,
@@ -94,16 +94,16 @@ impl Plan {
         self.groups.save(import, &self.writer, released).await?;
         self.add_movers(import).await?;
         let failure = refusal
-            .or(self.bad_row(client.is_dry_run()))
+            .or(self.invalid_row_error(client.is_dry_run()))
             .or(held_back)
             .or(self.waiting_error());
-        self.announce(report);
+        self.report_warnings_and_gains(report);
         let importer = self.importer(import);
         let tasks = self.rows.iter_mut().filter_map(task).map(Ok);
         let rejected = import
-            .run_by(importer, stream::iter(tasks), None, report)
+            .run_with(importer, stream::iter(tasks), None, report)
             .await?;
-        for (row, name, groups) in take(&mut self.left) {
+        for (row, name, groups) in take(&mut self.dynamic_losses) {
             if rejected.contains(&self.rows[row].position)
                 && let Some(loss) = self.losses.get_mut(&name)
             {
@@ -120,7 +120,7 @@ impl Plan {
     pub(super) async fn run_terminations<R: Report>(
         &mut self,
         import: &Import,
-        excess: Error,
+        threshold_error: Error,
         report: &mut Recorder<R>,
     ) -> Result<Error, R::Error> {
         let is_dry_run = import.client.is_dry_run();
@@ -130,9 +130,9 @@ impl Plan {
                 ..Loss::default()
             };
             self.losses = self
-                .exits
+                .lockouts
                 .iter()
-                .map(|exit| (exit.name.clone(), loss()))
+                .map(|lockout| (lockout.name.clone(), loss()))
                 .collect();
         }
         let refusal = self.disable(import, report).await?;
@@ -147,18 +147,18 @@ impl Plan {
                 report.rejected(row.position, Rejection::invalid(&row.name, why))?;
             }
         }
-        let done = match (self.exits.len(), is_dry_run) {
+        let done = match (self.lockouts.len(), is_dry_run) {
             (0, _) => "nothing was imported".to_owned(),
             (count, true) => format!("only the terminations ({count}) would be applied"),
             (count, false) => format!("only the terminations ({count}) were applied"),
         };
         Ok(match refusal {
-            Some(refusal) => excess.after(&refusal.message),
-            None => excess.after(&done),
+            Some(refusal) => threshold_error.after(&refusal.message),
+            None => threshold_error.after(&done),
         })
     }
 
-    /// Reports the losses, from which the run has taken those that did not happen.
+    /// Reports the losses. The run has already removed those that did not happen.
     pub(super) fn report_losses<R: Report>(
         &self,
         report: &mut Recorder<R>,
@@ -169,7 +169,7 @@ impl Plan {
     }
 
     /// Reports the warnings, and the gains that follow if their rows are accepted.
-    pub(super) fn announce<R: Report>(&self, report: &mut Recorder<R>) {
+    pub(super) fn report_warnings_and_gains<R: Report>(&self, report: &mut Recorder<R>) {
         for (row, text) in &self.warnings {
             report.warn(self.rows[*row].position, &self.rows[*row].name, text);
         }
@@ -179,7 +179,7 @@ impl Plan {
     }
 
     /// The error for the first bad row of a file. Other sources only count their bad records.
-    fn bad_row(&self, is_dry_run: bool) -> Option<Error> {
+    fn invalid_row_error(&self, is_dry_run: bool) -> Option<Error> {
         if self.writer.source.mode != Mode::Sync {
             return None;
         }
@@ -212,7 +212,7 @@ impl Plan {
 
     pub(super) fn importer(&mut self, import: &Import) -> AccountImporter {
         let mut importer = AccountImporter::new(import);
-        importer.closed_rules = take(&mut self.closed_rules);
+        importer.privileged_rules = take(&mut self.privileged_rules);
         importer.released = take(&mut self.withdrawals.released);
         importer.writer = Some(self.writer.clone());
         importer
@@ -225,21 +225,21 @@ impl Plan {
         report: &mut Recorder<R>,
     ) -> Result<Option<Error>> {
         // With a closure that takes a reference, the compiler cannot prove that the run is `Send`.
-        let results = stream::iter(0..self.exits.len())
-            .map(|index| self.lock_out(import, &self.exits[index]));
+        let results = stream::iter(0..self.lockouts.len())
+            .map(|index| self.lock_out(import, &self.lockouts[index]));
         let results: Vec<_> = results.buffered(import.in_flight).try_collect().await?;
         let is_migration = self.writer.source.mode.is_migration();
         let mut refusal = None;
-        for (exit, result) in self.exits.iter().zip(results) {
-            match (result, exit.position) {
-                (Ok(fields), Some(position)) => report.has_changed(position, fields),
+        for (lockout, result) in self.lockouts.iter().zip(results) {
+            match (result, lockout.position) {
+                (Ok(fields), Some(position)) => report.add_changed_fields(position, fields),
                 (Ok(_), None) => {}
                 (Err(error), _) => {
-                    if let Some(loss) = self.losses.get_mut(&exit.name) {
+                    if let Some(loss) = self.losses.get_mut(&lockout.name) {
                         loss.is_disabled = false;
                     }
                     // A migration reports the user's record as rejected, if there is one.
-                    if !is_migration || exit.needs_approval {
+                    if !is_migration || lockout.needs_approval {
                         refusal.get_or_insert(error);
                     }
                 }
@@ -248,35 +248,36 @@ impl Plan {
         Ok(refusal)
     }
 
-    /// Rules can name `expires` and `valid_from`. If these cannot be shown to give no role, the
-    /// user is disabled instead, until the whole record is written.
+    /// Locks out one user. Group rules can depend on `expires` and `valid_from`, so if setting
+    /// those dates fails or might grant a role, the user is disabled instead until the full record
+    /// is written.
     ///
     /// Returns the changed fields, or the server's refusal.
-    async fn lock_out(&self, import: &Import, exit: &Exit) -> Result<Result<Vec<String>>> {
-        let mut result = self.restrict(import, exit, &exit.status).await;
+    async fn lock_out(&self, import: &Import, lockout: &Lockout) -> Result<Result<Vec<String>>> {
+        let mut result = self.restrict(import, lockout, &lockout.status).await;
         if result.is_err() {
-            result = self.restrict(import, exit, &exit.status.disabled()).await;
+            result = self.restrict(import, lockout, &lockout.status.disabled()).await;
         }
-        match result.map_err(|error| error.after(&format!("cannot disable `{}`", exit.name))) {
+        match result.map_err(|error| error.after(&format!("cannot disable `{}`", lockout.name))) {
             Err(error) if !error.rejects_one_line(true) => Err(error),
             result => Ok(result),
         }
     }
 
-    async fn restrict(&self, import: &Import, exit: &Exit, status: &Status) -> Result<Vec<String>> {
+    async fn restrict(&self, import: &Import, lockout: &Lockout, status: &Status) -> Result<Vec<String>> {
         let Writer { schema, source, .. } = &self.writer;
         let client = &import.client;
-        let name = AccountName::Id(exit.id);
+        let name = AccountName::Id(lockout.id);
         let mut tries = 0;
         loop {
             tries += 1;
             let account = client.get_account(&name, Read::Linearizable).await?;
             let mut edits = self.writer.status_edits(&account, status);
-            edits.extend(exit.mark.clone());
+            edits.extend(lockout.mark.clone());
             if edits.is_empty() {
                 return Ok(Vec::new());
             }
-            if exit.adopts && source.mode == Mode::Sync {
+            if lockout.adopts && source.mode == Mode::Sync {
                 edits.push(set(schema, MANAGED_BY, &source.id));
             }
             let fields = self.writer.fields(&edits);
@@ -285,11 +286,11 @@ impl Plan {
                 edits,
                 ..UpdateAccount::of(name.clone())
             };
-            let result = match self.closed_rules.check(client, schema, change).await {
+            let result = match self.privileged_rules.check(client, schema, change).await {
                 Ok(change) => client.update_account(change).await.map_err(Error::from),
                 Err(error) => Err(error),
             };
-            if tries == TRIES
+            if tries == ATTEMPTS_MAX
                 || !result
                     .as_ref()
                     .is_err_and(|error| error.is_rejection(&Reason::EtagMismatch))
@@ -300,7 +301,7 @@ impl Plan {
     }
 }
 
-/// Takes the record out of a row. That of an unchanged user has only what the report needs.
+/// Takes the record out of a row. For an unchanged user, it contains only what the report needs.
 fn task(row: &mut Row) -> Option<Task> {
     let known = matches!(row.action, Action::Keep(_)).then_some(Effect::Unchanged);
     let content = match replace(&mut row.action, Action::Reread) {

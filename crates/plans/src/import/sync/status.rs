@@ -1,8 +1,8 @@
 //! Disables and enables users, and sets their end dates. No other module of a sync does.
 //!
-//! **Invariant:** a source lifts only what it has set. It disables a user with its own hold,
-//! and remembers the rest in `migrated_state`. For a user who was disabled before holds existed,
-//! that memory is also the only sign of who has set `disabled`.
+//! **Invariant:** a source lifts only the restrictions that it has set. It disables a user with its
+//! own hold, and tracks the rest in `migrated_state`. For a user who was disabled before holds
+//! existed, that state is also the only record of who set `disabled`.
 
 use std::fmt;
 
@@ -23,7 +23,7 @@ const VALID_FROM: &str = "valid_from";
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Status {
     pub(super) presence: Option<Presence>,
-    pub(super) end: Option<End>,
+    pub(super) end: Option<Expiry>,
     start: Option<String>,
 }
 
@@ -37,23 +37,24 @@ pub(super) enum Presence {
     Missing,
 }
 
-/// An end date. The normal form of times sorts like the times, and before `Never`.
+/// An expiry date. Normalized times sort chronologically, and before `Never`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum End {
+pub(super) enum Expiry {
     At(String),
     #[default]
     Never,
 }
 
-/// What a source remembers about a user: the words of `migrated_state`, in at most 64 bytes.
+/// A source's state for one user, stored as words in `migrated_state` (at most 64 bytes).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Memory {
+pub(super) struct SourceState {
     /// Why the source has disabled the user: `Inactive` or `Missing`.
     cause: Option<Presence>,
-    /// The end that the source has written. `None` until it has seen the account with an end date.
-    end: Option<End>,
-    /// An admin's later end, which the source's has replaced.
-    replaced: End,
+    /// The expiry that the source has written. `None` until it has seen the account with an end
+    /// date.
+    end: Option<Expiry>,
+    /// A later expiry that an admin had set, and that the source's has replaced.
+    replaced: Expiry,
 }
 
 impl Status {
@@ -64,7 +65,7 @@ impl Status {
         }
     }
 
-    /// Reads a record. `implied` applies if it has no status. Invalid values say nothing.
+    /// Reads a record. `implied` applies if it has no status. Invalid values are ignored.
     pub(super) fn from_record(record: &ParsedAccount, implied: Option<Presence>) -> Self {
         let value = |name| values(&record.attributes, name).first();
         let time = |name| normal(AttributeSyntax::Time, value(name)?);
@@ -78,24 +79,24 @@ impl Status {
             }),
             None => implied,
         };
-        let is_open = value(EXPIRES).is_none() && record.cleared.iter().any(|name| name == EXPIRES);
+        let clears_expiry = value(EXPIRES).is_none() && record.cleared.iter().any(|name| name == EXPIRES);
         Self {
             presence,
-            end: time(EXPIRES).map(End::At).or(is_open.then_some(End::Never)),
+            end: time(EXPIRES).map(Expiry::At).or(clears_expiry.then_some(Expiry::Never)),
             start: time(VALID_FROM),
         }
     }
 
     /// The part that keeps the user from logging in now, if there is one.
     pub(super) fn restriction(&self, schema: &Schema) -> Option<Self> {
-        let bars = |name, time: &str| bar(schema, &[attribute(name, time)]).is_some();
+        let blocks_login = |name, time: &str| bar(schema, &[attribute(name, time)]).is_some();
         let restriction = Self {
             presence: self.presence.filter(|presence| presence.disables()),
             end: self
                 .end
                 .clone()
-                .filter(|end| matches!(end, End::At(time) if bars(EXPIRES, time))),
-            start: self.start.clone().filter(|time| bars(VALID_FROM, time)),
+                .filter(|end| matches!(end, Expiry::At(time) if blocks_login(EXPIRES, time))),
+            start: self.start.clone().filter(|time| blocks_login(VALID_FROM, time)),
         };
         (restriction != Self::default()).then_some(restriction)
     }
@@ -122,14 +123,14 @@ impl Status {
             .is_some_and(|restriction| restriction.presence.is_some() || restriction.end.is_some())
     }
 
-    /// The edits that give an account this status, as far as it is the source's to decide.
-    /// `hold` is the source's, if the account can have holds.
+    /// The edits that give an account this status, as far as the source controls it. `hold` is the
+    /// source's hold, if the account can have holds.
     pub(super) fn edits(
         &self,
         schema: &Schema,
         hold: Option<&str>,
         account: &[Attribute],
-        memory: &mut Memory,
+        state: &mut SourceState,
     ) -> Vec<AttributeEdit> {
         let start = self
             .start
@@ -137,8 +138,8 @@ impl Status {
             .filter(|start| values(account, VALID_FROM).first() != Some(start))
             .map(|start| AttributeEdit::replace(VALID_FROM, [start]));
         let edits = [
-            self.presence_edit(schema, hold, account, memory),
-            self.end_edit(account, memory),
+            self.presence_edit(schema, hold, account, state),
+            self.expiry_edit(account, state),
             start,
         ];
         edits.into_iter().flatten().collect()
@@ -149,64 +150,65 @@ impl Status {
         schema: &Schema,
         hold: Option<&str>,
         account: &[Attribute],
-        memory: &mut Memory,
+        state: &mut SourceState,
     ) -> Option<AttributeEdit> {
         let presence = self.presence?;
         let is_disabled = is_true(text(schema, account, DISABLED));
         let attribute = schema.name(HOLDS).name;
         let holds = values(account, &attribute);
-        // A flag from below the level of holds has none. The server checks whose it really is.
+        // A `disabled` flag that predates holds has no hold. The server verifies who really set it.
         let is_own = holds.iter().any(|value| Some(value.as_str()) == hold)
-            || holds.is_empty() && is_disabled && memory.cause.is_some();
+            || (holds.is_empty() && is_disabled && state.cause.is_some());
         if presence.disables() {
             let edit = match hold {
                 _ if is_own => None,
                 Some(hold) => Some(AttributeEdit::add(&attribute, [hold.to_owned()])),
                 None => (!is_disabled).then(|| set(schema, DISABLED, "true")),
             };
-            if edit.is_some() || is_own && presence == Presence::Inactive {
-                memory.cause = Some(presence);
+            if edit.is_some() || (is_own && presence == Presence::Inactive) {
+                state.cause = Some(presence);
             }
             return edit;
         }
-        // Being listed again ends an absence, but not a termination.
-        if is_own && presence == Presence::Listed && memory.cause != Some(Presence::Missing) {
+        // Being listed again enables a user who was missing, but not one who was terminated.
+        if is_own && presence == Presence::Listed && state.cause != Some(Presence::Missing) {
             return None;
         }
-        memory.cause = None;
+        state.cause = None;
         is_own.then(|| match hold {
             Some(hold) => AttributeEdit::remove(&attribute, [hold.to_owned()]),
             None => AttributeEdit::clear(&schema.name(DISABLED).name),
         })
     }
 
-    /// The earlier of the source's end and an admin's applies.
-    fn end_edit(&self, account: &[Attribute], memory: &mut Memory) -> Option<AttributeEdit> {
+    /// Applies the earlier of the source's expiry and an admin's.
+    fn expiry_edit(&self, account: &[Attribute], state: &mut SourceState) -> Option<AttributeEdit> {
         let wanted = self.end.as_ref()?;
-        let stored = End::from_attributes(account);
-        // Without a memory, as after an upgrade, an end that equals the source's is the source's.
-        let admins = if *memory.end.as_ref().unwrap_or(wanted) == stored {
-            memory.replaced.clone()
+        let stored = Expiry::from_attributes(account);
+        // Without stored state (after an upgrade, for example), an expiry that equals the source's
+        // is attributed to the source.
+        let admin_expiry = if *state.end.as_ref().unwrap_or(wanted) == stored {
+            state.replaced.clone()
         } else {
             stored.clone()
         };
-        let end = wanted.min(&admins).clone();
-        if *wanted < admins {
-            memory.end = Some(wanted.clone());
-            memory.replaced = admins;
-        } else if memory.end.is_some() {
-            memory.end = Some(End::Never);
-            memory.replaced = End::Never;
+        let end = wanted.min(&admin_expiry).clone();
+        if *wanted < admin_expiry {
+            state.end = Some(wanted.clone());
+            state.replaced = admin_expiry;
+        } else if state.end.is_some() {
+            state.end = Some(Expiry::Never);
+            state.replaced = Expiry::Never;
         }
         match end {
             _ if end == stored => None,
-            End::At(time) => Some(AttributeEdit::replace(EXPIRES, [time])),
-            End::Never => Some(AttributeEdit::clear(EXPIRES)),
+            Expiry::At(time) => Some(AttributeEdit::replace(EXPIRES, [time])),
+            Expiry::Never => Some(AttributeEdit::clear(EXPIRES)),
         }
     }
 
     /// Explains why an account, after the run, has less access than this status grants.
-    pub(super) fn shortfall(&self, schema: &Schema, account: &[Attribute]) -> Option<String> {
+    pub(super) fn access_warning(&self, schema: &Schema, account: &[Attribute]) -> Option<String> {
         if self.presence.is_none() || self.has_left(schema) {
             return None;
         }
@@ -223,8 +225,8 @@ impl Status {
                 "the user stays disabled ({holds}) until you run `quorid enable`"
             ));
         }
-        let stored = End::from_attributes(account);
-        let End::At(time) = &stored else {
+        let stored = Expiry::from_attributes(account);
+        let Expiry::At(time) = &stored else {
             return None;
         };
         let fix = "use `quorid modify --clear expires`";
@@ -246,30 +248,30 @@ impl Presence {
     }
 }
 
-impl End {
+impl Expiry {
     pub(super) fn from_attributes(account: &[Attribute]) -> Self {
         let time = values(account, EXPIRES).first();
         time.cloned().map_or(Self::Never, Self::At)
     }
 }
 
-impl Memory {
+impl SourceState {
     pub(super) fn parse(text: &str) -> Self {
-        let mut memory = Self::default();
+        let mut state = Self::default();
         for word in text.split(' ') {
             match word.split_once('=').unwrap_or((word, "")) {
-                ("absent", "") => memory.cause = Some(Presence::Missing),
-                ("inactive", "") => memory.cause = Some(Presence::Inactive),
-                ("end", "none") => memory.end = Some(End::Never),
-                ("end", time) => memory.end = Some(End::At(time.to_owned())),
-                ("was", time) => memory.replaced = End::At(time.to_owned()),
+                ("absent", "") => state.cause = Some(Presence::Missing),
+                ("inactive", "") => state.cause = Some(Presence::Inactive),
+                ("end", "none") => state.end = Some(Expiry::Never),
+                ("end", time) => state.end = Some(Expiry::At(time.to_owned())),
+                ("was", time) => state.replaced = Expiry::At(time.to_owned()),
                 _ => {}
             }
         }
-        memory
+        state
     }
 
-    /// The memory of a source that knows only whether it has disabled the user.
+    /// The state of a source that tracks only whether it has disabled the user.
     pub(super) fn from_flag(has_disabled: bool) -> Self {
         Self {
             cause: has_disabled.then_some(Presence::Inactive),
@@ -277,12 +279,12 @@ impl Memory {
         }
     }
 
-    /// Notes that any end which the source has not written is an admin's from now on.
-    pub(super) fn watch_end(&mut self) {
+    /// From now on, attributes any expiry that the source did not write to an admin.
+    pub(super) fn track_expiry(&mut self) {
         self.end.get_or_insert_default();
     }
 
-    /// The edit that stores this memory.
+    /// The edit that stores this state.
     pub(super) fn edit(&self, schema: &Schema) -> AttributeEdit {
         if *self == Self::default() {
             AttributeEdit::clear(&schema.name(MIGRATED_STATE).name)
@@ -292,7 +294,7 @@ impl Memory {
     }
 }
 
-impl fmt::Display for Memory {
+impl fmt::Display for SourceState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut words = Vec::new();
         match self.cause {
@@ -301,11 +303,11 @@ impl fmt::Display for Memory {
             Some(Presence::Active | Presence::Listed) | None => {}
         }
         match &self.end {
-            Some(End::At(time)) => words.push(format!("end={time}")),
-            Some(End::Never) => words.push("end=none".to_owned()),
+            Some(Expiry::At(time)) => words.push(format!("end={time}")),
+            Some(Expiry::Never) => words.push("end=none".to_owned()),
             None => {}
         }
-        if let End::At(time) = &self.replaced {
+        if let Expiry::At(time) = &self.replaced {
             words.push(format!("was={time}"));
         }
         f.write_str(&words.join(" "))
@@ -313,12 +315,12 @@ impl fmt::Display for Memory {
 }
 
 /// Explains why an account has less access than the line of a plain import states.
-pub(in crate::import) fn shortfall(
+pub(in crate::import) fn access_warning(
     schema: &Schema,
     line: &ParsedAccount,
     account: &[Attribute],
 ) -> Option<String> {
-    Status::from_record(line, None).shortfall(schema, account)
+    Status::from_record(line, None).access_warning(schema, account)
 }
 
 /// Whether [`Status::edits`] decides on these values of a record. Invalid values are sent as they

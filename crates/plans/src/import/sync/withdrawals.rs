@@ -1,5 +1,5 @@
-//! The values that accounts lose before any record is written: those that pass to another user, and
-//! those that a rejected record no longer has.
+//! Values that are removed from accounts before any record is written: those that move to another
+//! user, and those that a rejected record no longer has.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +24,7 @@ use crate::{
     reserved,
 };
 
-/// Number of an account's latest changes in which its former values are looked for.
+/// Number of recent changes per account that are searched for the author of a value.
 const HISTORY_MAX: u32 = 1000;
 const SSH_KEY: &str = "ssh_public_key";
 
@@ -80,7 +80,7 @@ impl Withdrawals {
     }
 }
 
-/// Whether a value of this attribute can let its user in somewhere, apart from dynamic groups.
+/// Whether this attribute can grant access other than through dynamic groups.
 pub(super) fn grants_access(row: &SchemaAttribute) -> bool {
     row.unique || row.syntax == AttributeSyntax::SshKey || row.number.is_site_attribute()
 }
@@ -103,12 +103,12 @@ pub(super) fn lost_values<'s>(
 }
 
 impl Planner {
-    /// Takes from the users of rejected records what these no longer have. `left` gets the dynamic
-    /// groups that they leave.
+    /// For each rejected record, removes the values that it no longer has from its account. Adds
+    /// the dynamic groups that the user leaves to `dynamic_losses`.
     pub(super) fn restrict_rejected(
         &self,
         rules: &Rules,
-        left: &mut BTreeMap<usize, BTreeSet<String>>,
+        dynamic_losses: &mut BTreeMap<usize, BTreeSet<String>>,
         withdrawals: &mut Withdrawals,
     ) {
         for row in self.rows.iter().filter(|row| row.record().is_none()) {
@@ -117,7 +117,7 @@ impl Planner {
             else {
                 continue;
             };
-            left.remove(&index);
+            dynamic_losses.remove(&index);
             if !self.snapshot.entries[index].is_claimed {
                 continue;
             }
@@ -125,7 +125,9 @@ impl Planner {
             for edit in edits {
                 withdrawals.add(self, index, edit);
             }
-            left.extend((!groups.is_empty()).then_some((index, groups)));
+            if !groups.is_empty() {
+                dynamic_losses.insert(index, groups);
+            }
         }
     }
 
@@ -141,7 +143,7 @@ impl Planner {
         let (account, after) = self.before_and_after(index, record);
         let before = &account.attributes;
         let mut edits = Vec::new();
-        let mut ruled = Vec::new();
+        let mut rule_edits = Vec::new();
         for (row, lost) in lost_values(schema, before, &after) {
             let edit = AttributeEdit::remove(&row.name, lost);
             if row.number == SOURCE_PASSWORD_TIME {
@@ -152,34 +154,34 @@ impl Planner {
             } else if !self.writer.is_optional(&row.name) {
                 continue;
             } else if MemberRule::may_name(row) {
-                ruled.push((edit, grants_access(row)));
+                rule_edits.push((edit, grants_access(row)));
             } else if grants_access(row) {
                 edits.push(edit);
             }
         }
-        let is_needed = ruled.iter().any(|(_, grants_access)| *grants_access);
-        let ruled: Vec<_> = ruled.into_iter().map(|(edit, _)| edit).collect();
-        let reduced = status::edited(before, &ruled);
-        let left = rules.left(schema, before, &reduced);
+        let revokes_access = rule_edits.iter().any(|(_, grants_access)| *grants_access);
+        let rule_edits: Vec<_> = rule_edits.into_iter().map(|(edit, _)| edit).collect();
+        let reduced = status::edited(before, &rule_edits);
+        let groups_left = rules.groups_left(schema, before, &reduced);
         // A rule with `not` matches a user without the value, so a removal can be a gain.
-        let is_gain = !rules.left(schema, &reduced, before).is_empty();
-        if is_gain || left.is_empty() && !is_needed {
+        let is_gain = !rules.groups_left(schema, &reduced, before).is_empty();
+        if is_gain || (groups_left.is_empty() && !revokes_access) {
             return (edits, BTreeSet::new());
         }
-        edits.extend(ruled);
-        (edits, left)
+        edits.extend(rule_edits);
+        (edits, groups_left)
     }
 
     /// Finds the values that a live source wrote before its accounts had `source_attributes`, and
-    /// that it no longer has. Only the history shows who wrote them, and never for a migration.
-    /// SSH keys of unknown origin get a warning.
+    /// that it no longer has. Only the history shows who wrote a value, and it cannot identify a
+    /// migration. SSH keys of unknown origin cause a warning.
     pub(super) async fn withdraw_unrecorded(
         &mut self,
         client: &Client,
         withdrawals: &mut Withdrawals,
     ) -> Result {
         let writer = &self.writer;
-        if !writer.source.mode.is_ldap() || !writer.has_records {
+        if !writer.source.mode.is_ldap() || !writer.supports_bookkeeping {
             return Ok(());
         }
         let author = format!("operator source:{}", writer.source.key_prefix());
@@ -193,12 +195,12 @@ impl Planner {
             {
                 continue;
             }
-            let mut others = account.attributes;
-            others.retain(|other| {
+            let mut unlisted = account.attributes;
+            unlisted.retain(|other| {
                 writer.is_optional(&other.name)
                     && values(&record.attributes, &other.name).is_empty()
             });
-            if others.is_empty() {
+            if unlisted.is_empty() {
                 continue;
             }
             let mut history = Vec::new();
@@ -207,7 +209,7 @@ impl Planner {
                 let page = client.list_history(&object, HISTORY_MAX, "", Read::Linearizable);
                 history = page.await?.changes;
             }
-            for Attribute { name, mut values } in others {
+            for Attribute { name, mut values } in unlisted {
                 let authors = |value: &String| {
                     let changes = history.iter().filter(|change| {
                         let mut edits = change.attributes.iter();
@@ -251,7 +253,7 @@ impl Plan {
             } = all[index];
             match (result, position) {
                 (Ok(()), Some(position)) => {
-                    report.has_changed(*position, self.writer.fields(edits))
+                    report.add_changed_fields(*position, self.writer.fields(edits))
                 }
                 (Ok(()), None) => {}
                 (Err(error), _) if error.rejects_one_line(true) => {
@@ -269,7 +271,7 @@ impl Plan {
         let mut change = UpdateAccount::of(AccountName::Id(withdrawal.id));
         for edit in withdrawal.edits.iter().cloned() {
             if edit.attribute == schema.name(LOGIN_NAME).name {
-                // A preview cannot complete a swap, and goes on using the old username.
+                // A preview cannot complete a swap, and keeps using the old username.
                 if !client.is_dry_run() {
                     change.login_name = edit.values.into_iter().next();
                 }
@@ -280,7 +282,7 @@ impl Plan {
         if change.login_name.is_none() && change.edits.is_empty() {
             return Ok(());
         }
-        let change = self.closed_rules.check(client, schema, change).await?;
+        let change = self.privileged_rules.check(client, schema, change).await?;
         client.update_account(change).await?;
         if !client.is_dry_run()
             && let Some(username) = &withdrawal.username

@@ -1,7 +1,7 @@
 //! Turns a record into the edits of its account.
 //!
-//! The planner calls this with the snapshot, and the run again with the current account. So a
-//! restriction that an admin sets during a run survives it.
+//! The planner calls this with the snapshot, and the run calls it again with the current account. A
+//! restriction that an admin sets during a run is therefore kept.
 
 use std::collections::{HashMap, HashSet};
 
@@ -14,7 +14,7 @@ use quorid_formats::{SERVICE, account::ParsedAccount, keycloak};
 
 use super::{
     Mode, Source,
-    status::{self, Memory, Presence, Status},
+    status::{self, SourceState, Presence, Status},
     text,
 };
 use crate::{
@@ -31,7 +31,7 @@ pub(in crate::import) struct Writer {
     pub(super) source: Source,
     /// Whether the feature level has `source_attributes`, `source_revocations` and
     /// `source_password_time`.
-    pub(super) has_records: bool,
+    pub(super) supports_bookkeeping: bool,
     /// Name of the source in holds and origins.
     pub(super) mark: String,
     /// Ids of the accounts whose status this run leaves alone, because it awaits approval.
@@ -49,7 +49,7 @@ impl Writer {
         };
         Ok(Self {
             mark,
-            has_records: level::supports(client, schema, SOURCE_ATTRIBUTES, "sample").await?,
+            supports_bookkeeping: level::supports(client, schema, SOURCE_ATTRIBUTES, "sample").await?,
             deleted: HashMap::new(),
             held_back: HashSet::new(),
             schema: schema.clone(),
@@ -75,14 +75,14 @@ impl Writer {
         for number in [HOLDS, SOURCE_ATTRIBUTES, SOURCE_REVOCATIONS] {
             take(number);
         }
-        if self.source.mode != Mode::Live || !self.has_records {
+        if self.source.mode != Mode::Live || !self.supports_bookkeeping {
             take(SOURCE_PASSWORD_TIME);
         }
         if self.source.mode != Mode::Realm {
             take(MIGRATED_STATE);
         }
         let (number, values) = match self.source.mode {
-            // Its reader writes the claim, and what the next run is to compare.
+            // The realm's reader writes the claim and the state for the next run itself.
             Mode::Realm => return,
             Mode::Sync => {
                 take(MANAGED_BY);
@@ -147,7 +147,7 @@ impl Writer {
         let mut diff = self.diff_values(account, record);
         let external_id = self.schema.name(EXTERNAL_ID).name;
         diff.edits.retain_mut(|edit| {
-            // Other programs keep their ids in the same attribute.
+            // Other tools store their ids in the same attribute.
             if edit.attribute == external_id
                 && let [key] = edit.values.as_slice()
                 && self.source.is_own_id(key)
@@ -162,8 +162,8 @@ impl Writer {
         diff
     }
 
-    /// Makes the next run compare a record again, from which a value was left out. Only a realm
-    /// skips the records that have not changed.
+    /// Makes the next run compare a record again after one of its values was dropped. Only a realm
+    /// needs this, because it skips unchanged records.
     pub(in crate::import) fn retry_next_time(&self, record: &mut ParsedAccount) {
         let name = self.schema.name(MIGRATED_STATE).name;
         if self.source.mode == Mode::Realm
@@ -177,7 +177,7 @@ impl Writer {
         }
     }
 
-    /// The edits that give an account a status, with the source's memory of them.
+    /// The edits that give an account a status, and update the source's state.
     pub(super) fn status_edits(&self, account: &Account, status: &Status) -> Vec<AttributeEdit> {
         if self.held_back.contains(&account.id) {
             return Vec::new();
@@ -188,10 +188,10 @@ impl Writer {
         let stored = text(schema, attributes, MIGRATED_STATE);
         let hold = (account.kind != SERVICE).then_some(self.mark.as_str());
         // `migrated_state` belongs to whoever manages the account.
-        let (reads, writes) = match source.mode {
+        let (reads_state, writes_state) = match source.mode {
             Mode::Realm => {
-                let mut memory = Memory::from_flag(keycloak::was_disabled(stored));
-                return status.edits(schema, hold, attributes, &mut memory);
+                let mut state = SourceState::from_flag(keycloak::was_disabled(stored));
+                return status.edits(schema, hold, attributes, &mut state);
             }
             Mode::Sync => (is_claimed, true),
             Mode::Migration | Mode::Live => {
@@ -199,13 +199,13 @@ impl Writer {
                 (is_free, is_free)
             }
         };
-        let mut memory = Memory::parse(if reads { stored } else { "" });
-        let mut edits = status.edits(schema, hold, attributes, &mut memory);
+        let mut state = SourceState::parse(if reads_state { stored } else { "" });
+        let mut edits = status.edits(schema, hold, attributes, &mut state);
         if !is_claimed && status.end.is_some() {
-            memory.watch_end();
+            state.track_expiry();
         }
-        if writes && account.kind != SERVICE && memory.to_string() != stored {
-            edits.push(memory.edit(schema));
+        if writes_state && account.kind != SERVICE && state.to_string() != stored {
+            edits.push(state.edit(schema));
         }
         edits
     }

@@ -39,14 +39,15 @@ impl Codec {
     }
 
     /// Whether the last bind, which has this result, had a password that has expired or must be
-    /// changed. Servers say that only for the right password, but report a lock for any.
+    /// changed. Servers report this only if the password is correct, whereas they report a lockout
+    /// for any password.
     pub(super) fn is_expired(&self, result: &LdapResult) -> bool {
         let mut parts = result.message.split(',');
         matches!(
             self.policy_error,
             Some(PASSWORD_EXPIRED | CHANGE_AFTER_RESET)
-        ) || result.code == LdapResultCode::InvalidCredentials
-            && parts.any(|part| WINDOWS_ERRORS.contains(&part.trim()))
+        ) || (result.code == LdapResultCode::InvalidCredentials
+            && parts.any(|part| WINDOWS_ERRORS.contains(&part.trim())))
     }
 }
 
@@ -71,7 +72,7 @@ impl Decoder for Codec {
     }
 }
 
-/// The error in the password policy control of the message with which `bytes` begin.
+/// The error in the password policy control of the message at the start of `bytes`.
 fn policy_error(bytes: &[u8]) -> Option<u8> {
     let controls = field(bytes, 0)?.expect_constructed()?;
     let value = controls.into_iter().find_map(|control| {
@@ -85,7 +86,7 @@ fn policy_error(bytes: &[u8]) -> Option<u8> {
     field(&value, 1)?.expect_primitive()?.pop()
 }
 
-/// The field with this context tag in the sequence with which `bytes` begin.
+/// The field with this context tag in the sequence at the start of `bytes`.
 fn field(bytes: &[u8], tag: u64) -> Option<StructureTag> {
     let (_, sequence) = parse_tag(bytes, DEPTH_MAX).ok()?;
     let mut fields = sequence.expect_constructed()?.into_iter();

@@ -1,7 +1,7 @@
 //! Finds the group of each LDAP entry, and decides on its name.
 //!
-//! **Invariant:** a group is matched by the immutable ID of its entry, and keeps its name against
-//! any namesake. A live source adopts a local group only on request, and never one that leads to a
+//! **Invariant:** a group is matched by the immutable ID of its entry, and never loses its name to
+//! another entry. A live source adopts a local group only on request, and never one that grants a
 //! role.
 
 use std::collections::{HashMap, HashSet};
@@ -16,14 +16,14 @@ use crate::{
     names::values,
 };
 
-/// The names that an entry accepts.
+/// An entry's claim to a group name.
 struct Claim<'a> {
     /// Index of the entry.
     number: usize,
     entry: &'a LdifGroup,
     /// Its `cn` and its `sAMAccountName`, as far as they are valid.
     names: Vec<String>,
-    /// Index of its group.
+    /// Index of the group that is already linked to the entry.
     linked: Option<usize>,
 }
 
@@ -47,10 +47,11 @@ enum NamingError {
 }
 
 impl Planner {
-    /// Gives each entry its group, and returns the indexes of these. A rejected entry has none.
+    /// Assigns a group to each entry. Returns the group index per entry, or `None` if it is
+    /// rejected.
     pub(super) fn name_groups(&mut self, entries: &[LdifGroup]) -> Vec<Option<usize>> {
         let links = self.links();
-        // An entry that moves while the server is read can come twice.
+        // An entry that moves while the server is read can be returned twice.
         let mut first_with_key = HashMap::new();
         let mut claims = Vec::new();
         for (number, entry) in entries.iter().enumerate() {
@@ -73,30 +74,30 @@ impl Planner {
             }
         }
         claims.sort_by_cached_key(|claim| {
-            let own = claim.linked.map_or(&claim.entry.other_name, |index| {
+            let current_name = claim.linked.map_or(&claim.entry.other_name, |index| {
                 &self.groups.list[index].name
             });
             (
-                group_key(own) != group_key(&claim.entry.line.group_name),
+                group_key(current_name) != group_key(&claim.entry.line.group_name),
                 claim.entry.key.clone(),
             )
         });
         let (linked, unlinked): (Vec<_>, Vec<_>) =
             claims.into_iter().partition(|claim| claim.linked.is_some());
-        let moving: HashSet<_> = linked.iter().filter_map(|claim| claim.linked).collect();
+        let linked_groups: HashSet<_> = linked.iter().filter_map(|claim| claim.linked).collect();
         let mut indexes = vec![None; entries.len()];
         let mut taken = HashSet::new();
-        for (claim, name) in linked.iter().zip(self.rename(&linked, &moving)) {
+        for (claim, name) in linked.iter().zip(self.new_names(&linked, &linked_groups)) {
             let index = self.attach(claim, claim.linked, name);
             taken.insert(group_key(&self.groups.list[index].name));
             indexes[claim.number] = Some(index);
         }
-        let mut rivals = HashMap::<_, usize>::new();
+        let mut claims_per_name = HashMap::<_, usize>::new();
         for name in unlinked.iter().filter_map(|claim| claim.names.first()) {
-            *rivals.entry(group_key(name)).or_default() += 1;
+            *claims_per_name.entry(group_key(name)).or_default() += 1;
         }
         for claim in &unlinked {
-            match self.place(claim, &taken, &moving, &rivals) {
+            match self.choose_group(claim, &taken, &linked_groups, &claims_per_name) {
                 Ok((stored, name)) => {
                     taken.insert(group_key(&name));
                     indexes[claim.number] = Some(self.attach(claim, stored, Some(name)));
@@ -143,14 +144,15 @@ impl Planner {
     }
 
     /// The new names of linked groups; `None` for one that must keep its old name.
-    fn rename(&self, claims: &[Claim<'_>], moving: &HashSet<usize>) -> Vec<Option<String>> {
+    fn new_names(&self, claims: &[Claim<'_>], linked_groups: &HashSet<usize>) -> Vec<Option<String>> {
         let old_key = |claim: &Claim<'_>| {
             claim
                 .linked
                 .map(|index| group_key(&self.groups.list[index].name))
         };
         let mut stuck = HashSet::new();
-        // A group that is stuck blocks its old name, on which another one may have counted.
+        // A group that cannot be renamed keeps its old name, which another group may have planned
+        // to take. Repeat until no more groups get stuck.
         loop {
             let blocked = claims.iter().filter(|claim| stuck.contains(&claim.number));
             let mut taken: HashSet<_> = blocked.filter_map(old_key).collect();
@@ -162,7 +164,7 @@ impl Planner {
                     self.groups
                         .by_key
                         .get(&key)
-                        .is_none_or(|holder| moving.contains(holder))
+                        .is_none_or(|holder| linked_groups.contains(holder))
                         && !taken.contains(&key)
                 };
                 let name = if stuck.contains(&claim.number) {
@@ -182,13 +184,13 @@ impl Planner {
         }
     }
 
-    /// The name for an entry without a group, and the group that it adopts.
-    fn place(
+    /// For an unlinked entry, returns the existing group that it adopts, if any, and its name.
+    fn choose_group(
         &self,
         claim: &Claim<'_>,
         taken: &HashSet<String>,
-        moving: &HashSet<usize>,
-        rivals: &HashMap<String, usize>,
+        linked_groups: &HashSet<usize>,
+        claims_per_name: &HashMap<String, usize>,
     ) -> Result<(Option<usize>, String), NamingError> {
         if claim.entry.key.is_empty() && self.writer.source.mode == Mode::Live {
             return Err(NamingError::NoEntryId);
@@ -202,11 +204,11 @@ impl Planner {
                 .groups
                 .by_key
                 .get(&key)
-                .filter(|holder| !moving.contains(holder))
+                .filter(|holder| !linked_groups.contains(holder))
             {
                 None => return Ok((None, name.clone())),
-                // Nothing shows which of the entries is the existing group.
-                Some(_) if rivals.get(&key).is_some_and(|count| *count > 1) => {}
+                // Several entries have this name, so it is unclear which is the existing group.
+                Some(_) if claims_per_name.get(&key).is_some_and(|count| *count > 1) => {}
                 Some(&index) => {
                     let stored = self.groups.list[index].stored.as_ref();
                     self.check_adoption_of(stored.expect("only stored groups have a key so far"))?;

@@ -1,4 +1,4 @@
-//! The POSIX numbers of groups. They share one range with those of users, who come first.
+//! The POSIX numbers of groups. Groups and users share one range, and users take precedence.
 
 use std::collections::{HashMap, HashSet};
 
@@ -39,7 +39,7 @@ impl Groups {
         } in &mut self.list
         {
             let stored = stored.as_ref().map_or(&[][..], |group| &group.attributes);
-            let mut present = key(stored);
+            let mut current = key(stored);
             if let Some(entry) = entry {
                 if !is_posix_name(name, FeatureLevel::SUPPORTED) {
                     entry.leave_out_number(NO_POSIX_NAME);
@@ -49,20 +49,20 @@ impl Groups {
                     .owned(stored)
                     .unwrap_or_default()
                     .contains(&POSIX_NUMBER_NAME);
-                if wanted != present && (wanted.is_some() || is_owned) {
-                    entry.releases_number = present.take().is_some();
+                if wanted != current && (wanted.is_some() || is_owned) {
+                    entry.releases_number = current.take().is_some();
                     numbers.wanted.extend(wanted);
                 }
             }
             numbers
                 .kept
-                .extend(present.map(|number| (number, belongs_to_group(name))));
+                .extend(current.map(|number| (number, belongs_to_group(name))));
         }
         numbers
     }
 
-    /// Gives the groups the new numbers that they want. `taken` has those that others have after
-    /// the run, each with the reason.
+    /// Gives the groups the new numbers that they want. `taken` has the numbers that others hold
+    /// after the run, each with the reason to report.
     pub(in crate::import::sync) fn assign_numbers(&mut self, mut taken: HashMap<u64, String>) {
         let mut groups: Vec<_> = self.list.iter_mut().collect();
         groups.sort_by(|a, b| a.name.cmp(&b.name));

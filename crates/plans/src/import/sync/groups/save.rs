@@ -22,7 +22,8 @@ use crate::{
 const NAME: &str = "group_name";
 
 impl Groups {
-    /// Adds the names and numbers that groups give up to `released`.
+    /// Saves all groups. First releases the names and numbers that they give up, and adds those to
+    /// `released`.
     pub(in crate::import::sync) async fn save(
         &mut self,
         import: &Import,
@@ -117,7 +118,7 @@ impl Groups {
 }
 
 impl PlannedGroup {
-    /// Writes the group without the values that the server refuses.
+    /// Writes the group without the values that the server rejects.
     async fn save(&mut self, import: &Import, writer: &Writer, released: &Released) -> Result {
         let client = &import.client;
         let Some(entry) = &mut self.entry else {
@@ -139,7 +140,7 @@ impl PlannedGroup {
             let refused = RefusedValue::from_error(&error);
             if refused
                 .as_ref()
-                .is_some_and(|refused| refused.is_assumed(client, released))
+                .is_some_and(|refused| refused.is_dry_run_artifact(client, released))
             {
                 break edits;
             }
@@ -191,7 +192,7 @@ impl PlannedGroup {
 impl Entry {
     /// The edits that give a group the name and the attributes of its entry.
     fn edits(&self, writer: &Writer, name: &str, stored: Option<&Group>) -> Vec<AttributeEdit> {
-        let (present, referenced) = stored.map_or((&[][..], &[][..]), |group| {
+        let (current, referenced) = stored.map_or((&[][..], &[][..]), |group| {
             (&group.attributes, &group.referenced)
         });
         let mut edits = Vec::new();
@@ -204,17 +205,17 @@ impl Entry {
                 .map(|attribute| attribute.name.as_str()),
         );
         let owned = if self.is_complete {
-            writer.owned(present).unwrap_or_default()
+            writer.owned(current).unwrap_or_default()
         } else {
             Vec::new()
         };
         let ownership = if owned == provided {
             None
         } else {
-            writer.ownership(present, &provided)
+            writer.ownership(current, &provided)
         };
         for attribute in self.attributes.iter().chain(&ownership) {
-            if !is_stored(&writer.schema, present, referenced, attribute) {
+            if !is_stored(&writer.schema, current, referenced, attribute) {
                 edits.push(AttributeEdit::replace(
                     &attribute.name,
                     attribute.values.clone(),
@@ -223,7 +224,7 @@ impl Entry {
         }
         let gone = owned.into_iter();
         let gone =
-            gone.filter(|name| !provided.contains(name) && !values(present, name).is_empty());
+            gone.filter(|name| !provided.contains(name) && !values(current, name).is_empty());
         edits.extend(gone.map(AttributeEdit::clear));
         edits
     }

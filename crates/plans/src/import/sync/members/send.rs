@@ -1,4 +1,4 @@
-//! Sends the changes of members. One that the server refuses holds up no other.
+//! Sends membership changes. A rejected member does not block the others.
 
 use std::collections::HashSet;
 
@@ -19,22 +19,22 @@ use crate::{
     members::change_members_as,
 };
 
-/// Number of members that are sent one by one if the server refuses one of them.
-const BATCH: usize = 800;
+/// Members per request. If a request is rejected, its members are retried one by one.
+const BATCH_SIZE: usize = 800;
 
 /// Members who join or leave one group.
 struct Request {
     /// Index of the group.
     group: usize,
     is_added: bool,
-    /// Whether a removal ends the memberships, whatever their origins.
-    is_final: bool,
-    /// Each member with its name. A dry run cannot address one that it has not created.
+    /// Whether a removal deletes the whole membership, regardless of its origins.
+    removes_all_origins: bool,
+    /// Each member with its name. A dry run cannot refer to a member that it did not create.
     members: Vec<(Option<MemberName>, String)>,
 }
 
 impl Plan {
-    /// Adds the movers to their groups. Later steps report it if that is refused.
+    /// Adds the movers to their groups. Rejections are ignored here and reported by later steps.
     pub(in crate::import::sync) async fn add_movers(&self, import: &Import) -> Result {
         let is_early = |joiner: &Joiner| matches!(joiner, Joiner::Row(row) if self.members.movers.contains(row) && self.rows[*row].is_accepted());
         let changes = self.members.changes.iter();
@@ -63,7 +63,7 @@ impl Plan {
             let group = &self.groups.list[change.group];
             if let (Some(mark), Some(id)) = (&change.mark, &group.id) {
                 match client
-                    .update_group(edit_of(id, mark.clone()))
+                    .update_group(update_request(id, mark.clone()))
                     .await
                     .map_err(Error::from)
                 {
@@ -73,8 +73,9 @@ impl Plan {
             }
         }
         let is_group = |joiner: &Joiner| matches!(joiner, Joiner::Group(inner) if self.groups.list[*inner].is_saved());
-        // Users leave last, so that a mover keeps an app that both groups grant. Groups leave
-        // before they join, or a nesting that was turned around would be a cycle.
+        // Order: add users, remove groups, add groups, remove users. Users leave last, so that one
+        // who changes groups keeps an app that both grant. Groups leave before they join, or a
+        // reversed nesting would form a cycle.
         let mut steps: [Vec<_>; 4] = Default::default();
         for change in &self.members.changes {
             let group = &self.groups.list[change.group];
@@ -125,15 +126,15 @@ impl Plan {
     fn additions(
         &self,
         change: &GroupChange,
-        is_due: impl Fn(&Joiner) -> bool,
+        should_add: impl Fn(&Joiner) -> bool,
         client: &Client,
     ) -> Request {
-        let is_real = !client.is_dry_run();
-        let members = change.joiners.iter().filter(|joiner| is_due(joiner));
+        let is_real_run = !client.is_dry_run();
+        let members = change.joiners.iter().filter(|joiner| should_add(joiner));
         let members = members.map(|joiner| match *joiner {
             Joiner::Row(row) => {
                 let row = &self.rows[row];
-                let new = is_real.then(|| AccountName::Login(row.name.clone()));
+                let new = is_real_run.then(|| AccountName::Login(row.name.clone()));
                 (
                     row.id.map(AccountName::Id).or(new).map(MemberName::Account),
                     row.name.clone(),
@@ -145,7 +146,7 @@ impl Plan {
             ),
             Joiner::Group(inner) => {
                 let inner = &self.groups.list[inner];
-                let id = if is_real { inner.id.as_deref() } else { None };
+                let id = if is_real_run { inner.id.as_deref() } else { None };
                 (
                     id.map(|id| MemberName::Group(GroupName::meant_by(id))),
                     inner.name.clone(),
@@ -155,12 +156,12 @@ impl Plan {
         Request {
             group: change.group,
             is_added: true,
-            is_final: false,
+            removes_all_origins: false,
             members: members.collect(),
         }
     }
 
-    /// Returns the refused members of each request, by their indexes.
+    /// Returns the rejected members of each request, by their indexes.
     async fn send_requests(
         &self,
         import: &Import,
@@ -180,14 +181,14 @@ impl Plan {
         let Some(group) = &self.groups.list[request.group].id else {
             return Ok(refused);
         };
-        let origin = if request.is_final {
+        let origin = if request.removes_all_origins {
             ""
         } else {
             self.writer.mark.as_str()
         };
         let mut batches: Vec<_> = (0..request.members.len())
-            .step_by(BATCH)
-            .map(|start| start..request.members.len().min(start + BATCH))
+            .step_by(BATCH_SIZE)
+            .map(|start| start..request.members.len().min(start + BATCH_SIZE))
             .collect();
         while let Some(batch) = batches.pop() {
             let names = request.members[batch.clone()]
@@ -219,23 +220,23 @@ impl Plan {
     }
 }
 
-/// The accounts or else the groups that leave a group.
-fn removals(change: &GroupChange, of_accounts: bool, is_mirrored: bool) -> Request {
+/// The request that removes either the accounts or the nested groups that leave a group.
+fn removals(change: &GroupChange, for_accounts: bool, is_mirrored: bool) -> Request {
     let leavers = change
         .leavers
         .iter()
-        .filter(|leaver| leaver.account.is_some() == of_accounts);
+        .filter(|leaver| leaver.account.is_some() == for_accounts);
     Request {
         group: change.group,
         is_added: false,
-        is_final: change.is_final && (of_accounts || is_mirrored),
+        removes_all_origins: change.removes_all_origins && (for_accounts || is_mirrored),
         members: leavers
             .map(|leaver| (Some(leaver.member.clone()), leaver.name.clone()))
             .collect(),
     }
 }
 
-fn edit_of(group: &str, edit: AttributeEdit) -> UpdateGroup {
+fn update_request(group: &str, edit: AttributeEdit) -> UpdateGroup {
     UpdateGroup {
         group: GroupName::meant_by(group),
         etag: None,

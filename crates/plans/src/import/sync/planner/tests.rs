@@ -24,7 +24,7 @@ fn writer(mode: Mode) -> Writer {
             adopts: false,
             skips_inactive: false,
         },
-        has_records: false,
+        supports_bookkeeping: false,
         deleted: HashMap::new(),
         mark: id.to_owned(),
         held_back: HashSet::new(),
@@ -184,8 +184,8 @@ fn a_bad_row_spares_only_the_users_whose_row_it_may_be() {
         (&["ana employee_number=9 disabled=true"], &["ana", "ben"]),
     ] {
         let planner = plan(writer(Mode::Sync), &[&ana, &ben], records);
-        let exits = planner.exits(&planner.absence());
-        let names: Vec<_> = exits.iter().map(|exit| exit.name.as_str()).collect();
+        let lockouts = planner.lockouts(&planner.absence());
+        let names: Vec<_> = lockouts.iter().map(|lockout| lockout.name.as_str()).collect();
         assert_eq!(names, expected, "{records:?}");
     }
 }
@@ -204,12 +204,12 @@ fn a_migration_matches_by_the_id_at_its_source() {
     ] {
         let planner = plan(writer(Mode::Migration), &accounts, &[record]);
         assert!(decision(&planner).contains(expected), "{record}");
-        let exits: Vec<_> = planner
-            .exits(&planner.absence())
+        let lockouts: Vec<_> = planner
+            .lockouts(&planner.absence())
             .into_iter()
-            .map(|exit| exit.name)
+            .map(|lockout| lockout.name)
             .collect();
-        assert_eq!(exits, missing.as_slice(), "{record}");
+        assert_eq!(lockouts, missing.as_slice(), "{record}");
     }
     let writer = writer(Mode::Migration);
     let mut ben = account(accounts[1]);

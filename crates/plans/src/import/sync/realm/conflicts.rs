@@ -1,6 +1,7 @@
 //! Decides who gets a username or an email address that several users have.
 //!
-//! Both are kept as 64-bit hashes. A collision only rejects a username or leaves out an address.
+//! Both are stored as 64-bit hashes. At worst, a collision rejects a username or drops an email
+//! address.
 
 use std::collections::{HashMap, HashSet};
 
@@ -22,7 +23,7 @@ const EMAIL: &str = "mail";
 /// The holders of all usernames and email addresses, and the users who want one that is taken.
 pub(super) struct Conflicts {
     holders: HashMap<u64, Holder>,
-    open: Vec<Conflict>,
+    unresolved: Vec<Conflict>,
     /// The email addresses that their holders no longer have in Keycloak.
     given_up: HashMap<u64, String>,
 }
@@ -49,8 +50,8 @@ struct Conflict {
     email_holder: Option<Holder>,
 }
 
-/// Why a user is imported without a value. If neither is lost, the user succeeds one whom the run
-/// deletes.
+/// Why a user is imported without a value. If both are `None`, the user takes over the values of an
+/// account that the run deletes.
 #[derive(Default, PartialEq, Eq)]
 pub(super) struct Resolution {
     pub(super) username: Option<String>,
@@ -80,7 +81,7 @@ impl Conflicts {
         }
         Self {
             holders,
-            open: Vec::new(),
+            unresolved: Vec::new(),
             given_up: HashMap::new(),
         }
     }
@@ -93,7 +94,7 @@ impl Conflicts {
         }
     }
 
-    /// Enters the claim of a row. `account` is the index of its account in the snapshot.
+    /// Records the claim of a row. `account` is the index of its account in the snapshot.
     pub(super) fn add(
         &mut self,
         row: usize,
@@ -106,12 +107,12 @@ impl Conflicts {
             .map(|address| (email_key(&address), address));
         self.given_up.extend(given_up);
         let own = account.map_or(Holder::Row(row), Holder::Account);
-        let mut other =
+        let mut other_holder =
             |key| Some(*self.holders.entry(key).or_insert(own)).filter(|holder| *holder != own);
-        let name_holder = other(name_key(&claim.username));
-        let email_holder = claim.email_key.and_then(other);
+        let name_holder = other_holder(name_key(&claim.username));
+        let email_holder = claim.email_key.and_then(other_holder);
         if name_holder.or(email_holder).is_some() {
-            self.open.push(Conflict {
+            self.unresolved.push(Conflict {
                 row,
                 claim,
                 name_holder,
@@ -129,7 +130,7 @@ impl Conflicts {
     ) -> (HashMap<usize, Resolution>, HashSet<usize>) {
         let mut resolutions = HashMap::new();
         let mut predecessors = HashSet::new();
-        for mut conflict in self.open {
+        for mut conflict in self.unresolved {
             if let (Some(Holder::Account(index)), Some(key)) =
                 (conflict.email_holder, conflict.claim.email_key)
             {
@@ -145,7 +146,7 @@ impl Conflicts {
             }
             let mut why_taken = |holder: Option<Holder>| {
                 if planner.deletes_missing
-                    && let Some(leaver) = missing(planner, holder)
+                    && let Some(leaver) = missing_holder(planner, holder)
                 {
                     predecessors.insert(leaver);
                     return None;
@@ -160,7 +161,7 @@ impl Conflicts {
                 email: why_taken(conflict.email_holder),
             };
             if resolution.username.is_some() && planner.rows[conflict.row].account.is_none() {
-                planner.rows[conflict.row].action = Action::Reject(advice(planner, &conflict));
+                planner.rows[conflict.row].action = Action::Reject(name_taken_message(planner, &conflict));
             } else {
                 resolutions.insert(conflict.row, resolution);
             }
@@ -170,15 +171,15 @@ impl Conflicts {
 }
 
 /// The index of a holder whom an earlier run imported, and whom the export no longer has.
-fn missing(planner: &Planner, holder: Option<Holder>) -> Option<usize> {
+fn missing_holder(planner: &Planner, holder: Option<Holder>) -> Option<usize> {
     let Holder::Account(index) = holder? else {
         return None;
     };
     (planner.snapshot.entries[index].is_claimed && planner.row_of[index].is_none()).then_some(index)
 }
 
-fn advice(planner: &Planner, conflict: &Conflict) -> String {
-    if missing(planner, conflict.name_holder).is_some() {
+fn name_taken_message(planner: &Planner, conflict: &Conflict) -> String {
+    if missing_holder(planner, conflict.name_holder).is_some() {
         return "its name is taken by a user who no longer exists in Keycloak; a run with --delete \
             replaces that account"
             .to_owned();

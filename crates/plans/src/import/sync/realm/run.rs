@@ -26,14 +26,15 @@ use crate::{
 
 impl RealmPlan {
     /// Disables the users whom Keycloak has disabled, and deletes or disables the missing ones.
-    /// Then it restores those who are back. They stay disabled until [`write`](Self::write).
+    /// Then restores the users who are back in the export. They stay disabled until
+    /// [`write`](Self::write).
     pub async fn restrict<R: Report>(
         &mut self,
         import: &Import,
         report: &mut Recorder<R>,
     ) -> Result<Outcome, R::Error> {
-        if let Some(excess) = self.plan.excess.clone() {
-            let failure = self.plan.run_terminations(import, excess, report).await?;
+        if let Some(threshold_error) = self.plan.threshold_error.clone() {
+            let failure = self.plan.run_terminations(import, threshold_error, report).await?;
             return Ok(Outcome {
                 failure: Some(failure),
                 ..Outcome::default()
@@ -89,14 +90,14 @@ impl RealmPlan {
         mfa_group: Option<String>,
         report: &mut Recorder<R>,
     ) -> Result<(), R::Error> {
-        self.plan.announce(report);
+        self.plan.report_warnings_and_gains(report);
         let mut importer = self.plan.importer(import);
         importer.mfa_group = MfaGroup::Realm(mfa_group);
         let is_dry_run = import.client.is_dry_run();
         let tasks = users
             .zip(stream::iter(0..))
             .map(|((position, user), row)| self.task(row, position, user, rules, is_dry_run));
-        self.rejected = import.run_by(importer, tasks, None, report).await?;
+        self.rejected = import.run_with(importer, tasks, None, report).await?;
         Ok(())
     }
 
@@ -108,7 +109,7 @@ impl RealmPlan {
         rules: &UserRules,
         is_dry_run: bool,
     ) -> Result<Task, ImportReadError> {
-        let changed = || ImportReadError {
+        let export_changed_error = || ImportReadError {
             line: position.line,
             message: "the export was changed during the migration".to_owned(),
             is_truncated: false,
@@ -116,7 +117,7 @@ impl RealmPlan {
         let planned = self.plan.rows.get(row);
         let planned = planned
             .filter(|planned| planned.position == position)
-            .ok_or_else(changed)?;
+            .ok_or_else(export_changed_error)?;
         if let Some(why) = planned.problem() {
             let invalid = InvalidImportLine::invalid(&user.account.login_name, why);
             return Ok(Task::new(position, Err(invalid), None));
@@ -126,22 +127,22 @@ impl RealmPlan {
             .account
             .is_some_and(|planned| index != Some(planned))
         {
-            return Err(changed());
+            return Err(export_changed_error());
         }
         let resolution = self.resolutions.get(&row);
         if let Some(why) = resolution.and_then(|resolution| resolution.email.as_ref()) {
             user.lose_email(why);
         }
         // A dry run cannot validate a record that waits for a deletion or a restore.
-        let waits = resolution == Some(&Resolution::default())
+        let needs_earlier_step = resolution == Some(&Resolution::default())
             || index.is_some_and(|index| self.snapshot.restorable.contains(&index));
-        let is_assumed = is_dry_run && waits;
+        let assumes_success = is_dry_run && needs_earlier_step;
         let writer = &self.plan.writer;
         let Some(index) = index else {
             let mut record = user.into_line(rules, None);
             writer.prepare(&mut record);
             writer.complete_new(&mut record);
-            let known = is_assumed.then_some(Effect::Created);
+            let known = assumes_success.then_some(Effect::Created);
             return Ok(Task::new(position, Ok(record), known));
         };
         let account = self.snapshot.account(index);
@@ -149,7 +150,7 @@ impl RealmPlan {
             user.keep_name(&account.login_name, why);
         }
         let stored = text(&writer.schema, &account.attributes, MIGRATED_STATE);
-        let is_same = stored == user.state();
+        let is_unchanged = stored == user.state();
         let mut record = ParsedAccount {
             id: Some(self.snapshot.entries[index].id),
             ..user.into_line(rules, Some(stored))
@@ -159,16 +160,16 @@ impl RealmPlan {
             record.login_name.clone_from(&account.login_name);
         }
         let status = writer.status(&record);
-        let known = if is_same && writer.status_edits(&account, &status).is_empty() {
+        let known = if is_unchanged && writer.status_edits(&account, &status).is_empty() {
             Some(Effect::Unchanged)
         } else {
-            is_assumed.then_some(Effect::Updated)
+            assumes_success.then_some(Effect::Updated)
         };
         Ok(Task::new(position, Ok(record), known))
     }
 
-    /// The usernames and indexes of the accounts that the export no longer has, sorted. A deleted
-    /// one is among them only if it must give up a value.
+    /// The usernames and indexes of the accounts that the export no longer has, sorted. An already
+    /// deleted account is included only if it must release a value.
     fn missing(&self) -> Vec<(String, usize)> {
         let snapshot = &self.snapshot;
         let mut missing: Vec<_> = (0..snapshot.entries.len())
@@ -182,8 +183,8 @@ impl RealmPlan {
         missing
     }
 
-    /// A deleted account keeps its username and email addresses, so a predecessor first gives
-    /// them up.
+    /// Deletes an account. A deleted account keeps its username and email addresses, so a
+    /// predecessor releases them first.
     async fn delete(&self, index: usize, client: &Client) -> Result<(), ApiError> {
         let writer = &self.plan.writer;
         let account = self.snapshot.account(index);
