@@ -32,7 +32,8 @@ impl GrpcCall<'_> {
         let id = convert::request_id(&request.request_id)?;
         let invitations = self.service.account_invitations();
         if self.frontend.email().is_none() {
-            // Only those who may invite learn about the server's settings.
+            // Authorize first, so that only callers who may invite learn about the server's
+            // settings.
             invitations.inviter(self.caller).await?;
             return Err(CallError::no_smtp_server());
         }
@@ -55,7 +56,8 @@ impl GrpcCall<'_> {
         self,
         request: ListInvitationsRequest,
     ) -> GrpcResult<ListInvitationsResponse> {
-        let (accounts, stages) = (accounts(&request.accounts)?, stages(&request.state)?);
+        let accounts = accounts(&request.accounts)?;
+        let stages = stages(&request.state)?;
         let query = if accounts.is_empty() {
             InvitationQuery::Page {
                 stages: &stages,

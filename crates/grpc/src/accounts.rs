@@ -103,7 +103,7 @@ impl GrpcCall<'_> {
                     .await?;
                 convert::filter(&schema, &request.filter)?
             }
-            read => read?,
+            parsed => parsed?,
         };
         let service = self.service;
         let page = service
@@ -127,11 +127,11 @@ impl GrpcCall<'_> {
         self,
         request: CreateAccountRequest,
     ) -> GrpcResult<proto::Account> {
-        let given = request
+        let attributes = request
             .account
             .iter()
             .flat_map(|account| &account.attributes);
-        let names = given.map(|attribute| attribute.name.as_str());
+        let names = attributes.map(|attribute| attribute.name.as_str());
         let schema = self.schema_with(names).await?;
         let new = convert::new_account(&schema, request)?;
         let created = self.service.objects().create(self.caller, new).await?;
@@ -164,13 +164,13 @@ impl GrpcCall<'_> {
             Some(name) => ObjectSelector::Username(name),
             None => convert::account_name(&request.name)?,
         };
-        let password = convert::needed_password(&mut request.password)?;
+        let password = convert::required_password(&mut request.password)?;
         let consistency = convert::consistency(request.read)?;
         let service = self.service;
-        let fitted = service
+        let verified = service
             .passwords()
             .check_password(self.caller, &account, password, consistency)
             .await?;
-        Ok(fitted.map(|shown| convert::account(&shown)))
+        Ok(verified.map(|shown| convert::account(&shown)))
     }
 }

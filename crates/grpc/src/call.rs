@@ -27,23 +27,20 @@ impl<'a> GrpcCall<'a> {
         }
     }
 
-    /// Returns a schema for a request that names these attributes. If this server's schema lacks
-    /// one of them, or a custom attribute may just have taken its name, the current schema is read.
-    /// The caller still has to check whether that has all of them.
+    /// Returns a schema for a request that names these attributes. If this server's schema is
+    /// missing one of them, or a custom attribute may just have taken its name, reads the latest
+    /// schema. The caller must still check that it has all of them.
     pub(super) async fn schema_with(
         self,
         mut names: impl Iterator<Item = &str>,
     ) -> Result<Schema, ServiceError> {
-        let (schema, newest) = (
-            self.service.objects().schema(),
-            ReadConsistency::Linearizable,
-        );
+        let schema = self.service.objects().schema();
         if names.all(|name| schema.name_holder(name).is_some()) {
             Ok(schema)
         } else {
             self.service
                 .objects()
-                .fresh_schema(self.caller, newest)
+                .fresh_schema(self.caller, ReadConsistency::Linearizable)
                 .await
         }
     }

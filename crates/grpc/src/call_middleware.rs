@@ -53,35 +53,35 @@ pub(super) async fn wrap(
         let Some(remote) = &remote else {
             return next.run(request).await;
         };
-        let all = &frontend.long_answers;
+        let long_answers = &frontend.long_answers;
         let refusal = || axum::Error::new(errors::too_many_requests());
         request = request.map(|body| remote.messages(body, refusal));
         if method.is_list() {
-            return remote.answer_at_length(all, next.run(request)).await;
+            return remote.answer_at_length(long_answers, next.run(request)).await;
         }
         if !method.is_stream() {
             return next.run(request).await;
         }
         match remote.begin_stream(method.is_watch()) {
-            Ok(place) => {
+            Ok(slot) => {
                 let response = next.run(request).await;
-                response.map(|body| remote.answer_in_stream(body, place))
+                response.map(|body| remote.answer_in_stream(body, slot))
             }
-            Err(most) => errors::too_many_streams(most).into_http(),
+            Err(max) => errors::too_many_streams(max).into_http(),
         }
     };
     let answer = async {
         let response = answer.await;
-        let malformed = failed(&response).and_then(|status| errors::malformed_message(&status));
+        let malformed = error_status(&response).and_then(|status| errors::malformed_message(&status));
         malformed.map_or(response, Status::into_http)
     };
-    let unanswered = |why| match why {
+    let error_response = |why| match why {
         EnvelopeError::Refused => errors::too_many_requests().into_http(),
         EnvelopeError::Overloaded(refusal) => errors::to_status(refusal.into()).into_http(),
         EnvelopeError::TimedOut => errors::deadline_exceeded(deadline).into_http(),
     };
-    let code = |response: &Response| failed(response).map_or(Code::Ok, |status| status.code());
-    let (mut response, permit) = envelope.run(answer, unanswered, code).await;
+    let code = |response: &Response| error_status(response).map_or(Code::Ok, |status| status.code());
+    let (mut response, permit) = envelope.run(answer, error_response, code).await;
     if !response.headers().contains_key(REVISION_HEADER) {
         let revision = frontend.service.revision();
         response
@@ -96,7 +96,7 @@ pub(super) async fn wrap(
 }
 
 /// Returns the error of a gRPC call that failed before its first response message.
-fn failed(response: &Response) -> Option<Status> {
+fn error_status(response: &Response) -> Option<Status> {
     Status::from_header_map(response.headers()).filter(|status| status.code() != Code::Ok)
 }
 
@@ -129,7 +129,7 @@ pub(super) fn deadline(headers: &HeaderMap, max: Duration) -> Duration {
             _ => None,
         }
     };
-    parse().map_or(max, |asked| asked.min(max))
+    parse().map_or(max, |requested| requested.min(max))
 }
 
 #[cfg(test)]

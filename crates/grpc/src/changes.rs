@@ -44,13 +44,13 @@ grpc_service!(Changes {
         };
         let watch = self.0.service.history().watch_changes(&caller, since).await;
         let watch = watch.map_err(errors::to_status)?;
-        let following = WatchChangesStreamState {
+        let state = WatchChangesStreamState {
             frontend: Arc::clone(&self.0),
             phase: self.0.phase.clone(),
             watch,
         };
         Ok(Response::new(Box::pin(stream::unfold(
-            Some(following),
+            Some(state),
             next_changes,
         ))))
     });
@@ -83,7 +83,7 @@ impl GrpcCall<'_> {
     }
 
     async fn list_history(self, request: ListHistoryRequest) -> GrpcResult<ListHistoryResponse> {
-        let named = convert::object_name(&request.name)?;
+        let object = convert::object_name(&request.name)?;
         let size = convert::page_size(request.page_size)?;
         let from = pages::HISTORY.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
@@ -94,7 +94,7 @@ impl GrpcCall<'_> {
         };
         let page = service
             .history()
-            .of_object(self.caller, &named, from, limits, consistency);
+            .of_object(self.caller, &object, from, limits, consistency);
         Ok(page.await?.map(|page| ListHistoryResponse {
             changes: page.changes.iter().map(convert::change).collect(),
             next_page_token: pages::HISTORY.token(page.next),
@@ -105,12 +105,12 @@ impl GrpcCall<'_> {
     async fn revert_change(self, request: RevertChangeRequest) -> GrpcResult<proto::Change> {
         let id = convert::request_id(&request.request_id)?;
         let revision = Revision(request.revision);
-        let made = self
+        let reverted = self
             .service
             .history()
             .revert(self.caller, revision, id)
             .await?;
-        Ok(made.map(|change| convert::change(&change)))
+        Ok(reverted.map(|change| convert::change(&change)))
     }
 }
 
@@ -125,15 +125,15 @@ struct WatchChangesStreamState {
 /// can receive them. When the server shuts down, the stream ends with an error that makes the
 /// client use another server.
 async fn next_changes(
-    following: Option<WatchChangesStreamState>,
+    state: Option<WatchChangesStreamState>,
 ) -> Option<(
     Result<WatchChangesResponse, Status>,
     Option<WatchChangesStreamState>,
 )> {
-    let mut following = following?;
+    let mut state = state?;
     let next = tokio::select! {
-        next = following.frontend.service.history().next_changes(&mut following.watch) => next,
-        () = ShutdownPhase::Closing.reached(&mut following.phase) => {
+        next = state.frontend.service.history().next_changes(&mut state.watch) => next,
+        () = ShutdownPhase::Closing.reached(&mut state.phase) => {
             return Some((Err(errors::shutting_down()), None));
         }
     };
@@ -143,7 +143,7 @@ async fn next_changes(
                 changes: page.changes.iter().map(convert::change).collect(),
                 revision: page.revision.0,
             };
-            (Ok(response), Some(following))
+            (Ok(response), Some(state))
         }
         Err(error) => (Err(errors::to_status(error)), None),
     })

@@ -85,7 +85,8 @@ grpc_service!(Cluster {
             .0
             .service.cluster().backup(&caller, Revision(min_revision), with_cluster_secret);
         let backup = backup.await.map_err(errors::to_status)?;
-        let (revision, stalled) = (backup.about.revision, backup.stalled());
+        let revision = backup.about.revision;
+        let stalled = backup.stalled();
         let parts = backup::parts(backup)
             .map(|part| part.map_err(|fault| errors::to_status(fault.into())));
         let parts: Self::BackupStream = Box::pin(parts.take_until(Box::pin(stalled)));
@@ -136,7 +137,7 @@ impl GrpcCall<'_> {
     }
 
     async fn remove_server(self, request: RemoveServerRequest) -> GrpcResult<ClusterView> {
-        let name = needed("server_name", request.server_name)?;
+        let name = required_field("server_name", request.server_name)?;
         self.changed(
             self.service
                 .cluster()
@@ -147,7 +148,7 @@ impl GrpcCall<'_> {
 
     async fn replace_server(self, request: ReplaceServerRequest) -> GrpcResult<ClusterView> {
         let replacement = ServerReplacementRequest {
-            lost: needed("server_name", request.server_name)?,
+            lost: required_field("server_name", request.server_name)?,
             name: optional_field("new_server_name", request.new_server_name, check_name)?,
             client_address: optional_field(
                 "client_address",
@@ -164,7 +165,7 @@ impl GrpcCall<'_> {
     }
 
     async fn move_server(self, request: MoveServerRequest) -> GrpcResult<ClusterView> {
-        let name = needed("server_name", request.server_name)?;
+        let name = required_field("server_name", request.server_name)?;
         let client = optional_field("client_address", request.client_address, check_reachable)?;
         let peers = optional_field("peer_address", request.peer_address, check_reachable)?;
         let moved = self
@@ -207,9 +208,9 @@ impl GrpcCall<'_> {
         self,
         request: RevokeCertificatesRequest,
     ) -> GrpcResult<Revocations> {
-        let asked = request.revocation.unwrap_or_default();
-        let holder = holder(asked.holder)?;
-        let until = (asked.issued_until_ms != 0).then_some(Time(asked.issued_until_ms));
+        let requested = request.revocation.unwrap_or_default();
+        let holder = holder(requested.holder)?;
+        let until = (requested.issued_until_ms != 0).then_some(Time(requested.issued_until_ms));
         let id = convert::request_id(&request.request_id)?;
         let revoked = self
             .service
@@ -247,10 +248,10 @@ async fn next_view(
 ) -> Option<(Result<ClusterView, Status>, Option<WatchClusterStreamState>)> {
     let mut watch = watch?;
     loop {
-        let now = view(&watch.cluster.borrow_and_update());
-        if watch.last_view.as_ref() != Some(&now) {
-            watch.last_view = Some(now.clone());
-            return Some((Ok(now), Some(watch)));
+        let current = view(&watch.cluster.borrow_and_update());
+        if watch.last_view.as_ref() != Some(&current) {
+            watch.last_view = Some(current.clone());
+            return Some((Ok(current), Some(watch)));
         }
         let ended = tokio::select! {
             changed = watch.cluster.changed() => changed.is_err(),
@@ -262,26 +263,26 @@ async fn next_view(
     }
 }
 
-fn holder(asked: Option<revocation::Holder>) -> Result<HolderName, RequestError> {
-    let (name, holder): (_, fn(CommonName) -> _) = match asked {
+fn holder(requested: Option<revocation::Holder>) -> Result<HolderName, RequestError> {
+    let (name, holder): (_, fn(CommonName) -> _) = match requested {
         Some(revocation::Holder::Server(name)) => (name, HolderName::Server),
         Some(revocation::Holder::Operator(name)) => (name, HolderName::Admin),
         None => (String::new(), HolderName::Admin),
     };
-    let known = CommonName::of_certificate(&name);
-    if name.is_empty() || known.as_str() != name {
-        let most = CommonName::CHARS_MAX;
+    let normalized = CommonName::of_certificate(&name);
+    if name.is_empty() || normalized.as_str() != name {
+        let max = CommonName::CHARS_MAX;
         let why = format!(
-            "revocation does not specify a certificate holder; provide a server or admin name of at most {most} \
+            "revocation does not specify a certificate holder; provide a server or admin name of at most {max} \
              characters"
         );
         return Err(RequestError::CertificateHolder(why));
     }
-    Ok(holder(known))
+    Ok(holder(normalized))
 }
 
 fn revocations(all: &RevocationTimesByHolder) -> Revocations {
-    let shown = |(holder, until): (&HolderName, &Time)| proto::Revocation {
+    let to_message = |(holder, until): (&HolderName, &Time)| proto::Revocation {
         holder: Some(match holder {
             HolderName::Server(name) => revocation::Holder::Server(name.to_string()),
             HolderName::Admin(name) => revocation::Holder::Operator(name.to_string()),
@@ -289,12 +290,12 @@ fn revocations(all: &RevocationTimesByHolder) -> Revocations {
         issued_until_ms: until.0,
     };
     Revocations {
-        revocations: all.iter().map(shown).collect(),
+        revocations: all.iter().map(to_message).collect(),
     }
 }
 
 fn settings(values: &[quorid_service::SettingValue]) -> Settings {
-    let shown = |quorid_service::SettingValue {
+    let to_message = |quorid_service::SettingValue {
                      setting,
                      value,
                      default,
@@ -312,7 +313,7 @@ fn settings(values: &[quorid_service::SettingValue]) -> Settings {
         description: setting.description().to_owned(),
     };
     Settings {
-        settings: values.iter().map(shown).collect(),
+        settings: values.iter().map(to_message).collect(),
     }
 }
 
@@ -328,7 +329,7 @@ fn setting_changes(changes: &[proto::SettingChange]) -> Result<Vec<SettingChange
     changes.iter().map(change).collect()
 }
 
-fn needed(field: &str, value: String) -> Result<String, RequestError> {
+fn required_field(field: &str, value: String) -> Result<String, RequestError> {
     if value.is_empty() {
         return Err(RequestError::ServerName(format!("{field} is missing")));
     }
@@ -339,10 +340,10 @@ type Validator = fn(&str) -> Result<(), NamedServerError>;
 
 /// Checks a required text field of a gRPC request. Fails if the field is empty or invalid.
 fn checked_field(field: &str, value: String, rule: Validator) -> Result<String, RequestError> {
-    let value = needed(field, value)?;
+    let value = required_field(field, value)?;
     match rule(&value) {
         Ok(()) => Ok(value),
-        Err(bad) => Err(RequestError::ServerName(format!("{field}: {bad}"))),
+        Err(error) => Err(RequestError::ServerName(format!("{field}: {error}"))),
     }
 }
 

@@ -44,14 +44,14 @@ const USER: &str = "person";
 const SERVICE: &str = "service";
 
 /// Returns the kinds of accounts that a gRPC list request selects.
-pub(super) fn kinds(asked: i32) -> Result<&'static [ObjectKind], RequestError> {
+pub(super) fn kinds(requested: i32) -> Result<&'static [ObjectKind], RequestError> {
     use proto::AccountKinds as Kinds;
-    match Kinds::try_from(asked) {
+    match Kinds::try_from(requested) {
         Ok(Kinds::Unspecified) => Ok(ObjectKind::ACCOUNTS),
         Ok(Kinds::Persons) => Ok(ObjectKind::USERS),
         Ok(Kinds::Services) => Ok(&[ObjectKind::Service]),
         Err(_) => Err(RequestError::Message(format!(
-            "kinds is {asked}; use ACCOUNT_KINDS_PERSONS (1), ACCOUNT_KINDS_SERVICES (2), or omit it"
+            "kinds is {requested}; use ACCOUNT_KINDS_PERSONS (1), ACCOUNT_KINDS_SERVICES (2), or omit it"
         ))),
     }
 }
@@ -61,8 +61,8 @@ pub(crate) fn new_account(
     schema: &Schema,
     mut request: proto::CreateAccountRequest,
 ) -> Result<CreateRequest, RequestError> {
-    let asked = request.account.unwrap_or_default();
-    let kind = match asked.kind.as_str() {
+    let requested = request.account.unwrap_or_default();
+    let kind = match requested.kind.as_str() {
         "" | USER => ObjectKind::User,
         SERVICE => ObjectKind::Service,
         other => {
@@ -72,14 +72,14 @@ pub(crate) fn new_account(
             )));
         }
     };
-    let mut names = vec![set(schema, "login_name", &asked.login_name)?];
-    if kind == ObjectKind::User || !asked.real_name.is_empty() {
-        names.push(set(schema, "real_name", &asked.real_name)?);
+    let mut names = vec![set(schema, "login_name", &requested.login_name)?];
+    if kind == ObjectKind::User || !requested.real_name.is_empty() {
+        names.push(set(schema, "real_name", &requested.real_name)?);
     }
     let edits = [
         names,
-        given(schema, &asked.attributes)?,
-        assigned(request.assign_posix_number),
+        initial_edits(schema, &requested.attributes)?,
+        posix_number_edit(request.assign_posix_number),
     ];
     Ok(CreateRequest {
         verifier: password_hash(&request.password, &mut request.password_hash)?,
@@ -90,17 +90,17 @@ pub(crate) fn new_account(
 }
 
 /// Creates the edit that assigns the next free POSIX number, if the gRPC request asks for it.
-fn assigned(posix_number: bool) -> Vec<AttributeEdit> {
+fn posix_number_edit(posix_number: bool) -> Vec<AttributeEdit> {
     let edit = posix_number.then(AttributeEdit::assign_posix_number);
     edit.into_iter().collect()
 }
 
 /// Creates the edits that set the attributes of a new account or group.
-fn given(
+fn initial_edits(
     schema: &Schema,
     attributes: &[proto::Attribute],
 ) -> Result<Vec<AttributeEdit>, RequestError> {
-    let given = attributes.iter().map(|given| {
+    let edits = attributes.iter().map(|given| {
         let (attribute, values) = named_values(schema, &given.name, &given.values)?;
         if values.is_empty() {
             Err(without_values(&attribute.name))
@@ -111,7 +111,7 @@ fn given(
             })
         }
     });
-    given.collect()
+    edits.collect()
 }
 
 /// Looks up an attribute by its name, and parses its values.
@@ -136,12 +136,12 @@ pub(super) fn account_change(
     schema: &Schema,
     mut request: proto::UpdateAccountRequest,
 ) -> Result<ChangeRequest, RequestError> {
-    let asked = request.account.unwrap_or_default();
-    let account = account_name(&asked.name)?;
+    let requested = request.account.unwrap_or_default();
+    let account = account_name(&requested.name)?;
     let new_hash = password_hash(&request.new_password, &mut request.new_password_hash)?;
     let (edits, password) = update(
         schema,
-        &asked,
+        &requested,
         &mut request.new_password,
         new_hash,
         request.update_mask,
@@ -149,7 +149,7 @@ pub(super) fn account_change(
     )?;
     Ok(ChangeRequest {
         target: account,
-        expected_version: expected_version(&asked.etag)?,
+        expected_version: expected_version(&requested.etag)?,
         edits,
         members: None,
         password,
@@ -207,17 +207,17 @@ pub(super) fn username(text: &str) -> Result<Username, RequestError> {
 }
 
 /// Converts an attribute edit of a gRPC request.
-fn edit(schema: &Schema, asked: &proto::AttributeEdit) -> Result<AttributeEdit, RequestError> {
+fn edit(schema: &Schema, requested: &proto::AttributeEdit) -> Result<AttributeEdit, RequestError> {
     use proto::attribute_edit::Action;
-    let (attribute, values) = named_values(schema, &asked.attribute, &asked.values)?;
-    let action = Action::try_from(asked.action).unwrap_or_default();
+    let (attribute, values) = named_values(schema, &requested.attribute, &requested.values)?;
+    let action = Action::try_from(requested.action).unwrap_or_default();
     let name = &attribute.name;
     let action = match action {
         Action::Unspecified => {
             return Err(RequestError::Edit(format!(
                 "the edit to {name} has the action {}; use ACTION_ADD (1), ACTION_REMOVE (2), \
                  ACTION_REPLACE (3), ACTION_CLEAR (4) or ACTION_ASSIGN (5)",
-                asked.action
+                requested.action
             )));
         }
         Action::Clear if values.is_empty() => EditAction::Clear,
@@ -272,7 +272,7 @@ fn password(field: &mut String) -> Result<Option<ClearTextPassword>, RequestErro
     take_password(field, ClearTextPassword::parse)
 }
 
-/// Like [`password`], for one that is checked against a stored hash.
+/// Like [`password`], for a password that is checked against a stored hash.
 fn presented_password(field: &mut String) -> Result<Option<ClearTextPassword>, RequestError> {
     take_password(field, ClearTextPassword::presented)
 }
@@ -281,16 +281,16 @@ fn take_password(
     field: &mut String,
     parse: fn(&str) -> Result<ClearTextPassword, MalformedPasswordReason>,
 ) -> Result<Option<ClearTextPassword>, RequestError> {
-    let typed = Zeroizing::new(std::mem::take(field));
-    if typed.is_empty() {
+    let text = Zeroizing::new(std::mem::take(field));
+    if text.is_empty() {
         return Ok(None);
     }
-    parse(&typed)
+    parse(&text)
         .map(Some)
         .map_err(|error| RequestError::Password(error.to_string()))
 }
 
-/// Parses a password hash that another program computed. `None` if the gRPC request has no hash.
+/// Parses a password hash that another system computed. `None` if the gRPC request has no hash.
 /// Fails if the request also has a clear-text password.
 fn password_hash(password: &str, field: &mut String) -> Result<Option<StoredHash>, RequestError> {
     let hash = std::mem::take(field);
@@ -304,7 +304,7 @@ fn password_hash(password: &str, field: &mut String) -> Result<Option<StoredHash
 }
 
 /// Removes a required password from a gRPC message. Fails if the field is empty.
-pub(super) fn needed_password(field: &mut String) -> Result<ClearTextPassword, RequestError> {
+pub(super) fn required_password(field: &mut String) -> Result<ClearTextPassword, RequestError> {
     presented_password(field)?
         .ok_or_else(|| RequestError::Password("the password is missing".to_owned()))
 }
@@ -328,11 +328,11 @@ pub(super) fn expected_version(etag: &str) -> Result<Option<Revision>, RequestEr
         .strip_prefix('"')
         .and_then(|rest| rest.strip_suffix('"'))
         .unwrap_or(etag);
-    let hexadecimal = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let is_hex = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_hexdigit());
     u64::from_str_radix(digits, 16)
         .ok()
         // Object versions start at 1. In a command, version 0 stands for any version.
-        .filter(|version| hexadecimal && *version != 0)
+        .filter(|version| is_hex && *version != 0)
         .map(|version| Some(Revision(version)))
         .ok_or_else(|| {
             RequestError::Etag(format!(
@@ -348,9 +348,9 @@ pub(super) fn consistency(
     read: Option<proto::ReadOptions>,
 ) -> Result<ReadConsistency, RequestError> {
     let read = read.unwrap_or_default();
-    let asked = proto::Consistency::try_from(read.consistency)
+    let requested = proto::Consistency::try_from(read.consistency)
         .map_err(|_| RequestError::ReadOptions(read.consistency))?;
-    Ok(match asked {
+    Ok(match requested {
         proto::Consistency::Unspecified | proto::Consistency::Linearizable => {
             ReadConsistency::Linearizable
         }
@@ -401,7 +401,8 @@ fn update(
                 .to_owned(),
         ));
     }
-    let (mut changes, mut password) = (Vec::new(), PasswordChange::Keep);
+    let mut changes = Vec::new();
+    let mut password = PasswordChange::Keep;
     for path in &paths {
         match path.as_str() {
             "login_name" => changes.push(set(schema, "login_name", &account.login_name)?),
@@ -422,15 +423,15 @@ fn update(
             }
         }
     }
-    let given = new_password.is_some() || new_hash.is_some();
-    if given && matches!(password, PasswordChange::Keep) {
+    let has_new_password = new_password.is_some() || new_hash.is_some();
+    if has_new_password && matches!(password, PasswordChange::Keep) {
         return Err(RequestError::FieldMask(
             "new_password or its hash is set, but update_mask does not include `password`"
                 .to_owned(),
         ));
     }
-    for asked in edits {
-        changes.push(edit(schema, asked)?);
+    for requested in edits {
+        changes.push(edit(schema, requested)?);
     }
     Ok((changes, password))
 }
@@ -516,7 +517,7 @@ fn other_attributes(shown: &VisibleObject) -> Vec<proto::Attribute> {
 }
 
 /// Client address from which an object was created or changed. Empty if there is none that the
-/// reader may see.
+/// caller may see.
 fn address(shown: &VisibleObject, stamp: &ChangeMetadata) -> String {
     match stamp.address() {
         Some(address) if shown.addresses => address.to_string(),

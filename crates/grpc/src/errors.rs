@@ -151,7 +151,7 @@ impl From<RequestError> for Status {
 pub(crate) struct CallError(Status);
 
 impl CallError {
-    /// The error for invitations at a server without email settings.
+    /// The error for invitations on a server without email settings.
     pub(crate) fn no_smtp_server() -> Self {
         let info = info(Code::FailedPrecondition, Reason::InvalidSetting);
         Self(info.with("setting", "mail.server").status(NO_SMTP_SERVER))
@@ -196,11 +196,11 @@ pub(crate) fn to_status(error: ServiceError) -> Status {
         ServiceError::TooManyFailures { wait } => {
             return retry_after(Reason::TooManyFailures, message, *wait);
         }
-        ServiceError::Denied(denied) => denied_as(denied),
+        ServiceError::Denied(denied) => denied_info(denied),
         ServiceError::Password(PasswordHashingError::Weak(_)) => {
             info(Code::InvalidArgument, Reason::WeakPassword)
         }
-        ServiceError::Unavailable(unavailable) => unavailable_as(unavailable),
+        ServiceError::Unavailable(unavailable) => unavailable_info(unavailable),
         ServiceError::Membership(refused) => membership(refused),
         ServiceError::ChangesGone { since, floor } => info(Code::OutOfRange, Reason::ChangesGone)
             .with("since_revision", since)
@@ -290,7 +290,7 @@ impl From<SsoUpdateError> for CallError {
     }
 }
 
-/// The part of a gRPC error that programs read: its code, and the content of
+/// The part of a gRPC error that is machine-readable: its code, and the content of
 /// `google.rpc.ErrorInfo`.
 struct GrpcErrorInfo {
     code: Code,
@@ -364,11 +364,11 @@ pub(crate) fn malformed_message(status: &Status) -> Option<Status> {
     } else {
         return None;
     };
-    let is_of_library = status.details().is_empty();
-    is_of_library.then(|| RequestError::Message(why).into())
+    let is_from_library = status.details().is_empty();
+    is_from_library.then(|| RequestError::Message(why).into())
 }
 
-fn denied_as(denied: &AccessDenied) -> GrpcErrorInfo {
+fn denied_info(denied: &AccessDenied) -> GrpcErrorInfo {
     match denied {
         AccessDenied::LoginNeeded | AccessDenied::MalformedLogin => {
             info(Code::Unauthenticated, Reason::LoginNeeded)
@@ -400,7 +400,7 @@ fn denied_as(denied: &AccessDenied) -> GrpcErrorInfo {
     }
 }
 
-fn unavailable_as(unavailable: &ServerUnavailable) -> GrpcErrorInfo {
+fn unavailable_info(unavailable: &ServerUnavailable) -> GrpcErrorInfo {
     let info = |reason| info(Code::Unavailable, reason);
     match unavailable {
         ServerUnavailable::NotLeader { leader: None, term } => {
@@ -439,7 +439,7 @@ fn membership(refused: &MembershipError) -> GrpcErrorInfo {
         MembershipError::LevelNotSupported { name, .. } => {
             info(Code::FailedPrecondition, Reason::LevelNotSupported).with("server", name)
         }
-        MembershipError::Unavailable(unavailable) => unavailable_as(unavailable),
+        MembershipError::Unavailable(unavailable) => unavailable_info(unavailable),
     }
 }
 
@@ -455,9 +455,9 @@ pub(super) fn too_many_requests() -> Status {
 }
 
 /// Creates the gRPC error `BUSY` for a connection with too many open streams.
-pub(super) fn too_many_streams(most: usize) -> Status {
+pub(super) fn too_many_streams(max: usize) -> Status {
     busy(format!(
-        "your connection already has {most} open streams of this kind; close one, or use another connection"
+        "your connection already has {max} open streams of this kind; close one, or use another connection"
     ))
 }
 

@@ -1,4 +1,4 @@
-//! gRPC service `quorid.v1.Factors`: lists and resets the second factors of an account.
+//! gRPC service `quorid.v1.Factors`: lists and resets the MFA methods of an account.
 
 use quorid_api::proto::{
     ListFactorsRequest, ListFactorsResponse, ResetFactorsRequest, ResetFactorsResponse,

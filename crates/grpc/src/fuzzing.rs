@@ -247,7 +247,7 @@ fn change(request: UpdateAccountRequest) -> Result<(), Status> {
 
 fn password(mut request: CheckPasswordRequest) -> Result<(), Status> {
     convert::account_name(&request.name)?;
-    convert::needed_password(&mut request.password)?;
+    convert::required_password(&mut request.password)?;
     convert::consistency(request.read)?;
     assert_eq!(request.password, "", "it is taken out of the message");
     Ok(())

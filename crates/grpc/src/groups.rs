@@ -76,8 +76,8 @@ impl GrpcCall<'_> {
         self,
         request: CreateGroupRequest,
     ) -> GrpcResult<proto::Group> {
-        let given = request.group.iter().flat_map(|group| &group.attributes);
-        let names = given.map(|attribute| attribute.name.as_str());
+        let attributes = request.group.iter().flat_map(|group| &group.attributes);
+        let names = attributes.map(|attribute| attribute.name.as_str());
         let schema = self.schema_with(names).await?;
         let new = convert::new_group(&schema, request)?;
         let members_changed = !new.members.is_empty();
@@ -118,10 +118,8 @@ impl GrpcCall<'_> {
         self,
         request: AddTimedMembersRequest,
     ) -> GrpcResult<proto::Group> {
-        let (timed, id) = (
-            convert::timed_members(&request)?,
-            convert::request_id(&request.request_id)?,
-        );
+        let timed = convert::timed_members(&request)?;
+        let id = convert::request_id(&request.request_id)?;
         let changed = self
             .service
             .groups()

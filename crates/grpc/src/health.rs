@@ -13,7 +13,7 @@ use tonic_health::{
 
 /// Service name that stands for the whole server in health checks.
 const WHOLE_SERVER: &str = "";
-/// Interval at which a ready server checks that it still is.
+/// Interval at which a ready server checks that it is still ready.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Creates the gRPC health service and starts a task that updates its status.
@@ -28,8 +28,8 @@ async fn follow(frontend: Arc<Frontend>, reporter: HealthReporter) {
     let mut phase = frontend.phase.clone();
     loop {
         let is_ready = cluster.check_ready().is_ok();
-        let serves = *phase.borrow_and_update() == ShutdownPhase::Serving;
-        let status = if is_ready && serves {
+        let is_serving = *phase.borrow_and_update() == ShutdownPhase::Serving;
+        let status = if is_ready && is_serving {
             ServingStatus::Serving
         } else {
             ServingStatus::NotServing
@@ -38,7 +38,7 @@ async fn follow(frontend: Arc<Frontend>, reporter: HealthReporter) {
         for name in services.chain([WHOLE_SERVER]) {
             reporter.set_service_status(name, status).await;
         }
-        if !serves {
+        if !is_serving {
             return;
         }
         tokio::select! {

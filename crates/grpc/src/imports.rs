@@ -51,10 +51,8 @@ impl GrpcCall<'_> {
     }
 
     async fn import_client_secret(self, request: ImportClientSecretRequest) -> GrpcResult<()> {
-        let (secret, app) = (
-            Zeroizing::new(request.secret),
-            convert::account_name(&request.account)?,
-        );
+        let secret = Zeroizing::new(request.secret);
+        let app = convert::account_name(&request.account)?;
         let label = TokenLabel::parse(&request.label)
             .map_err(|why| RequestError::Message(format!("label: {why}")))?;
         let lifetime_ms =

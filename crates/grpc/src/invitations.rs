@@ -1,5 +1,5 @@
 //! gRPC service `quorid.v1.Invitations`, which relays messages between the command that invites a
-//! machine and that machine.
+//! new server and that server.
 
 use quorid_api::proto::{
     HoldRequest, HoldResponse, SharedMailSettings, SharedSettings, TakeRequest, TakeResponse,
@@ -23,7 +23,7 @@ impl Invitations for GrpcApiServices {
             last,
         } = request.into_inner();
         let id = id(&invitation_id)?;
-        let said = InviteCommandMessage {
+        let message = InviteCommandMessage {
             answer: (!answer.is_empty()).then_some(Exchange { request, answer }),
             last,
         };
@@ -31,7 +31,7 @@ impl Invitations for GrpcApiServices {
             .0
             .service
             .invitations()
-            .renew(&caller, id, &invited, said);
+            .renew(&caller, id, &invited, message);
         let waiting = waiting
             .await
             .map_err(to_status)?
@@ -54,7 +54,7 @@ impl Invitations for GrpcApiServices {
         let shared = &self.0.shared;
         // This call needs no login, so addresses and email settings are sent only with the answer
         // to an invitation.
-        let listening = match taken.answer {
+        let private_settings = match taken.answer {
             None => SharedSettings::default(),
             Some(_) => SharedSettings {
                 client_listen: shared.client_listen.clone(),
@@ -95,7 +95,7 @@ impl Invitations for GrpcApiServices {
                 ldap_ports: shared.ldap_ports.clone(),
                 password_length_min: shared.password_length_min.unwrap_or_default() as u64,
                 has_password_length_min: shared.password_length_min.is_some(),
-                ..listening
+                ..private_settings
             }),
         }))
     }

@@ -117,7 +117,7 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
         )
         .add_service(SsoServer::from_arc(api).max_decoding_message_size(sso_bytes_max))
         .add_service(health::service(frontend));
-    let described = || {
+    let reflection_builder = || {
         DESCRIPTORS.into_iter().fold(
             reflection::Builder::configure(),
             reflection::Builder::register_encoded_file_descriptor_set,
@@ -125,12 +125,12 @@ pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
     };
     routes = routes
         .add_service(
-            described()
+            reflection_builder()
                 .build_v1()
                 .expect("the descriptors were made by the build"),
         )
         .add_service(
-            described()
+            reflection_builder()
                 .build_v1alpha()
                 .expect("the descriptors were made by the build"),
         );
@@ -150,7 +150,8 @@ pub fn is_grpc(headers: &http::HeaderMap) -> bool {
     kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"))
 }
 
-/// A gRPC error has the HTTP status 200, which any other client would take for a success.
+/// Rejects requests that are not gRPC. A gRPC error has HTTP status 200, which any other client
+/// would mistake for success.
 async fn reject_other_protocols(
     request: axum::extract::Request,
     next: middleware::Next,

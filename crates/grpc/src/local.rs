@@ -1,7 +1,7 @@
 //! Clients of the API inside the server, with which the web console executes the plans of the
 //! command line.
 //!
-//! Such a client speaks HTTP/2 over a pipe in memory. So it gets the same checks, errors and
+//! Such a client speaks HTTP/2 over an in-memory pipe, so it gets the same checks, errors and
 //! retries as any other client, and has the permissions of the caller that it was made for.
 
 use std::{io, sync::Arc, time::Duration};
@@ -22,8 +22,8 @@ const DEADLINE: Duration = Duration::from_secs(20);
 /// Creates a client whose calls `router` answers for `caller`.
 #[must_use]
 pub fn local_client(router: Router, caller: Caller) -> Client {
-    // A pipe does not break, so a slow answer means a busy server, and no call is sent twice for
-    // that.
+    // A pipe cannot break, so a slow response only means that the server is busy. Use one long
+    // timeout, so that no call is retried for that reason.
     let config = ClientConfig {
         any_server: true,
         connector: Some(Arc::new(Pipe { router, caller })),

@@ -1,4 +1,4 @@
-//! The methods of `quorid.v1.Groups` for requests for membership.
+//! The methods of `quorid.v1.Groups` for membership requests.
 
 use quorid_api::proto::{
     AnswerRequestRequest, ListMembershipRequestsRequest, ListMembershipRequestsResponse,

@@ -1,4 +1,4 @@
-//! gRPC service `quorid.v1.Providers`: other providers, and the links of users to them.
+//! gRPC service `quorid.v1.Providers`: identity providers, and users' links to them.
 
 use quorid_api::{
     proto,
@@ -42,10 +42,8 @@ impl GrpcCall<'_> {
     }
 
     async fn save_provider(self, request: SaveProviderRequest) -> GrpcResult<proto::Provider> {
-        let (secret, given) = (
-            Zeroizing::new(request.client_secret),
-            request.settings.unwrap_or_default(),
-        );
+        let secret = Zeroizing::new(request.client_secret);
+        let given = request.settings.unwrap_or_default();
         let preset =
             Preset::parse(&given.preset).or(given.preset.is_empty().then_some(Preset::Oidc));
         let settings = Settings {
@@ -96,10 +94,8 @@ impl GrpcCall<'_> {
         self,
         request: ListProviderLinksRequest,
     ) -> GrpcResult<ListProviderLinksResponse> {
-        let (account, consistency) = (
-            convert::account_name(&request.account)?,
-            convert::consistency(request.read)?,
-        );
+        let account = convert::account_name(&request.account)?;
+        let consistency = convert::consistency(request.read)?;
         Ok(self
             .service
             .providers()
@@ -112,10 +108,8 @@ impl GrpcCall<'_> {
         self,
         request: RemoveProviderLinkRequest,
     ) -> GrpcResult<ListProviderLinksResponse> {
-        let (account, providers) = (
-            convert::account_name(&request.account)?,
-            self.service.providers(),
-        );
+        let account = convert::account_name(&request.account)?;
+        let providers = self.service.providers();
         let provider = request
             .provider_id
             .parse()

@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorid_api::proto::{
     self, ControlReceiverRequest, GetReceiptRequest, ListReceiversRequest, ListReceiversResponse,
     PreviewDeliveriesRequest, PreviewDeliveriesResponse, TestReceiverRequest, TestReceiverResponse,
-    TickOffRequest, control_receiver_request::Control as Asked, deliveries_server::Deliveries,
+    TickOffRequest, control_receiver_request::Control as RequestedControl, deliveries_server::Deliveries,
 };
 use quorid_directory::{
     Revision,
@@ -54,31 +54,29 @@ impl GrpcCall<'_> {
         self,
         request: ControlReceiverRequest,
     ) -> GrpcResult<proto::Receiver> {
-        let named = (
+        let selector = (
             &convert::account_name(&request.app)?,
             protocol(&request.protocol)?,
         );
-        let (deliveries, id) = (
-            self.service.deliveries(),
-            convert::request_id(&request.request_id)?,
-        );
+        let deliveries = self.service.deliveries();
+        let id = convert::request_id(&request.request_id)?;
         let control = match request.control {
-            Some(Asked::Pause(())) => Control::Pause,
-            Some(Asked::Resume(())) => Control::Resume,
-            Some(Asked::Compare(())) => Control::Compare,
-            Some(Asked::Approve(count)) => Control::Approve(count),
-            Some(Asked::Rewind(revision)) => Control::Rewind(Revision(revision)),
-            Some(Asked::Secret(secret)) => {
+            Some(RequestedControl::Pause(())) => Control::Pause,
+            Some(RequestedControl::Resume(())) => Control::Resume,
+            Some(RequestedControl::Compare(())) => Control::Compare,
+            Some(RequestedControl::Approve(count)) => Control::Approve(count),
+            Some(RequestedControl::Rewind(revision)) => Control::Rewind(Revision(revision)),
+            Some(RequestedControl::Secret(secret)) => {
                 let secret = Zeroizing::new(secret);
                 return Ok(deliveries
-                    .set_secret(self.caller, named, &secret, id)
+                    .set_secret(self.caller, selector, &secret, id)
                     .await?
                     .map(target));
             }
-            Some(Asked::Header(header)) => {
+            Some(RequestedControl::Header(header)) => {
                 let header = Zeroizing::new(header);
                 return Ok(deliveries
-                    .set_header(self.caller, named, &header, id)
+                    .set_header(self.caller, selector, &header, id)
                     .await?
                     .map(target));
             }
@@ -90,16 +88,14 @@ impl GrpcCall<'_> {
             }
         };
         Ok(deliveries
-            .control(self.caller, named, control, id)
+            .control(self.caller, selector, control, id)
             .await?
             .map(target))
     }
 
     async fn test_receiver(self, request: TestReceiverRequest) -> GrpcResult<TestReceiverResponse> {
-        let (app, protocol) = (
-            convert::account_name(&request.app)?,
-            protocol(&request.protocol)?,
-        );
+        let app = convert::account_name(&request.app)?;
+        let protocol = protocol(&request.protocol)?;
         let sent = self
             .frontend
             .test_receiver(self.caller, &app, protocol)
@@ -107,7 +103,7 @@ impl GrpcCall<'_> {
         let value = match sent {
             Ok(findings) => TestReceiverResponse {
                 error: String::new(),
-                lacks: lacking(findings.lacks),
+                lacks: missing_features(findings.lacks),
                 existing: findings.namesakes,
                 read_all: findings.is_whole,
                 advice: findings.advice,
@@ -127,14 +123,14 @@ impl GrpcCall<'_> {
         self,
         request: PreviewDeliveriesRequest,
     ) -> GrpcResult<PreviewDeliveriesResponse> {
-        let named = (
+        let selector = (
             &convert::account_name(&request.app)?,
             protocol(&request.protocol)?,
         );
         let preview = self
             .service
             .deliveries()
-            .preview(self.caller, named, &request.page_token, request.existing)
+            .preview(self.caller, selector, &request.page_token, request.existing)
             .await?;
         let planned = |Intention {
                            action,
@@ -152,10 +148,8 @@ impl GrpcCall<'_> {
     }
 
     async fn get_receipt(self, request: GetReceiptRequest) -> GrpcResult<proto::Receipt> {
-        let (account, wait) = (
-            convert::account_name(&request.account)?,
-            Duration::from_millis(request.wait_ms.into()),
-        );
+        let account = convert::account_name(&request.account)?;
+        let wait = Duration::from_millis(request.wait_ms.into());
         let deliveries = self.service.deliveries();
         Ok(deliveries
             .receipt(self.caller, &account, wait, request.ask)
@@ -207,17 +201,17 @@ fn target(status: Status) -> proto::Receiver {
         read_time: status.progress.read.map(timestamp),
         held_creations: status.progress.held_creations,
         existing: status.namesakes,
-        lacks: lacking(status.lacks),
+        lacks: missing_features(status.lacks),
         header_fingerprint: status.header_fingerprint,
     }
 }
 
-fn lacking(features: Features) -> Vec<proto::LackingFeature> {
-    let lacking = features.iter().map(|feature| proto::LackingFeature {
+fn missing_features(features: Features) -> Vec<proto::LackingFeature> {
+    let missing_features = features.iter().map(|feature| proto::LackingFeature {
         name: feature.as_str().to_owned(),
         fallback: feature.fallback().to_owned(),
     });
-    lacking.collect()
+    missing_features.collect()
 }
 
 fn receipt(receipt: DeprovisioningStatus) -> proto::Receipt {

@@ -82,8 +82,8 @@ impl GrpcCall<'_> {
         .await
     }
 
-    /// Makes a message in the pool. A full page takes as long as a login, and would hold up all
-    /// requests of this thread.
+    /// Converts a page in the thread pool. A full page takes as long as a login, and would block
+    /// all other requests on this thread.
     async fn convert_page<T: Send + 'static, M: Send + 'static>(
         self,
         listed: AtRevision<Page<T>>,
@@ -146,7 +146,7 @@ fn resource_name(name: &str) -> Result<Option<ObjectSelector>, RequestError> {
         .transpose()
 }
 
-/// A time before 1970 becomes its beginning.
+/// Converts a timestamp. Times before 1970 are clamped to the epoch.
 fn time(timestamp: Timestamp) -> Time {
     let ms = timestamp
         .seconds
@@ -178,7 +178,8 @@ fn step(schema: &Schema, planned: Option<Planned>) -> Result<Option<Step>, Reque
     }))
 }
 
-/// The entry of an admin certificate that has last changed something at this time.
+/// The entry for an admin certificate, given its name and the time of its last change to the
+/// directory.
 fn certificate((name, changed): (String, Time)) -> proto::AccessEntry {
     proto::AccessEntry {
         account: Some(proto::AccessHolder {

@@ -18,7 +18,7 @@ use quorid_api::{
     SHORT_PAGE,
     proto::{
         ExchangeError, ExchangeRequest, ExchangeResponse, ValidateRequest, ValidateResponse,
-        exchange_request::Request as Asked, exchange_response::Answer as Answered,
+        exchange_request::Request as StreamRequest, exchange_response::Answer as StreamResponse,
         requests_server::Requests,
     },
 };
@@ -48,8 +48,8 @@ use super::{
     caller, errors, revision_in,
 };
 
-/// Maximum number of unfinished requests on a gRPC stream. The server refuses further requests.
-const UNDER_WAY_MAX: usize = 1024;
+/// Maximum number of unfinished requests on a gRPC stream. The server rejects further requests.
+const IN_FLIGHT_MAX: usize = 1024;
 /// Maximum number of unfinished requests on a gRPC stream of a client without a certificate. The
 /// limit is lower than for other clients, so that clients at the same address can send requests
 /// too.
@@ -71,7 +71,7 @@ grpc_service!(Requests {
         let parent = traces::parent(request.metadata().as_ref());
         let mut phase = self.0.phase.clone();
         let remote = request.extensions().get::<Remote>().cloned();
-        let asking = RequestStreamCallerInfo {
+        let caller_info = RequestStreamCallerInfo {
             frontend: Arc::clone(&self.0),
             caller,
             remote: remote.clone(),
@@ -90,10 +90,10 @@ grpc_service!(Requests {
             }
         };
         Ok(Response::new(MultiplexedResponseStream {
-            asking: Arc::new(asking),
+            caller_info: Arc::new(caller_info),
             requests: Some(request.into_inner()),
             closing: closing.boxed(),
-            under_way: HashMap::new(),
+            in_flight: HashMap::new(),
             calls: JoinSet::new(),
             refused: Vec::new(),
             idle_timer: StreamIdleTimer::now(),
@@ -113,13 +113,13 @@ struct RequestStreamCallerInfo {
 
 /// Responses of a gRPC stream of requests. Dropping the value cancels all unfinished requests.
 pub(super) struct MultiplexedResponseStream {
-    asking: Arc<RequestStreamCallerInfo>,
+    caller_info: Arc<RequestStreamCallerInfo>,
     /// Incoming requests of the gRPC stream. `None` once the server accepts no more requests.
     requests: Option<Streaming<ExchangeRequest>>,
     /// Future that completes with an error when the server shuts down or the client's certificate
     /// is revoked. The gRPC stream accepts no more requests then.
     closing: BoxFuture<'static, Status>,
-    under_way: HashMap<u64, AbortHandle>,
+    in_flight: HashMap<u64, AbortHandle>,
     /// Running requests of the gRPC stream. Each request counts towards the client's limit until
     /// its response is sent.
     calls: JoinSet<(ExchangeResponse, Option<ClientRequestPermit>)>,
@@ -136,31 +136,31 @@ struct StreamIdleTimer {
     since: Instant,
     /// Timer that ends an idle gRPC stream. It is not reset for each request: when the timer
     /// expires, it is restarted if the client was active in the meantime.
-    alarm: Pin<Box<Sleep>>,
+    timer: Pin<Box<Sleep>>,
 }
 
 impl StreamIdleTimer {
     fn now() -> Self {
         Self {
             since: Instant::now(),
-            alarm: Box::pin(sleep(IDLE)),
+            timer: Box::pin(sleep(IDLE)),
         }
     }
 
     /// Restarts the idle time of a gRPC stream. The stream calls this function for each request,
     /// and while a request is unfinished.
-    fn ends(&mut self) {
+    fn reset(&mut self) {
         self.since = Instant::now();
     }
 
-    fn poll_too_long(&mut self, context: &mut Context<'_>) -> Poll<()> {
+    fn poll_expired(&mut self, context: &mut Context<'_>) -> Poll<()> {
         loop {
-            ready!(self.alarm.as_mut().poll(context));
+            ready!(self.timer.as_mut().poll(context));
             let end = self.since + IDLE;
             if end <= Instant::now() {
                 return Poll::Ready(());
             }
-            self.alarm.as_mut().reset(end);
+            self.timer.as_mut().reset(end);
         }
     }
 }
@@ -172,20 +172,20 @@ impl Stream for MultiplexedResponseStream {
         loop {
             // The stream polls for a response before it reads requests, because a finished request
             // makes room for a new one.
-            let answered = self.poll_answered(context);
-            let hears = self.read_requests(context);
-            if let Poll::Ready(Some(answered)) = answered {
-                return Poll::Ready(Some(Ok(answered)));
+            let result = self.poll_response(context);
+            let will_wake = self.read_requests(context);
+            if let Poll::Ready(Some(result)) = result {
+                return Poll::Ready(Some(Ok(result)));
             }
             if let Some(refused) = self.refused.pop() {
                 return Poll::Ready(Some(Ok(refused)));
             }
-            match ready!(self.poll_answered(context)) {
-                Some(answered) => return Poll::Ready(Some(Ok(answered))),
+            match ready!(self.poll_response(context)) {
+                Some(result) => return Poll::Ready(Some(Ok(result))),
                 None if self.requests.is_none() => {
                     return Poll::Ready(self.final_error.take().map(Err));
                 }
-                None if hears => return Poll::Pending,
+                None if will_wake => return Poll::Pending,
                 // The gRPC stream was at its limit of concurrent requests, but cancelled ones have
                 // now ended. So the loop reads new requests.
                 None => {}
@@ -196,18 +196,18 @@ impl Stream for MultiplexedResponseStream {
 
 impl MultiplexedResponseStream {
     /// Returns the next response of the gRPC stream. `None` if no request is running.
-    fn poll_answered(&mut self, context: &mut Context<'_>) -> Poll<Option<ExchangeResponse>> {
+    fn poll_response(&mut self, context: &mut Context<'_>) -> Poll<Option<ExchangeResponse>> {
         loop {
             match ready!(self.calls.poll_join_next(context)) {
                 // If the id of a finished request is unknown, the client cancelled the request just
                 // before it finished.
-                Some(Ok((answered, _under_way))) => {
-                    if self.under_way.remove(&answered.id).is_some() {
-                        return Poll::Ready(Some(answered));
+                Some(Ok((result, _permit))) => {
+                    if self.in_flight.remove(&result.id).is_some() {
+                        return Poll::Ready(Some(result));
                     }
                 }
-                Some(Err(lost)) => {
-                    if let Ok(panic) = lost.try_into_panic() {
+                Some(Err(join_error)) => {
+                    if let Ok(panic) = join_error.try_into_panic() {
                         // A panic in a request ends the whole gRPC stream, as it would end a
                         // separate call.
                         resume_unwind(panic);
@@ -228,7 +228,7 @@ impl MultiplexedResponseStream {
             }
             // Cancelled requests stay in `calls` until they have ended, so the size of `calls` can
             // exceed the limit for unfinished requests.
-            if self.refused.len() == REFUSED_MAX || self.calls.len() >= 2 * UNDER_WAY_MAX {
+            if self.refused.len() == REFUSED_MAX || self.calls.len() >= 2 * IN_FLIGHT_MAX {
                 return false;
             }
             match Pin::new(requests).poll_next(context) {
@@ -240,14 +240,14 @@ impl MultiplexedResponseStream {
                 // The client has closed its side of the gRPC stream.
                 Poll::Ready(None) => self.stop_reading(None),
                 Poll::Ready(Some(Err(status))) => {
-                    let told = errors::malformed_message(&status).unwrap_or(status);
-                    self.stop_reading(Some(told));
+                    let error = errors::malformed_message(&status).unwrap_or(status);
+                    self.stop_reading(Some(error));
                 }
                 Poll::Pending => {
-                    if !self.under_way.is_empty() {
-                        self.idle_timer.ends();
+                    if !self.in_flight.is_empty() {
+                        self.idle_timer.reset();
                     }
-                    if self.idle_timer.poll_too_long(context).is_pending() {
+                    if self.idle_timer.poll_expired(context).is_pending() {
                         return true;
                     }
                     self.stop_reading(None);
@@ -257,80 +257,80 @@ impl MultiplexedResponseStream {
         false
     }
 
-    fn stop_reading(&mut self, last_word: Option<Status>) {
+    fn stop_reading(&mut self, final_error: Option<Status>) {
         self.requests = None;
-        self.final_error = last_word;
+        self.final_error = final_error;
     }
 
     fn begin(&mut self, request: ExchangeRequest) -> Result<(), RequestError> {
-        self.idle_timer.ends();
+        self.idle_timer.reset();
         let id = request.id;
         if request.cancel {
-            if let Some(call) = self.under_way.remove(&id) {
+            if let Some(call) = self.in_flight.remove(&id) {
                 call.abort();
             }
             return Ok(());
         }
-        let Some(asked) = request.request else {
+        let Some(requested) = request.request else {
             let what =
                 format!("request {id} on the stream has a type that this server does not support");
             return Err(RequestError::Message(what));
         };
-        if self.under_way.contains_key(&id) {
+        if self.in_flight.contains_key(&id) {
             let what = format!(
                 "request {id} on the stream is still in progress; use a unique id for each request"
             );
             return Err(RequestError::Message(what));
         }
-        let asking = Arc::clone(&self.asking);
-        if let Err(refusal) = self.check_limits(&asked) {
-            let refused = response(id, Err(refusal), &asking.frontend);
+        let caller_info = Arc::clone(&self.caller_info);
+        if let Err(refusal) = self.check_limits(&requested) {
+            let refused = response(id, Err(refusal), &caller_info.frontend);
             self.refused.push(refused);
             return Ok(());
         }
         let deadline = match request.timeout_ms {
             0 => DEADLINE_MAX,
-            asked => DEADLINE_MAX.min(Duration::from_millis(asked.into())),
+            requested => DEADLINE_MAX.min(Duration::from_millis(requested.into())),
         };
-        let (path, call) = start_call(asked, Arc::clone(&self.asking));
+        let (path, call) = start_call(requested, Arc::clone(&self.caller_info));
         let call = self.calls.spawn(async move {
-            let frontend = &asking.frontend;
+            let frontend = &caller_info.frontend;
             let envelope = RequestEnvelope {
                 frontend,
                 method: frontend.metrics.method(path),
-                parent: asking.parent,
-                remote: asking.remote.as_ref(),
+                parent: caller_info.parent,
+                remote: caller_info.remote.as_ref(),
                 deadline,
             };
-            let unanswered = |why| {
+            let error_response = |why| {
                 Err(match why {
                     EnvelopeError::Refused => errors::too_many_requests(),
                     EnvelopeError::Overloaded(refusal) => errors::to_status(refusal.into()),
                     EnvelopeError::TimedOut => errors::deadline_exceeded(deadline),
                 })
             };
-            let code = |answered: &Result<_, Status>| {
-                let status = answered.as_ref().err();
+            let code = |result: &Result<_, Status>| {
+                let status = result.as_ref().err();
                 status.map_or(Code::Ok, Status::code)
             };
-            let (answered, permit) = envelope.run(call, unanswered, code).await;
-            (response(id, answered, frontend), permit)
+            let (result, permit) = envelope.run(call, error_response, code).await;
+            (response(id, result, frontend), permit)
         });
-        self.under_way.insert(id, call);
+        self.in_flight.insert(id, call);
         Ok(())
     }
 
     /// Checks whether the gRPC stream accepts another request of this kind now.
-    fn check_limits(&self, asked: &Asked) -> Result<(), Status> {
-        let max = match &self.asking.remote {
+    fn check_limits(&self, requested: &StreamRequest) -> Result<(), Status> {
+        let max = match &self.caller_info.remote {
             Some(remote) if remote.holder == Holder::Other => UNAUTHENTICATED_MAX,
-            _ => UNDER_WAY_MAX,
+            _ => IN_FLIGHT_MAX,
         };
-        if self.under_way.len() >= max {
+        if self.in_flight.len() >= max {
             let message = format!("{max} requests on the stream are still being processed");
             return Err(errors::busy(message));
         }
-        if let Asked::ListAccounts(list) = asked
+        if let StreamRequest::ListAccounts(list) = requested
             && !(1..=SHORT_PAGE).contains(&list.page_size)
         {
             return Err(RequestError::LongPage(list.page_size).into());
@@ -339,23 +339,23 @@ impl MultiplexedResponseStream {
     }
 }
 
-type GrpcCallFuture = BoxFuture<'static, Result<AtRevision<Answered>, Status>>;
+type GrpcCallFuture = BoxFuture<'static, Result<AtRevision<StreamResponse>, Status>>;
 
 /// Starts a request from a gRPC stream. Returns the path of the equivalent gRPC method, for
 /// metrics, and the future response.
 fn start_call(
-    asked: Asked,
-    asking: Arc<RequestStreamCallerInfo>,
+    requested: StreamRequest,
+    caller_info: Arc<RequestStreamCallerInfo>,
 ) -> (&'static str, GrpcCallFuture) {
     macro_rules! calls {
         ($($request:ident($call:ident) => $answer:ident, $method:literal;)*) => {
-            match asked {
-                $(Asked::$request(request) => (
+            match requested {
+                $(StreamRequest::$request(request) => (
                     concat!("/quorid.v1.", $method),
                     Box::pin(async move {
-                        let call = GrpcCall::new(&asking.frontend, &asking.caller);
-                        let answered = call.$call(request).await?;
-                        Ok(answered.map(Answered::$answer))
+                        let call = GrpcCall::new(&caller_info.frontend, &caller_info.caller);
+                        let result = call.$call(request).await?;
+                        Ok(result.map(StreamResponse::$answer))
                     }),
                 ),)*
             }
@@ -378,10 +378,10 @@ fn start_call(
 
 fn response(
     id: u64,
-    answered: Result<AtRevision<Answered>, Status>,
+    result: Result<AtRevision<StreamResponse>, Status>,
     frontend: &Frontend,
 ) -> ExchangeResponse {
-    let (revision, answer) = match answered {
+    let (revision, answer) = match result {
         Ok(AtRevision { value, revision }) => (revision.0, value),
         Err(status) => {
             let revision = revision_in(status.metadata());
@@ -391,7 +391,7 @@ fn response(
                 details: status.details().to_vec(),
             };
             let revision = revision.unwrap_or_else(|| frontend.service.revision());
-            (revision.0, Answered::Error(error))
+            (revision.0, StreamResponse::Error(error))
         }
     };
     ExchangeResponse {
@@ -414,8 +414,8 @@ mod tests {
         let began = Instant::now();
         let mut quiet = StreamIdleTimer::now();
         advance(IDLE / 2).await;
-        quiet.ends();
-        poll_fn(|context| quiet.poll_too_long(context)).await;
+        quiet.reset();
+        poll_fn(|context| quiet.poll_expired(context)).await;
         assert_eq!(began.elapsed(), IDLE / 2 + IDLE);
     }
 }

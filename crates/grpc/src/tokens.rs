@@ -45,7 +45,7 @@ impl GrpcCall<'_> {
         let after = pages::TOKENS.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
         let (purpose, ended) = convert::listed_purpose(&request.purpose)?;
-        let of = match request.account.as_str() {
+        let account = match request.account.as_str() {
             "" => None,
             name => Some(convert::account_name(name)?),
         };
@@ -53,7 +53,7 @@ impl GrpcCall<'_> {
         let page =
             service
                 .tokens()
-                .list(self.caller, purpose, of.as_ref(), after, size, consistency);
+                .list(self.caller, purpose, account.as_ref(), after, size, consistency);
         Ok(page.await?.map(|mut page| {
             page.items
                 .retain(|item| item.token.is_ended_grant() == ended);

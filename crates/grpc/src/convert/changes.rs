@@ -13,7 +13,7 @@ use super::timestamp;
 #[must_use]
 pub fn change(shown: &VisibleChange) -> proto::Change {
     let stamp = shown.record.stamp();
-    let whole = proto::Change {
+    let base = proto::Change {
         revision: shown.revision.0,
         time: Some(timestamp(stamp.time)),
         actor: stamp.author(),
@@ -26,14 +26,14 @@ pub fn change(shown: &VisibleChange) -> proto::Change {
         ..proto::Change::default()
     };
     match &shown.record {
-        HistoryRecord::Object(record) => of_object(whole, shown, record),
-        HistoryRecord::Directory(record) => of_directory(whole, &record.change),
+        HistoryRecord::Object(record) => object_change(base, shown, record),
+        HistoryRecord::Directory(record) => directory_change(base, &record.change),
     }
 }
 
 /// Converts a change of the whole directory, such as a new setting, to a gRPC message. The message
 /// has no object id.
-fn of_directory(whole: proto::Change, change: &DirectoryWideChange) -> proto::Change {
+fn directory_change(base: proto::Change, change: &DirectoryWideChange) -> proto::Change {
     let values = |attribute: &str, before: &[String], after: &[String]| proto::AttributeChange {
         attribute: attribute.to_owned(),
         before: before.to_vec(),
@@ -92,7 +92,9 @@ fn of_directory(whole: proto::Change, change: &DirectoryWideChange) -> proto::Ch
                 values("issuer", &[], std::slice::from_ref(issuer)),
                 values("signing_keys", &[], &[keys.to_string()]),
             ];
-            attributes.extend((!settings.is_empty()).then(|| values("settings", &[], settings)));
+            if !settings.is_empty() {
+                attributes.push(values("settings", &[], settings));
+            }
             let display_name = "single sign-on".to_owned();
             ("sso".to_owned(), display_name, changed, attributes)
         }
@@ -117,11 +119,11 @@ fn of_directory(whole: proto::Change, change: &DirectoryWideChange) -> proto::Ch
         done: done.into(),
         attributes,
         password: change::Password::Kept.into(),
-        ..whole
+        ..base
     }
 }
 
-fn of_object(whole: proto::Change, shown: &VisibleChange, record: &ChangeRecord) -> proto::Change {
+fn object_change(base: proto::Change, shown: &VisibleChange, record: &ChangeRecord) -> proto::Change {
     let members = record.members.iter().zip(&shown.members);
     let attributes = record.attributes.iter();
     let tokens = record.tokens.iter().map(|token| proto::TokenChange {
@@ -171,7 +173,7 @@ fn of_object(whole: proto::Change, shown: &VisibleChange, record: &ChangeRecord)
         ends: ends.collect(),
         reason: record.reason.clone(),
         reverts: record.reverts.map_or(0, |revision| revision.0),
-        ..whole
+        ..base
     }
 }
 

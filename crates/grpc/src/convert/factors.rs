@@ -1,4 +1,4 @@
-//! Conversion of second factors to gRPC messages, without their digests, keys and seeds.
+//! Conversion of MFA methods to gRPC messages, without their digests, keys and seeds.
 
 use quorid_api::proto::{
     ListFactorsResponse, RememberedDevice, ResetFactorsResponse, SecondFactor,
@@ -9,7 +9,7 @@ use quorid_service::{AccountSecondFactors, Issuer, SecondFactorReset};
 
 use super::timestamp;
 
-/// Converts the second factors of an account to a gRPC response. Recovery codes are only counted.
+/// Converts the MFA methods of an account to a gRPC response. Recovery codes are only counted.
 pub(crate) fn factor_list(
     listed: AccountSecondFactors,
     issuer: Option<&Issuer>,
@@ -46,7 +46,7 @@ pub(crate) fn factor_list(
     }
 }
 
-/// Converts the result of a reset of second factors, and of the email about it, to a gRPC response.
+/// Converts the result of a reset of MFA methods, and of the email about it, to a gRPC response.
 pub(crate) fn factor_reset(
     reset: SecondFactorReset,
     email: FactorResetEmailOutcome,

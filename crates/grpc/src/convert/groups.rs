@@ -8,7 +8,7 @@ use quorid_directory::{
 use quorid_service::{ChangeRequest, CreateRequest, GroupMember, VisibleObject};
 
 use super::{
-    RequestError, account_name, address, assigned, edit, expected_version, given, other_attributes,
+    RequestError, account_name, address, posix_number_edit, edit, expected_version, initial_edits, other_attributes,
     referenced, request_id, set, shown, timestamp,
 };
 
@@ -17,12 +17,12 @@ pub(crate) fn new_group(
     schema: &Schema,
     request: proto::CreateGroupRequest,
 ) -> Result<CreateRequest, RequestError> {
-    let asked = request.group.unwrap_or_default();
-    let name = vec![set(schema, "group_name", &asked.group_name)?];
+    let requested = request.group.unwrap_or_default();
+    let name = vec![set(schema, "group_name", &requested.group_name)?];
     let edits = [
         name,
-        given(schema, &asked.attributes)?,
-        assigned(request.assign_posix_number),
+        initial_edits(schema, &requested.attributes)?,
+        posix_number_edit(request.assign_posix_number),
     ];
     Ok(CreateRequest {
         members: object_names(&request.members)?,
@@ -37,13 +37,13 @@ pub(crate) fn group_change(
     request: &proto::UpdateGroupRequest,
 ) -> Result<ChangeRequest, RequestError> {
     let (add, remove) = (&request.add_members, &request.remove_members);
-    let has_members = !(add.is_empty() && remove.is_empty());
+    let has_members = !add.is_empty() || !remove.is_empty();
     if request.edits.is_empty() && !has_members {
         return Err(RequestError::FieldMask(
             "nothing to change: specify at least one edit".to_owned(),
         ));
     }
-    let edits = request.edits.iter().map(|asked| edit(schema, asked));
+    let edits = request.edits.iter().map(|requested| edit(schema, requested));
     let edits = edits.collect::<Result<_, _>>()?;
     Ok(ChangeRequest {
         expected_version: expected_version(&request.etag)?,
@@ -87,7 +87,7 @@ pub(crate) fn source_members(
     })
 }
 
-/// Parses a request for memberships that end.
+/// Parses a request to add members with an expiry, or to make them permanent.
 pub(crate) fn timed_members(
     request: &proto::AddTimedMembersRequest,
 ) -> Result<TimedMembers, RequestError> {

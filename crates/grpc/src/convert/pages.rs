@@ -13,17 +13,17 @@ use super::RequestError;
 const PAGE_SIZE_MAX: usize = 1000;
 
 /// Parses the page size of a gRPC list request.
-pub(crate) fn page_size(asked: i32) -> Result<usize, RequestError> {
-    match usize::try_from(asked) {
+pub(crate) fn page_size(requested: i32) -> Result<usize, RequestError> {
+    match usize::try_from(requested) {
         Ok(0) => Ok(PAGE_SIZE_MAX),
         Ok(size) => Ok(size.min(PAGE_SIZE_MAX)),
-        Err(_) => Err(RequestError::PageSize(asked)),
+        Err(_) => Err(RequestError::PageSize(requested)),
     }
 }
 
 /// Format of the page tokens of one list, whose positions have the type `Cursor`.
 pub(crate) struct PageTokenFormat<Cursor> {
-    /// First byte of the list's tokens. A token for another list is refused. A new token format
+    /// First byte of the list's tokens. A token for another list is rejected. A new token format
     /// needs a new value.
     list: u8,
     encode: fn(&Cursor) -> Vec<u8>,
@@ -41,9 +41,9 @@ pub(crate) const ACCOUNTS: PageTokenFormat<AccountCursor> = PageTokenFormat {
         .concat()
     },
     decode: |cursor| {
-        let (id, mark) = cursor.split_at_checked(16)?;
-        let (after, is_blind) = (object_id(id)?, mark == [1]);
-        (is_blind || mark.is_empty()).then_some(AccountCursor { after, is_blind })
+        let (id, suffix) = cursor.split_at_checked(16)?;
+        let (after, is_blind) = (object_id(id)?, suffix == [1]);
+        (is_blind || suffix.is_empty()).then_some(AccountCursor { after, is_blind })
     },
 };
 

@@ -14,34 +14,34 @@ const GROUP: &str = "group";
 
 /// Converts the definition of a new attribute. By default, everyone may read the attribute and
 /// managers may change it.
-pub(crate) fn definition(asked: AttributeDefinition) -> Result<Definition, RequestError> {
-    let has = |word: &str| asked.kinds.iter().any(|kind| kind == word);
-    let other = |kind: &&String| ![ACCOUNT, GROUP].contains(&kind.as_str());
-    if let Some(kind) = asked.kinds.iter().find(other) {
+pub(crate) fn definition(requested: AttributeDefinition) -> Result<Definition, RequestError> {
+    let has = |word: &str| requested.kinds.iter().any(|kind| kind == word);
+    let is_unknown = |kind: &&String| ![ACCOUNT, GROUP].contains(&kind.as_str());
+    if let Some(kind) = requested.kinds.iter().find(is_unknown) {
         let kind = shown(kind);
         return Err(InvalidAttributeDefinition::Kind { kind }.into());
     }
-    let changed_by = match asked.changed_by.as_str() {
+    let changed_by = match requested.changed_by.as_str() {
         "" => Some(WriteAccess::Manager),
         text => WriteAccess::parse(text),
     };
-    let read_by = match asked.read_by.as_str() {
+    let read_by = match requested.read_by.as_str() {
         "" => Some(ReadAccess::Everyone),
         text => ReadAccess::parse(text),
     };
     Ok(Definition::new(AttributeProperties {
         accounts: has(ACCOUNT),
         groups: has(GROUP),
-        name: asked.name,
-        syntax: asked.syntax,
-        values_max: usize::try_from(asked.values_max.max(1)).unwrap_or(usize::MAX),
-        unique: asked.unique,
-        indexed: asked.indexed,
+        name: requested.name,
+        syntax: requested.syntax,
+        values_max: usize::try_from(requested.values_max.max(1)).unwrap_or(usize::MAX),
+        unique: requested.unique,
+        indexed: requested.indexed,
         changed_by: changed_by.ok_or_else(|| InvalidAttributeDefinition::ChangedBy {
-            text: shown(&asked.changed_by),
+            text: shown(&requested.changed_by),
         })?,
         read_by: read_by.ok_or_else(|| InvalidAttributeDefinition::ReadBy {
-            text: shown(&asked.read_by),
+            text: shown(&requested.read_by),
         })?,
     })?)
 }
@@ -52,14 +52,14 @@ pub(crate) fn attribute_row(row: &SchemaAttribute) -> AttributeDefinition {
     let accounts = row.kinds.iter().any(is_of_accounts).then_some(ACCOUNT);
     let groups = row.kinds.contains(&ObjectKind::Group).then_some(GROUP);
     let kinds = accounts.into_iter().chain(groups);
-    let small = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
+    let to_u32 = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
     AttributeDefinition {
         name: row.name.to_string(),
         number: row.number.0,
         kinds: kinds.map(str::to_owned).collect(),
         syntax: row.syntax.name().to_owned(),
-        bytes_max: small(row.syntax.bytes_max()),
-        values_max: small(row.values_max),
+        bytes_max: to_u32(row.syntax.bytes_max()),
+        values_max: to_u32(row.values_max),
         required: row.required,
         unique: row.unique,
         indexed: row.indexed,

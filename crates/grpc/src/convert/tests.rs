@@ -266,7 +266,7 @@ fn passwords_are_removed_from_their_messages() {
     let mut field = "secret".to_owned();
     assert!(password(&mut field).expect("valid").is_some());
     assert_eq!(field, "");
-    assert!(needed_password(&mut field).is_err());
+    assert!(required_password(&mut field).is_err());
 }
 
 #[test]

@@ -21,7 +21,7 @@ pub(crate) fn new_token(
     let secret = Zeroizing::new(std::mem::take(&mut request.secret));
     Ok(TokenCreationRequest {
         account: account_name(&request.account)?,
-        purpose: token_purpose(&request.purpose, CREATED)?,
+        purpose: token_purpose(&request.purpose, CREATABLE)?,
         scope: scope.ok_or_else(|| {
             let words = TokenScope::ALL.map(TokenScope::as_str).join(" or ");
             let given = shown(&request.scope);
@@ -35,15 +35,15 @@ pub(crate) fn new_token(
             0 => None,
             seconds => Some(seconds.saturating_mul(1_000)),
         },
-        secret: secret_of(&secret)?,
+        secret: parse_secret(&secret)?,
         request: request_id(&request.request_id)?,
     })
 }
 
-/// Kinds of tokens that gRPC clients can create: access tokens for programs, and client secrets.
-const CREATED: &[TokenPurpose] = &[TokenPurpose::Program, TokenPurpose::ClientSecret];
+/// Kinds of tokens that gRPC clients can create: API tokens, and client secrets.
+const CREATABLE: &[TokenPurpose] = &[TokenPurpose::Program, TokenPurpose::ClientSecret];
 /// Kinds of tokens that gRPC clients can list.
-const LISTED: &[TokenPurpose] = &[
+const LISTABLE: &[TokenPurpose] = &[
     TokenPurpose::Program,
     TokenPurpose::ClientSecret,
     TokenPurpose::Grant,
@@ -56,11 +56,11 @@ pub(crate) fn listed_purpose(text: &str) -> Result<(TokenPurpose, bool), Request
     if text == ENDED_GRANT {
         return Ok((TokenPurpose::Grant, true));
     }
-    Ok((token_purpose(text, LISTED)?, false))
+    Ok((token_purpose(text, LISTABLE)?, false))
 }
 
 /// Parses the token purpose in a gRPC request, which must be one of `allowed`. The default is an
-/// access token for a program.
+/// API token.
 fn token_purpose(text: &str, allowed: &[TokenPurpose]) -> Result<TokenPurpose, RequestError> {
     if text.is_empty() {
         return Ok(TokenPurpose::Program);
@@ -93,7 +93,7 @@ pub(crate) fn new_password_link(
     Ok(TokenCreationRequest::password_link(
         account_name(&request.account)?,
         lifetime_ms,
-        secret_of(&secret)?,
+        parse_secret(&secret)?,
         request_id(&request.request_id)?,
     ))
 }
@@ -107,7 +107,7 @@ pub(crate) fn password_link(url: String, link: &NewTokenWithSecret) -> CreatePas
     }
 }
 
-fn secret_of(bytes: &[u8]) -> Result<Option<TokenSecret>, RequestError> {
+fn parse_secret(bytes: &[u8]) -> Result<Option<TokenSecret>, RequestError> {
     if bytes.is_empty() {
         return Ok(None);
     }

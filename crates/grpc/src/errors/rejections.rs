@@ -25,7 +25,7 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
                 _ => info(AlreadyExists, Reason::ValueTaken)
                     .with("attribute", &attribute.name)
                     .with("value", value)
-                    .with(id_of(*kind), holder),
+                    .with(id_key(*kind), holder),
             };
             match held {
                 OwnershipReason::Current => taken,
@@ -52,7 +52,7 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
             later,
         } => info(Aborted, Reason::ChangedSince)
             .with("revision", revision)
-            .with(id_of(*kind), id)
+            .with(id_key(*kind), id)
             .with_optional(
                 "attribute",
                 attribute.as_ref().map(|attribute| &attribute.name),
@@ -168,7 +168,7 @@ pub(super) fn describe(rejection: &Rejection) -> GrpcErrorInfo {
 }
 
 /// Key in the gRPC error metadata for the id of an account or group.
-fn id_of(kind: ObjectKind) -> &'static str {
+fn id_key(kind: ObjectKind) -> &'static str {
     match kind {
         ObjectKind::User | ObjectKind::Service => "account_id",
         ObjectKind::Group => "group_id",
