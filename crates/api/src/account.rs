@@ -121,7 +121,7 @@ pub struct NewAccount {
     pub login_name: String,
     /// Name of the account's owner for display; empty for a service.
     pub real_name: String,
-    /// Whether the account is for a program (a service), not for a user.
+    /// Whether the account is a service account rather than a user.
     pub service: bool,
     /// Other attributes of the account; docs/reference/attributes.md lists them.
     pub attributes: Vec<Attribute>,
@@ -130,8 +130,7 @@ pub struct NewAccount {
     /// Initial password of the account. If the servers have `access = "open"`, every client can
     /// change the account of a user that has neither a password nor a role.
     pub password: Option<Password>,
-    /// Hash of the account's password from another program, instead of `password`. Only for
-    /// admins.
+    /// Hash of the account's password from another system, instead of `password`. Only for admins.
     pub password_hash: Option<Password>,
     /// Request id from [`Client::fresh_request_id`](crate::Client::fresh_request_id), which all
     /// retries share. With `None`, the library generates one.
@@ -146,7 +145,7 @@ pub enum PasswordChange {
     Keep,
     /// The account gets this new password.
     Set(Password),
-    /// The account gets this password hash, which another program computed. Only for admins.
+    /// The account gets this password hash, computed by another system. Only for admins.
     SetHash(Password),
     /// The account's password is removed.
     Remove,
@@ -160,9 +159,9 @@ pub struct UpdateAccount {
     /// Expected etag of the account. The call fails with `ETAG_MISMATCH` if the account has another
     /// etag.
     pub etag: Option<String>,
-    /// New username of the account; `None` keeps the present one.
+    /// New username of the account; `None` keeps the current one.
     pub login_name: Option<String>,
-    /// New full name of the account; `None` keeps the present one.
+    /// New full name of the account; `None` keeps the current one.
     pub real_name: Option<String>,
     /// Edits of other attributes of the account, applied in this order.
     pub edits: Vec<AttributeEdit>,

@@ -47,9 +47,9 @@ impl Client {
         Ok(self.write(request).await?.results)
     }
 
-    /// Streams the invitations in a state, such as `failed`, or with an empty `state` all that have
-    /// no answer. The stream reads page by page, with the client's deadline for each page, and ends
-    /// at the first error.
+    /// Streams the invitations in a state, such as `failed`, or all that are not accepted yet if
+    /// `state` is empty. The stream reads page by page, with the client's deadline for each page,
+    /// and ends at the first error.
     pub fn invitations(
         &self,
         state: &str,
@@ -69,7 +69,7 @@ impl Client {
         })
     }
 
-    /// Returns the invitations of up to [`INVITATIONS_MAX`] accounts, answered ones too.
+    /// Returns the invitations of up to [`INVITATIONS_MAX`] accounts, including accepted ones.
     pub async fn invitations_of(
         &self,
         accounts: &[AccountName],

@@ -43,12 +43,12 @@ impl AttemptLimits {
     /// Returns the limits of an attempt that begins now.
     pub(crate) fn next(&self, server: &Endpoint, deadline: Instant) -> Attempt {
         let now = Instant::now();
-        let left = deadline.saturating_duration_since(now);
+        let remaining = deadline.saturating_duration_since(now);
         let extended = self.extended.iter().find(|limit| limit.server == *server);
         let timeout = match extended {
-            None => self.initial.min(left),
-            // The remainder would be too short for a longer attempt than this one.
-            Some(limit) if limit.timeout >= left / 2 => left,
+            None => self.initial.min(remaining),
+            // Use all remaining time: what this attempt would leave is too short for a longer one.
+            Some(limit) if limit.timeout >= remaining / 2 => remaining,
             Some(limit) => limit.timeout,
         };
         Attempt {

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 const FIRST_MS: u64 = 10;
-const MOST_MS: u64 = 500;
+const MAX_MS: u64 = 500;
 /// Longest pause that a server can ask for.
-const ASKED_MAX: Duration = Duration::from_secs(10);
+const REQUESTED_MAX: Duration = Duration::from_secs(10);
 
 /// Exponential backoff with full jitter: a random pause of up to 10 ms, 20 ms, ... 500 ms, so that
 /// clients whose calls failed together do not retry together.
@@ -13,28 +13,28 @@ const ASKED_MAX: Duration = Duration::from_secs(10);
 pub(crate) struct RetryBackoff {
     rounds: u32,
     /// Minimum of the next pause.
-    asked: Duration,
+    requested: Duration,
 }
 
 impl RetryBackoff {
     /// Upper limit of the next pause before a retry, in ms.
     fn bound_ms(&self) -> u64 {
-        (FIRST_MS << self.rounds.min(16)).min(MOST_MS)
+        (FIRST_MS << self.rounds.min(16)).min(MAX_MS)
     }
 
     pub(crate) fn next(&mut self) -> Duration {
         let bound_us = self.bound_ms() * 1_000;
         self.rounds += 1;
-        let asked = std::mem::take(&mut self.asked);
-        asked.max(Duration::from_micros(rand::random_range(0..=bound_us)))
+        let requested = std::mem::take(&mut self.requested);
+        requested.max(Duration::from_micros(rand::random_range(0..=bound_us)))
     }
 
-    /// Makes the next pause as long as an overloaded server has asked for, or by chance up to half
-    /// as long again. Returns that time.
-    pub(crate) fn wait_at_least(&mut self, asked: Duration) -> Duration {
-        let asked = asked.min(ASKED_MAX);
-        self.asked = rand::random_range(asked..=asked + asked / 2);
-        self.asked
+    /// Makes the next pause at least as long as an overloaded server has requested, plus up to 50%
+    /// jitter. Returns that time.
+    pub(crate) fn wait_at_least(&mut self, requested: Duration) -> Duration {
+        let requested = requested.min(REQUESTED_MAX);
+        self.requested = rand::random_range(requested..=requested + requested / 2);
+        self.requested
     }
 }
 
@@ -50,7 +50,7 @@ mod tests {
             assert!(backoff.next() <= Duration::from_millis(bound_ms));
         }
         backoff.rounds = u32::MAX - 1;
-        assert!(backoff.next() <= Duration::from_millis(MOST_MS));
+        assert!(backoff.next() <= Duration::from_millis(MAX_MS));
     }
 
     #[test]

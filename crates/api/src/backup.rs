@@ -18,7 +18,7 @@ pub struct Backup {
     server: Arc<ServerConnectionPool>,
     parts: Streaming<BackupPart>,
     /// Time limit for each part. Pings detect a dead server earlier.
-    patience: Duration,
+    part_timeout: Duration,
 }
 
 impl Client {
@@ -53,8 +53,9 @@ impl Client {
         let members = servers.iter().map(|server| server.client_address.as_str());
         let given = self.known_servers();
         let addresses = members.chain(given.iter().map(String::as_str));
-        let (begun, mut trail) = (Instant::now(), FailedCallTries::default());
-        let mut lacking = None;
+        let begun = Instant::now();
+        let mut trail = FailedCallTries::default();
+        let mut secret_missing = None;
         let mut endpoints: Vec<Endpoint> = Vec::new();
         for endpoint in addresses.flat_map(str::parse) {
             if !endpoints.contains(&endpoint) {
@@ -66,7 +67,7 @@ impl Client {
             if turn >= endpoints.len() {
                 // Every server gets a second turn. Additional ones are for servers that were too
                 // slow.
-                let is_slow = lacking.is_none() && trail.has_silent_server();
+                let is_slow = secret_missing.is_none() && trail.has_silent_server();
                 if is_slow && turn.is_multiple_of(endpoints.len()) {
                     timeout = timeout.saturating_mul(2);
                 }
@@ -87,24 +88,24 @@ impl Client {
             };
             match self.call(&plan, request, &mut trail).await {
                 Ok(parts) => {
-                    let patience = self.deadline.max(self.inner.attempt_timeout);
+                    let part_timeout = self.deadline.max(self.inner.attempt_timeout);
                     return Ok(Backup {
                         server,
                         parts,
-                        patience,
+                        part_timeout,
                     });
                 }
                 Err(Error::Unavailable(_) | Error::Tls(_)) => {}
                 // This server may be cut off from one that has the secret.
                 Err(Error::Rejected(refused)) if refused.reason == Reason::SecretMissing => {
-                    lacking = Some(Error::Rejected(refused));
+                    secret_missing = Some(Error::Rejected(refused));
                 }
                 Err(refused @ (Error::Rejected(_) | Error::InvalidServer(_))) => {
                     return Err(refused);
                 }
             }
         }
-        Err(lacking.unwrap_or_else(|| trail.error(begun, &self.inner.caller.finder)))
+        Err(secret_missing.unwrap_or_else(|| trail.error(begun, &self.inner.caller.finder)))
     }
 }
 
@@ -119,7 +120,7 @@ impl Backup {
     /// end. A backup that ends without a tail is incomplete.
     pub async fn next(&mut self) -> Result<Option<BackupPart>, Error> {
         let begun = Instant::now();
-        let failure = match time::timeout(self.patience, self.parts.message()).await {
+        let failure = match time::timeout(self.part_timeout, self.parts.message()).await {
             Ok(Ok(part)) => return Ok(part),
             Ok(Err(status)) => CallTryFailure::from(status),
             Err(_) => CallTryFailure::timed_out(true),

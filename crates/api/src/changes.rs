@@ -48,7 +48,7 @@ pub enum Since {
     Revision(u64),
     /// The stream begins with the oldest change that is still stored.
     Oldest,
-    /// The stream begins at the present revision and yields only new changes.
+    /// The stream begins at the current revision and yields only new changes.
     Now,
 }
 
@@ -71,8 +71,8 @@ impl Since {
 pub struct ChangesBatch {
     /// Changes of the directory in the order of their revisions; may be empty.
     pub changes: Vec<Change>,
-    /// All changes up to this revision have been delivered. A program can store it and continue the
-    /// stream from here later.
+    /// All changes up to this revision have been delivered. The caller can store it and continue
+    /// the stream from here later.
     pub revision: u64,
 }
 
@@ -177,12 +177,12 @@ impl ClientChangeStreamState {
         let mut limits = AttemptLimits::new(self.client.inner.attempt_timeout);
         loop {
             // Once the stream has begun, the deadline applies to each attempt separately.
-            let mut left = self.client.deadline;
+            let mut remaining = self.client.deadline;
             if !self.has_answered {
-                left = left.saturating_sub(start.elapsed());
+                remaining = remaining.saturating_sub(start.elapsed());
             }
             // An attempt that is cut short would hide the server's last answer.
-            let deadline = Instant::now() + left.max(self.client.inner.attempt_timeout);
+            let deadline = Instant::now() + remaining.max(self.client.inner.attempt_timeout);
             let failure = match self.receive(&mut tried, &limits, deadline).await {
                 Some(Ok(batch)) => {
                     self.since = Since::Revision(batch.revision);
@@ -190,8 +190,8 @@ impl ClientChangeStreamState {
                     return Ok(batch);
                 }
                 Some(Err(CallTryFailure::Final(rejected))) => return Err(rejected.into()),
-                Some(Err(failure @ CallTryFailure::Busy(_, asked))) => {
-                    backoff.wait_at_least(asked);
+                Some(Err(failure @ CallTryFailure::Busy(_, retry_after))) => {
+                    backoff.wait_at_least(retry_after);
                     failure
                 }
                 Some(Err(

@@ -120,7 +120,7 @@ impl Client {
     /// Lets servers answer [`Read::Linearizable`] by their read leases, for this client and all its
     /// clones.
     ///
-    /// Such a read still sees every acknowledged change, but may lack the latest logins. Two reads
+    /// Such a read still sees every acknowledged change, but may miss the latest logins. Two reads
     /// may disagree about a change that is not acknowledged yet. With [`ClientConfig::any_server`],
     /// it need not go to the leader.
     pub fn use_read_leases(&self) {
@@ -151,8 +151,9 @@ impl Client {
     /// [`preview_access`](Self::preview_access). It takes the same changes as a [dry
     /// run](Self::dry_run).
     ///
-    /// A client that makes dry runs still has each change validated alone. Any other sends nothing
-    /// and returns empty objects, so a change may name what an earlier one creates.
+    /// If this client makes dry runs, each change is still validated on its own. Otherwise it sends
+    /// nothing and returns empty objects, so a change may refer to an object that an earlier one
+    /// creates.
     pub fn drafting(&self, draft: &Draft) -> Self {
         Self {
             draft: Some(draft.clone()),
@@ -371,7 +372,7 @@ impl Client {
         self.session.raise(revision);
     }
 
-    /// Creates a request id for a later change. A program can store the id first and repeat the
+    /// Creates a request id for a later change. The caller can store the id first and repeat the
     /// change after a crash without making it twice. The id contains the directory's revision, so
     /// this asks a server unless one has just answered.
     pub async fn fresh_request_id(&self) -> Result<Uuid, Error> {
@@ -470,7 +471,7 @@ impl Client {
             return None;
         }
         // The revision in the request id was too old, or too high because the directory was
-        // restored from a backup. The error contains the directory's present revision.
+        // restored from a backup. The error contains the directory's current revision.
         let seen = refused.directory_revision();
         Some(new_request_id(seen.unwrap_or(self.session_revision())))
     }

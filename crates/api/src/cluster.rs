@@ -128,9 +128,9 @@ impl Client {
     pub fn leader_changes(&self) -> impl Stream<Item = ClusterView> + Send + use<> {
         let mut last = None;
         self.watch_cluster().filter(move |view| {
-            let now = Some((view.term, view.leader_id));
-            let changed = last != now;
-            last = now;
+            let current = Some((view.term, view.leader_id));
+            let changed = last != current;
+            last = current;
             future::ready(changed)
         })
     }
@@ -177,11 +177,11 @@ impl Client {
     /// Adds a server that was started with `--join` to the cluster. The server joins as a learner
     /// and becomes a voter once it has caught up, unless the request says that it stays a learner.
     pub async fn add_server(&self, request: AddServerRequest) -> Result<ClusterView, Error> {
-        let asked = request.clone();
-        self.change_membership(request, |_, now| {
-            member(now, &asked.server_name).is_some_and(|member| {
-                has_addresses(member, &asked.client_address, &asked.peer_address)
-                    && member.voter != asked.learner
+        let expected = request.clone();
+        self.change_membership(request, |_, current| {
+            member(current, &expected.server_name).is_some_and(|member| {
+                has_addresses(member, &expected.client_address, &expected.peer_address)
+                    && member.voter != expected.learner
             })
         })
         .await
@@ -192,7 +192,7 @@ impl Client {
         let request = RemoveServerRequest {
             server_name: name.to_owned(),
         };
-        self.change_membership(request, |_, now| member(now, name).is_none())
+        self.change_membership(request, |_, current| member(current, name).is_none())
             .await
     }
 
@@ -202,28 +202,28 @@ impl Client {
         &self,
         request: ReplaceServerRequest,
     ) -> Result<ClusterView, Error> {
-        let asked = request.clone();
-        let new_name = match asked.new_server_name.as_str() {
-            "" => asked.server_name.as_str(),
+        let expected = request.clone();
+        let new_name = match expected.new_server_name.as_str() {
+            "" => expected.server_name.as_str(),
             new_name => new_name,
         };
-        self.change_membership(request, |before, now| {
-            let lost = member(before, &asked.server_name);
+        self.change_membership(request, |before, current| {
+            let lost = member(before, &expected.server_name);
             let gone =
-                lost.is_some_and(|lost| now.servers.iter().all(|server| server.id != lost.id));
-            gone && member(now, new_name)
-                .is_some_and(|new| has_addresses(new, &asked.client_address, &asked.peer_address))
+                lost.is_some_and(|lost| current.servers.iter().all(|server| server.id != lost.id));
+            gone && member(current, new_name)
+                .is_some_and(|new| has_addresses(new, &expected.client_address, &expected.peer_address))
         })
         .await
     }
 
     /// Changes the addresses of a member that has moved and already answers at the new addresses.
-    /// An empty address keeps the present one.
+    /// An empty address keeps the current one.
     pub async fn move_server(&self, request: MoveServerRequest) -> Result<ClusterView, Error> {
-        let asked = request.clone();
-        self.change_membership(request, |_, now| {
-            member(now, &asked.server_name).is_some_and(|member| {
-                has_addresses(member, &asked.client_address, &asked.peer_address)
+        let expected = request.clone();
+        self.change_membership(request, |_, current| {
+            member(current, &expected.server_name).is_some_and(|member| {
+                has_addresses(member, &expected.client_address, &expected.peer_address)
             })
         })
         .await
@@ -366,8 +366,8 @@ fn member<'a>(view: &'a ClusterView, name: &str) -> Option<&'a Server> {
 
 /// Whether a server has these addresses. An empty address matches every address.
 fn has_addresses(server: &Server, client_address: &str, peer_address: &str) -> bool {
-    let is = |asked: &str, address: &str| asked.is_empty() || asked == address;
-    is(client_address, &server.client_address) && is(peer_address, &server.peer_address)
+    let matches = |expected: &str, address: &str| expected.is_empty() || expected == address;
+    matches(client_address, &server.client_address) && matches(peer_address, &server.peer_address)
 }
 
 /// Whether the leader itself sent this view of the cluster. A leader names itself as leader only

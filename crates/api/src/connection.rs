@@ -44,10 +44,11 @@ const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 /// Flow-control window of a whole HTTP/2 connection, in bytes.
 const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
 
-/// Time for which a handshake continues, as at the server. Calls stop waiting for it earlier. If
-/// the handshake ended with them, an overloaded server would begin ever new ones and finish none.
+/// Timeout of a handshake, the same as on the server. Calls stop waiting earlier, but the handshake
+/// continues: if it were aborted with them, an overloaded server would keep starting new handshakes
+/// and finish none.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time for which the name lookup and the TCP handshake continue in the same way. Resolvers usually
+/// Timeout of the DNS lookup and the TCP handshake, which also outlive the calls. Resolvers usually
 /// wait 5 s for each name server that is down.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -111,7 +112,7 @@ pub(crate) struct RequestSendError {
 #[derive(Clone)]
 pub(crate) struct Http2Connection {
     requests: SendRequest<Body>,
-    fixed: Arc<Http2ConnectionSettings>,
+    shared: Arc<Http2ConnectionSettings>,
 }
 
 struct Http2ConnectionSettings {
@@ -139,7 +140,7 @@ struct ObservedTlsDataAndAlert {
 
 impl Http2Connection {
     pub(crate) fn suspend_pings(&self, alive_since: Instant) -> PingSuspension {
-        self.fixed.pings.suspend(alive_since)
+        self.shared.pings.suspend(alive_since)
     }
 
     /// Whether the connection is closed, so that every request on it will fail.
@@ -149,7 +150,7 @@ impl Http2Connection {
 
     /// Returns the request stream of this connection, and opens it if necessary.
     pub(crate) fn request_stream(&self) -> Arc<ClientRequestStream> {
-        let exchange = self.fixed.exchange.lock();
+        let exchange = self.shared.exchange.lock();
         let mut exchange = exchange.unwrap_or_else(PoisonError::into_inner);
         match &*exchange {
             Some(open) if !open.has_ended() => Arc::clone(open),
@@ -173,13 +174,13 @@ impl ServerDialer {
         let raw = accepted
             .map_err(|_| self.timed_out())?
             .map_err(ServerConnectError::network)?;
-        let patience = self.connect_timeout.max(HANDSHAKE_TIMEOUT);
-        let opened = timeout(patience, self.open(server, raw, closed)).await;
+        let handshake_timeout = self.connect_timeout.max(HANDSHAKE_TIMEOUT);
+        let opened = timeout(handshake_timeout, self.open(server, raw, closed)).await;
         opened.map_err(|_| self.timed_out())?
     }
 
-    /// Opens a byte stream. The first attempt continues, in case it is only slow. Short ones run
-    /// beside it, in case its packets were lost.
+    /// Opens a byte stream. The first attempt continues, in case it is only slow. Short retries run
+    /// concurrently, in case its packets were lost.
     async fn dial(&self, server: &Endpoint) -> io::Result<BoxedIo> {
         let retries = async {
             sleep(self.connect_timeout).await;
@@ -215,13 +216,13 @@ impl ServerDialer {
         let (io, tls): (BoxedIo, _) = match &self.tls {
             None => (raw, None),
             Some(settings) => {
-                let heard = Arc::new(ObservedTlsDataAndAlert::default());
+                let observed = Arc::new(ObservedTlsDataAndAlert::default());
                 let io = AlertRecordingTlsStream {
                     stream: handshake(settings, server, raw).await?,
                     server: server.clone(),
-                    heard: heard.clone(),
+                    observed: observed.clone(),
                 };
-                (Box::new(io), Some((self.clone(), heard)))
+                (Box::new(io), Some((self.clone(), observed)))
             }
         };
         let (requests, driver) = Builder::new(TokioExecutor::new())
@@ -246,7 +247,7 @@ impl ServerDialer {
         let authority = server.as_str().parse();
         Ok(Http2Connection {
             requests,
-            fixed: Arc::new(Http2ConnectionSettings {
+            shared: Arc::new(Http2ConnectionSettings {
                 server: server.clone(),
                 pings,
                 scheme: match self.tls {
@@ -313,38 +314,38 @@ impl tower::Service<Request<Body>> for Http2Connection {
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         let mut uri = std::mem::take(request.uri_mut()).into_parts();
-        uri.scheme = Some(self.fixed.scheme.clone());
-        uri.authority = Some(self.fixed.authority.clone());
+        uri.scheme = Some(self.shared.scheme.clone());
+        uri.authority = Some(self.shared.authority.clone());
         *request.uri_mut() =
             Uri::from_parts(uri).expect("scheme, authority and a method's path make a URI");
-        if self.fixed.refuse_if_not_leader {
+        if self.shared.refuse_if_not_leader {
             let headers = request.headers_mut();
             headers.insert(IF_NOT_LEADER_HEADER, HeaderValue::from_static("refuse"));
         }
-        if let Some(authorization) = &self.fixed.authorization {
+        if let Some(authorization) = &self.shared.authorization {
             let headers = request.headers_mut();
             headers.insert(AUTHORIZATION, authorization.clone());
         }
         let answer = self.requests.try_send_request(request);
-        let fixed = self.fixed.clone();
+        let shared = self.shared.clone();
         Box::pin(async move {
             let mut failed = match answer.await {
                 Ok(answer) => return Ok(without_malformed_details(answer)),
                 Err(failed) => failed,
             };
-            let tls = match &fixed.tls {
-                Some((dialer, heard)) => match heard.refusal.get() {
+            let tls = match &shared.tls {
+                Some((dialer, observed)) => match observed.refusal.get() {
                     Some(refusal) => Some(refusal.clone()),
-                    None if heard.any_data.load(Ordering::Relaxed) => None,
+                    None if observed.any_data.load(Ordering::Relaxed) => None,
                     // A server that is only slow has refused nothing, and another handshake would
                     // slow it further.
                     None if failed.error().is_timeout() => None,
-                    None => dialer.diagnose(&fixed.server).await,
+                    None => dialer.diagnose(&shared.server).await,
                 },
                 None => None,
             };
             Err(RequestSendError {
-                server: fixed.server.clone(),
+                server: shared.server.clone(),
                 maybe_arrived: failed.take_message().is_none() && tls.is_none(),
                 tls,
                 source: failed.into_error(),
@@ -358,7 +359,7 @@ impl tower::Service<Request<Body>> for Http2Connection {
 struct AlertRecordingTlsStream<S> {
     stream: S,
     server: Endpoint,
-    heard: Arc<ObservedTlsDataAndAlert>,
+    observed: Arc<ObservedTlsDataAndAlert>,
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for AlertRecordingTlsStream<S> {
@@ -371,11 +372,11 @@ impl<S: AsyncRead + Unpin> AsyncRead for AlertRecordingTlsStream<S> {
         let read = Pin::new(&mut self.stream).poll_read(cx, buf);
         match &read {
             Poll::Ready(Ok(())) if buf.filled().len() > filled => {
-                self.heard.any_data.store(true, Ordering::Relaxed);
+                self.observed.any_data.store(true, Ordering::Relaxed);
             }
             Poll::Ready(Err(error)) => {
                 if let Some(refusal) = tls::explain(error, &self.server) {
-                    self.heard.refusal.get_or_init(|| refusal);
+                    self.observed.refusal.get_or_init(|| refusal);
                 }
             }
             Poll::Ready(Ok(())) | Poll::Pending => {}

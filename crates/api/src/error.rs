@@ -47,7 +47,7 @@ impl Error {
 pub struct Rejected {
     /// gRPC status code of the refusal.
     pub code: Code,
-    /// Reason of the refusal, for programs to match on.
+    /// Reason of the refusal, for callers to match on.
     pub reason: Reason,
     /// Error message for users: it names the problem and the object concerned.
     pub message: String,
@@ -68,8 +68,8 @@ impl Rejected {
     /// Last revision of the directory, taken from the refusal of a request id with a later
     /// revision.
     pub(crate) fn directory_revision(&self) -> Option<u64> {
-        let of_request: u64 = self.metadata.get("revision")?.parse().ok()?;
-        of_request.checked_sub(1)
+        let request_revision: u64 = self.metadata.get("revision")?.parse().ok()?;
+        request_revision.checked_sub(1)
     }
 }
 
@@ -149,17 +149,17 @@ impl fmt::Display for Unavailable {
             f.write_str("; the change may have been made")?;
         }
         // The error message lists servers with the same problem together.
-        let mut told: Vec<&str> = Vec::new();
+        let mut reported: Vec<&str> = Vec::new();
         for FailedTry { problem, .. } in &self.tries {
-            if told.contains(&problem.as_str()) {
+            if reported.contains(&problem.as_str()) {
                 continue;
             }
-            told.push(problem);
-            let alike = self
+            reported.push(problem);
+            let same_problem = self
                 .tries
                 .iter()
                 .filter(|attempt| attempt.problem == *problem);
-            let servers: Vec<_> = alike.map(|attempt| attempt.server.as_str()).collect();
+            let servers: Vec<_> = same_problem.map(|attempt| attempt.server.as_str()).collect();
             write!(f, "; {}: {problem}", servers.join(", "))?;
         }
         Ok(())
@@ -195,13 +195,13 @@ mod tests {
 
     #[test]
     fn servers_with_the_same_problem_are_listed_together() {
-        let told = silence(&[
+        let reported = silence(&[
             ("one:1", "refused"),
             ("two:2", "no leader"),
             ("six:6", "refused"),
         ]);
         assert_eq!(
-            told.to_string(),
+            reported.to_string(),
             "no majority of the servers responded within 3.0 s; one:1, six:6: refused; two:2: no leader"
         );
     }

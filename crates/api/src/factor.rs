@@ -24,8 +24,9 @@ impl Client {
         self.read(read, request).await
     }
 
-    /// Removes all second factors and remembered devices of an account, and ends its sessions. The
-    /// response says whether its owner was told by email. Supports [dry runs](Self::dry_run).
+    /// Removes all second factors and remembered devices of an account, and revokes its sessions.
+    /// The response says whether the user was notified by email. Supports [dry
+    /// runs](Self::dry_run).
     pub async fn reset_factors(
         &self,
         account: &AccountName,
@@ -55,8 +56,8 @@ impl Client {
             request_id: request_id(request),
             reinvite,
         };
-        // The server answers after its SMTP server has. A short time limit for each try would
-        // cancel the email, or send it several times.
+        // The server responds only after its SMTP server has accepted the email. A short time limit
+        // for each try would cancel the email, or send it several times.
         let plan = self.long_call_plan(CallTargetServers::Leader, true);
         self.write_by_plan(plan, request).await
     }

@@ -38,7 +38,7 @@ pub(crate) struct InconclusiveCallFailure {
     interruption: Option<Interruption>,
 }
 
-/// The end of an attempt that may still have been making progress.
+/// Why an attempt ended although it may still have been making progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Interruption {
     Timeout,
@@ -87,9 +87,9 @@ impl CallTryFailure {
 
 /// Term and leader address from the metadata of a server's refusal. The term is 0 if it is missing.
 pub(crate) fn leader_in(refusal: &Rejected) -> (u64, Option<Endpoint>) {
-    let said = |key| refusal.metadata.get(key);
-    let term = said("term").and_then(|term| term.parse().ok());
-    let leader = said("leader_address").and_then(|address| address.parse().ok());
+    let metadata = |key| refusal.metadata.get(key);
+    let term = metadata("term").and_then(|term| term.parse().ok());
+    let leader = metadata("leader_address").and_then(|address| address.parse().ok());
     (term.unwrap_or(0), leader)
 }
 
@@ -162,10 +162,10 @@ impl From<Status> for CallTryFailure {
         let rejected = rejected(&status);
         match (rejected.code, &rejected.reason) {
             (Code::ResourceExhausted, Reason::Busy) => {
-                let asked = status
+                let retry_after = status
                     .get_details_retry_info()
                     .and_then(|info| info.retry_delay);
-                Self::Busy(rejected, asked.unwrap_or_default())
+                Self::Busy(rejected, retry_after.unwrap_or_default())
             }
             (Code::Unavailable, Reason::NotLeader) => Self::NotLeader(rejected),
             (Code::Unavailable, Reason::NoQuorum) => {

@@ -127,7 +127,7 @@ pub struct AddTimedMembers {
     pub group: GroupName,
     /// Expected etag of the group, as in [`ChangeMembers`].
     pub etag: Option<String>,
-    /// Accounts and groups. Those that are members already get the new end.
+    /// Accounts and groups. Those that are members already get the new expiry.
     pub add: Vec<MemberName>,
     /// Length of the memberships. `None` makes them permanent.
     pub seconds: Option<u32>,

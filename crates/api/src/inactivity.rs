@@ -8,7 +8,7 @@ use crate::{
 };
 
 impl Client {
-    /// Lists the users who have not logged in for the time `after`, or else for that in the setting
+    /// Lists the users who have not logged in for the duration `after`. `None` uses the setting
     /// `dormant_after`.
     pub async fn list_dormant_accounts(
         &self,

@@ -1,7 +1,7 @@
-//! Invitations: the token that an admin gives to a new server or admin, and the messages
-//! between the admin's machine and the invited one.
+//! Invitations: the token that an admin gives to a new server or admin, and the messages between
+//! the admin's host and the invited one.
 //!
-//! The secret in the token never leaves these two machines. Their messages pass through a server,
+//! The secret in the token never leaves these two hosts. Their messages pass through a server,
 //! which can neither forge nor change them: each message contains an HMAC with a key derived from
 //! the secret, and an answer is valid only for its own request.
 
@@ -124,8 +124,8 @@ impl Invitation {
     /// this invitation.
     pub fn seal_answer(&self, request: &[u8], answer: &InvitedAnswer) -> Vec<u8> {
         let message = answer.encode_to_vec();
-        let to = Sha256::digest(request);
-        let seal = self.seal(b"answer", &[&to, &message[..]].concat());
+        let request_digest = Sha256::digest(request);
+        let seal = self.seal(b"answer", &[&request_digest, &message[..]].concat());
         [seal, message].concat()
     }
 
@@ -136,25 +136,25 @@ impl Invitation {
         InvitedAnswer::decode(message).ok()
     }
 
-    fn seal(&self, what: &[u8], message: &[u8]) -> Vec<u8> {
-        self.mac(what, message).finalize().into_bytes().to_vec()
+    fn seal(&self, purpose: &[u8], message: &[u8]) -> Vec<u8> {
+        self.mac(purpose, message).finalize().into_bytes().to_vec()
     }
 
-    fn unseal<'a>(&self, what: &[u8], context: &[u8], sealed: &'a [u8]) -> Option<&'a [u8]> {
+    fn unseal<'a>(&self, purpose: &[u8], context: &[u8], sealed: &'a [u8]) -> Option<&'a [u8]> {
         let (seal, message) = sealed.split_at_checked(SEAL_BYTES)?;
-        let expected = self.mac(what, &[context, message].concat());
+        let expected = self.mac(purpose, &[context, message].concat());
         expected.verify_slice(seal).is_ok().then_some(message)
     }
 
     /// HMAC of an invitation message. Each purpose has a separate key, so that a request, for
     /// example, is not valid as an answer.
-    fn mac(&self, what: &[u8], message: &[u8]) -> Hmac<Sha256> {
+    fn mac(&self, purpose: &[u8], message: &[u8]) -> Hmac<Sha256> {
         let keyed = |key: &[u8], message: &[u8]| {
             let mac = Hmac::<Sha256>::new_from_slice(key);
             mac.expect("HMAC takes keys of any length")
                 .chain_update(message)
         };
-        let key = keyed(&self.secret, what).finalize().into_bytes();
+        let key = keyed(&self.secret, purpose).finalize().into_bytes();
         keyed(&key, message)
     }
 }
@@ -204,14 +204,14 @@ impl fmt::Display for Invited {
 
 impl Client {
     /// Renews an invitation at the leader for a limited time. If `request` contains an answer to a
-    /// certificate request, the leader passes it to the invited machine. Returns that machine's
-    /// latest certificate request.
+    /// certificate request, the leader passes it to the invited host. Returns that host's latest
+    /// certificate request.
     pub async fn hold_invitation(&self, request: HoldRequest) -> Result<HoldResponse, Error> {
         self.read(Read::Linearizable, request).await
     }
 
-    /// Sends an invited machine's certificate request to the leader, which passes it to the
-    /// inviting admin. Returns the admin's answer if it has already arrived.
+    /// Sends an invited host's certificate request to the leader, which passes it to the inviting
+    /// admin. Returns the admin's answer if it has already arrived.
     pub async fn take_invitation(&self, request: TakeRequest) -> Result<TakeResponse, Error> {
         self.read(Read::Linearizable, request).await
     }

@@ -283,12 +283,12 @@ impl LeaderFinder {
             .and_then(|server| server.client_address.parse().ok())
             .map(|endpoint| self.server_at(&endpoint));
         self.learn_leader(view.term, leader);
-        let told = newest.is_some_and(|newest| {
+        let is_unchanged = newest.is_some_and(|newest| {
             (newest.term, newest.leader_id) == (view.term, view.leader_id)
                 && newest.servers == view.servers
                 && newest.cluster_id == view.cluster_id
         });
-        if !told {
+        if !is_unchanged {
             for server in &view.servers {
                 if let Err(error) = server.client_address.parse::<Endpoint>() {
                     let server = &server.name;
@@ -299,21 +299,21 @@ impl LeaderFinder {
         }
     }
 
-    /// Processes a `NOT_LEADER` error of the server `by`, with the term and leader that the error
+    /// Processes a `NOT_LEADER` error of the server `sender`, with the term and leader that the error
     /// named.
     pub(crate) fn note_not_leader(
         &self,
-        by: &ServerConnectionPool,
+        sender: &ServerConnectionPool,
         term: u64,
         hint: Option<&Arc<ServerConnectionPool>>,
     ) {
         let _changing = self.lock_changes();
         let known = self.leadership.borrow().clone();
-        let refuted = known.is_led_by(by);
+        let refuted = known.is_led_by(sender);
         if term > known.term {
             self.learn_leader(term, hint.cloned());
         } else if refuted || known.leader.is_none() {
-            let hint = hint.filter(|hint| term == known.term && !hint.is(by));
+            let hint = hint.filter(|hint| term == known.term && !hint.is(sender));
             if refuted || hint.is_some() {
                 self.leadership
                     .send_modify(|known| known.leader = hint.cloned());
@@ -322,22 +322,22 @@ impl LeaderFinder {
     }
 
     /// Records a server as leader because it completed a call that only the leader can answer.
-    /// `then` is what the client knew about the leader when it sent the request.
+    /// `known_at_send` is what the client knew about the leader when it sent the request.
     pub(crate) fn note_leader_call(
         &self,
         server: &Arc<ServerConnectionPool>,
-        then: &LastKnownLeaderAndTerm,
+        known_at_send: &LastKnownLeaderAndTerm,
     ) {
-        if then.is_led_by(server) {
+        if known_at_send.is_led_by(server) {
             return;
         }
         let _changing = self.lock_changes();
         self.leadership.send_if_modified(|known| {
-            let news = known.term == then.term || known.leader.is_none();
-            if news {
+            let is_newer = known.term == known_at_send.term || known.leader.is_none();
+            if is_newer {
                 known.leader = Some(server.clone());
             }
-            news
+            is_newer
         });
     }
 
@@ -345,13 +345,13 @@ impl LeaderFinder {
     /// is not replaced.
     fn learn_leader(&self, term: u64, leader: Option<Arc<ServerConnectionPool>>) {
         self.leadership.send_if_modified(|known| {
-            let news = term > known.term
+            let is_newer = term > known.term
                 || (term == known.term && known.leader.is_none() && leader.is_some());
-            if news {
+            if is_newer {
                 tracing::debug!(term, leader = ?leader, "leadership changed");
                 *known = LastKnownLeaderAndTerm { term, leader };
             }
-            news
+            is_newer
         });
     }
 

@@ -21,7 +21,7 @@ impl Client {
         self.write(request).await
     }
 
-    /// Takes back the client's open request for a group.
+    /// Withdraws the client's open request for a group.
     pub async fn withdraw_request(&self, group: &GroupName) -> Result<(), Error> {
         let request = WithdrawRequestRequest {
             name: group.to_string(),
@@ -39,7 +39,7 @@ impl Client {
         self.write(answer(group, account, true)).await
     }
 
-    /// Refuses an open request.
+    /// Denies an open request.
     pub async fn refuse_request(
         &self,
         group: &GroupName,

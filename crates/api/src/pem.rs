@@ -47,7 +47,7 @@ pub fn certificates(
     let pem = read(what, path)?;
     let read = CertificateDer::pem_slice_iter(&text(&pem)).collect();
     let certificates: Result<Vec<_>, _> = read;
-    let certificates = certificates.map_err(|error| unreadable(what, path, error))?;
+    let certificates = certificates.map_err(|error| parse_error(what, path, error))?;
     if certificates.is_empty() {
         return Err(PemError::new(
             what,
@@ -63,7 +63,7 @@ pub fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, PemError> {
     let what = "the private key";
     let pem = read(what, path)?;
     let key = PrivateKeyDer::from_pem_slice(&text(&pem));
-    key.map_err(|error| unreadable(what, path, error))
+    key.map_err(|error| parse_error(what, path, error))
 }
 
 /// Reads the trusted certificate authorities from a PEM file. The file may contain several, such as
@@ -116,7 +116,7 @@ fn text(file: &[u8]) -> Vec<u8> {
     lines.join("\n").into_bytes()
 }
 
-fn unreadable(what: &'static str, path: &Path, error: pem::Error) -> PemError {
+fn parse_error(what: &'static str, path: &Path, error: pem::Error) -> PemError {
     if matches!(error, pem::Error::NoItemsFound) {
         return PemError::new(what, path, "the file contains none in PEM format");
     }

@@ -1,9 +1,8 @@
-//! The timer for the pings of a client's connections. Under load, it keeps them from making things
-//! worse.
+//! The timer for the pings of a client's connections. It keeps pings from making an overload worse.
 //!
-//! `hyper` checks the time limit of a ping before it reads from the socket. In a program whose
-//! threads are behind, it would close connections whose answers have long arrived. And a ping costs
-//! a server about as much as a lookup, so a client that is asked to stay away sends none.
+//! `hyper` checks the timeout of a ping before it reads from the socket. In an overloaded process,
+//! it would close connections whose ping responses arrived long ago. A ping also costs a server
+//! about as much as a lookup, so a client that is told to back off sends none.
 //!
 //! On a slow link, a ping or its answer is queued behind other data. So no sleep ends while bytes
 //! arrive, and a call can suspend the pings for its upload.
@@ -47,10 +46,11 @@ impl Drop for PingSuspension {
 
 struct LateSleep {
     timer: PingTimer,
-    /// False after the sleep's first end. A server that stays busy must not hide a dead one.
+    /// False after the sleep has elapsed once, so that a server that stays busy cannot delay the
+    /// detection of a dead one.
     may_pause: bool,
     sleep: Pin<Box<tokio::time::Sleep>>,
-    is_over: bool,
+    has_elapsed: bool,
 }
 
 impl PingTimer {
@@ -89,7 +89,7 @@ impl PingTimer {
         self.activity.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Prolongs the sleeps that would end within this time, each of them once.
+    /// Extends the sleeps that would end within `time`, each at most once.
     pub(crate) fn pause(&self, time: Duration) {
         let mut until = self.paused_until();
         *until = until.max(Some(Instant::now() + time));
@@ -110,7 +110,7 @@ impl Timer for PingTimer {
             timer: self.clone(),
             may_pause: true,
             sleep: Box::pin(sleep_until(deadline.into())),
-            is_over: false,
+            has_elapsed: false,
         })
     }
 
@@ -123,7 +123,7 @@ impl Future for LateSleep {
     type Output = ();
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        if self.is_over {
+        if self.has_elapsed {
             return Poll::Ready(());
         }
         loop {
@@ -137,7 +137,7 @@ impl Future for LateSleep {
                 None => break,
             }
         }
-        self.is_over = true;
+        self.has_elapsed = true;
         context.waker().wake_by_ref();
         Poll::Pending
     }

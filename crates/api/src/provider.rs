@@ -1,4 +1,4 @@
-//! Calls about other providers, and the links of users to them.
+//! Calls about upstream identity providers, and the links of users to them.
 
 use crate::{
     AccountName, Client, Error, Read,
@@ -30,8 +30,8 @@ impl Client {
             settings: Some(settings),
             client_secret: client_secret.to_owned(),
         };
-        // The server answers after the provider has. A retry stores the same settings, so it needs
-        // no request id.
+        // The server responds only after it has contacted the provider. A retry stores the same
+        // settings, so it needs no request id.
         let plan = self.long_call_plan(CallTargetServers::Leader, true);
         self.call(&plan, request, &mut FailedCallTries::default())
             .await
@@ -64,7 +64,7 @@ impl Client {
         Ok(self.read(read, request).await?.links)
     }
 
-    /// Removes the link of an account to the provider with this id, and ends the account's
+    /// Removes the link of an account to the provider with this id, and revokes the account's
     /// sessions. Returns the other links.
     pub async fn remove_provider_link(
         &self,

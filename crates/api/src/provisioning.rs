@@ -1,4 +1,4 @@
-//! Calls about the deliveries of changes to apps.
+//! Calls about SCIM provisioning and webhooks.
 
 use std::time::Duration;
 
@@ -76,8 +76,8 @@ impl Client {
         self.preview(app, protocol, false)
     }
 
-    /// Streams the local users with an active user at an app's SCIM target that is not managed from
-    /// here. Only for admins.
+    /// Streams the local users who have an active account at an app's SCIM target that Quorid does
+    /// not manage. Only for admins.
     pub fn existing_users(
         &self,
         app: &AccountName,
@@ -106,14 +106,14 @@ impl Client {
         })
     }
 
-    /// Returns which targets have confirmed the present state of an account. Waits up to `wait`
-    /// while one may still do so, also through a change of the leader. For user managers and
-    /// admins.
+    /// Returns which targets have confirmed the current state of an account. Waits up to `wait` for
+    /// pending confirmations, even across a leader change. For user managers and admins.
     pub async fn receipt(&self, account: &AccountName, wait: Duration) -> Result<Receipt, Error> {
         self.wait_for_receipt(account, wait, false).await
     }
 
-    /// Like [`receipt`](Self::receipt), but SCIM targets are asked anew whether the user is out.
+    /// Like [`receipt`](Self::receipt), but SCIM targets are queried again to confirm that the user
+    /// is deprovisioned.
     pub async fn fresh_receipt(
         &self,
         account: &AccountName,
@@ -122,8 +122,8 @@ impl Client {
         self.wait_for_receipt(account, wait, true).await
     }
 
-    /// States that a local user who is disabled, expired or deleted is out of an app.
-    /// `is_done = false` takes that back. For user managers and admins.
+    /// Marks a disabled, expired or deleted user as deprovisioned from an app. `is_done = false`
+    /// undoes that. For user managers and admins.
     pub async fn tick_off(
         &self,
         account: &AccountName,
@@ -149,8 +149,8 @@ impl Client {
         const STEP_MS: u32 = 200;
         let until = tokio::time::Instant::now() + wait;
         loop {
-            let left = until.saturating_duration_since(tokio::time::Instant::now());
-            let wait_ms = u32::try_from(left.as_millis()).map_or(STEP_MS, |ms| ms.min(STEP_MS));
+            let remaining = until.saturating_duration_since(tokio::time::Instant::now());
+            let wait_ms = u32::try_from(remaining.as_millis()).map_or(STEP_MS, |ms| ms.min(STEP_MS));
             let request = GetReceiptRequest {
                 account: account.to_string(),
                 wait_ms,

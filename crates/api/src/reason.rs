@@ -1,4 +1,4 @@
-//! Reasons for which servers refuse requests. Programs can match on them.
+//! Reasons for which servers refuse requests. Callers can match on them.
 
 use std::fmt;
 

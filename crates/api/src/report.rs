@@ -56,15 +56,15 @@ impl Draft {
         if self.is_too_large() {
             return;
         }
-        let further = PreviewAccessRequest {
+        let addition = PreviewAccessRequest {
             changes: vec![ValidateRequest {
                 request: Some(change),
             }],
             ..PreviewAccessRequest::default()
         };
         let mut collected = self.lock();
-        collected.bytes += further.encoded_len();
-        collected.request.changes.extend(further.changes);
+        collected.bytes += addition.encoded_len();
+        collected.request.changes.extend(addition.changes);
     }
 
     fn lock(&self) -> MutexGuard<'_, Collected> {

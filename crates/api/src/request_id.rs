@@ -12,8 +12,8 @@ use crate::{
     session::RevisionsSeenByClient,
 };
 
-/// A change that gets its id when it is first sent, from a fresh revision. An id from an old one
-/// may have expired, and cannot be replaced once a try has gone unanswered.
+/// A change whose request id is created from a fresh revision when it is first sent. An id from an
+/// old revision may have expired, and cannot be replaced once a try has got no response.
 pub(crate) struct WithLateId<'a, R> {
     request: &'a R,
     session: &'a RevisionsSeenByClient,
@@ -56,7 +56,7 @@ impl<R: WriteRpcRequest> AnyRequest for WithLateId<'_, R> {
 /// Creates a request id from the highest revision that the client has seen: 60 bits of the revision
 /// around the UUID version, then random bits.
 pub(crate) fn new_request_id(seen: u64) -> Uuid {
-    let first = ((seen >> 12) << 16) | (seen & 0xfff);
-    let whole = (u128::from(first) << 64) | u128::from(rand::random::<u64>());
-    uuid::Builder::from_custom_bytes(whole.to_be_bytes()).into_uuid()
+    let high_bits = ((seen >> 12) << 16) | (seen & 0xfff);
+    let bits = (u128::from(high_bits) << 64) | u128::from(rand::random::<u64>());
+    uuid::Builder::from_custom_bytes(bits.to_be_bytes()).into_uuid()
 }

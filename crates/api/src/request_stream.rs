@@ -80,15 +80,15 @@ impl ClientRequestStream {
     pub(crate) fn open(via: Http2Connection) -> Self {
         let shared = Arc::new(SharedRequestStreamState(Mutex::default()));
         let outgoing = OutgoingRequestStream(Arc::clone(&shared));
-        let hearing = Arc::clone(&shared);
+        let receiver_state = Arc::clone(&shared);
         tokio::spawn(async move {
             // The client is dropped here, so that this task does not keep the connection open.
             let opened = RequestsClient::new(via).exchange(outgoing).await;
             let ended = match opened {
-                Ok(answers) => hearing.hear(answers.into_inner()).await,
+                Ok(answers) => receiver_state.receive_responses(answers.into_inner()).await,
                 Err(status) => status,
             };
-            hearing.end(&ended);
+            receiver_state.end(&ended);
         });
         Self {
             shared,
@@ -108,12 +108,12 @@ impl ClientRequestStream {
         asked: Asked,
         until: Instant,
     ) -> Result<RequestStreamResponse, CallTryFailure> {
-        let place = Arc::clone(&self.permits).acquire_owned().await;
-        let place = place.expect("the semaphore is never closed");
-        let (waiting, told) = self.shared.ask(asked, until, place)?;
-        let told = told.await;
+        let permit = Arc::clone(&self.permits).acquire_owned().await;
+        let permit = permit.expect("the semaphore is never closed");
+        let (waiting, response_rx) = self.shared.ask(asked, until, permit)?;
+        let received = response_rx.await;
         waiting.answered();
-        let response = told.unwrap_or_else(|_| Err(CallTryFailure::timed_out(true)))?;
+        let response = received.unwrap_or_else(|_| Err(CallTryFailure::timed_out(true)))?;
         let answer = match response.answer {
             Some(Answered::Error(error)) => Err(Status::with_details(
                 Code::from_i32(error.code),
@@ -156,7 +156,7 @@ impl SharedRequestStreamState {
         self: &Arc<Self>,
         asked: Asked,
         until: Instant,
-        place: OwnedSemaphorePermit,
+        permit: OwnedSemaphorePermit,
     ) -> Result<
         (
             CancelRequestOnDrop,
@@ -164,24 +164,24 @@ impl SharedRequestStreamState {
         ),
         CallTryFailure,
     > {
-        let (tell, told) = oneshot::channel();
-        let left = until.saturating_duration_since(Instant::now()).as_millis();
+        let (responder, response_rx) = oneshot::channel();
+        let remaining_ms = until.saturating_duration_since(Instant::now()).as_millis();
         let mut state = self.lock();
         if let Some(ended) = &state.ended {
             return Err(failure(ended, false));
         }
         state.last_id += 1;
         let id = state.last_id;
-        let under_way = PendingStreamRequest {
+        let pending = PendingStreamRequest {
             sent: false,
-            responder: tell,
-            permit: place,
+            responder,
+            permit,
         };
-        state.pending.insert(id, under_way);
+        state.pending.insert(id, pending);
         let request = ExchangeRequest {
             id,
             // Send a time-out of at least 1 ms, because 0 selects the server's default.
-            timeout_ms: u32::try_from(left).unwrap_or(u32::MAX).max(1),
+            timeout_ms: u32::try_from(remaining_ms).unwrap_or(u32::MAX).max(1),
             cancel: false,
             request: Some(asked),
         };
@@ -191,12 +191,12 @@ impl SharedRequestStreamState {
         });
         state.wake_sender();
         let shared = Some(Arc::clone(self));
-        Ok((CancelRequestOnDrop { id, shared }, told))
+        Ok((CancelRequestOnDrop { id, shared }, response_rx))
     }
 
     /// Passes responses to the waiting callers until the request stream ends. Returns the reason
     /// for the end.
-    async fn hear(&self, mut answers: Streaming<ExchangeResponse>) -> Status {
+    async fn receive_responses(&self, mut answers: Streaming<ExchangeResponse>) -> Status {
         loop {
             match answers.message().await {
                 Ok(Some(answer)) => {
@@ -213,13 +213,13 @@ impl SharedRequestStreamState {
     }
 
     fn end(&self, status: &Status) {
-        let under_way = {
+        let pending = {
             let mut state = self.lock();
             state.ended = Some(status.clone());
             state.queue.clear();
             std::mem::take(&mut state.pending)
         };
-        for waiting in under_way.into_values() {
+        for waiting in pending.into_values() {
             let _ = waiting.responder.send(Err(failure(status, waiting.sent)));
         }
     }
@@ -260,10 +260,10 @@ impl Drop for CancelRequestOnDrop {
     fn drop(&mut self) {
         let Some(shared) = &self.shared else { return };
         let mut state = shared.lock();
-        let Some(gone) = state.pending.remove(&self.id) else {
+        let Some(cancelled) = state.pending.remove(&self.id) else {
             return;
         };
-        if gone.sent {
+        if cancelled.sent {
             let request = ExchangeRequest {
                 id: self.id,
                 cancel: true,
@@ -271,7 +271,7 @@ impl Drop for CancelRequestOnDrop {
             };
             state.queue.push_back(QueuedStreamMessage {
                 request,
-                _permit: Some(gone.permit),
+                _permit: Some(cancelled.permit),
             });
             state.wake_sender();
         } else {
@@ -289,8 +289,8 @@ impl Stream for OutgoingRequestStream {
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<ExchangeRequest>> {
         let mut state = self.0.lock();
         if let Some(QueuedStreamMessage { request, .. }) = state.queue.pop_front() {
-            if let Some(under_way) = state.pending.get_mut(&request.id) {
-                under_way.sent = true;
+            if let Some(pending) = state.pending.get_mut(&request.id) {
+                pending.sent = true;
             }
             return Poll::Ready(Some(request));
         }

@@ -109,7 +109,7 @@ impl RetryingRpcSender {
     ) -> Result<AnyAnswer, Error> {
         let start = Instant::now();
         let deadline = start + plan.deadline;
-        let mut news = self.finder.leadership();
+        let mut leadership = self.finder.leadership();
         let mut round = ServersTriedInRound::default();
         let mut backoff = RetryBackoff::default();
         let mut limits = AttemptLimits::new(plan.attempt_timeout);
@@ -118,7 +118,7 @@ impl RetryingRpcSender {
         let mut busy: Option<Arc<ServerConnectionPool>> = None;
         let mut on_delay = self.on_delay.as_ref();
         loop {
-            let known = news.borrow_and_update().clone();
+            let known = leadership.borrow_and_update().clone();
             if known.term > round.term {
                 round.restart_for(&known, &limits);
             }
@@ -140,12 +140,12 @@ impl RetryingRpcSender {
                     on_delay(&trail.unavailable(start, &self.finder));
                 }
                 let until = deadline.min(Instant::now() + backoff.next());
-                let news_came = pause(plan, until, &mut news, &round, busy.as_deref()).await;
+                let has_new_leader = pause(plan, until, &mut leadership, &round, busy.as_deref()).await;
                 if Instant::now() >= deadline {
                     return Err(trail.error(start, &self.finder));
                 }
                 hinted = busy.take();
-                if news_came {
+                if has_new_leader {
                     hinted = None;
                 }
                 round.restart(round.term);
@@ -153,7 +153,7 @@ impl RetryingRpcSender {
             };
 
             let attempt = limits.next(&server.endpoint, deadline);
-            let response = self.try_server(plan, &server, &known, &mut news, attempt, message);
+            let response = self.try_server(plan, &server, &known, &mut leadership, attempt, message);
             let failure = match response.await {
                 Ok(answer) => return Ok(answer),
                 Err(failure) => failure,
@@ -162,7 +162,7 @@ impl RetryingRpcSender {
             // The call's deadline may leave its last try too little time. That must not hide what
             // the server said before.
             let is_cut_short = attempt.until >= deadline && failure.obstacle() == Obstacle::Silent;
-            if !(is_cut_short && trail.has_answer_of(&server)) {
+            if !(is_cut_short && trail.has_response_from(&server)) {
                 trail.note(message.name(), &server, &failure);
             }
             round.tried.push(server.clone());
@@ -175,8 +175,8 @@ impl RetryingRpcSender {
                     }
                     busy = Some(server);
                 }
-                CallTryFailure::Busy(_, asked) => {
-                    server.pause_pings(backoff.wait_at_least(asked));
+                CallTryFailure::Busy(_, retry_after) => {
+                    server.pause_pings(backoff.wait_at_least(retry_after));
                     busy = Some(server);
                 }
                 CallTryFailure::NotLeader(rejected) => {
@@ -184,12 +184,12 @@ impl RetryingRpcSender {
                 }
                 CallTryFailure::Undecided(lost) => {
                     trail.outcome_unknown |= plan.write && lost.maybe_executed;
-                    let alone = matches!(plan.target, CallTargetServers::One(_));
-                    if alone && let Some(refusal) = lost.tls {
+                    let is_only_target = matches!(plan.target, CallTargetServers::One(_));
+                    if is_only_target && let Some(refusal) = lost.tls {
                         return Err(refusal.into());
                     }
                     let unreachable = lost.obstacle == Obstacle::Unreachable;
-                    if (alone && unreachable) || (trail.outcome_unknown && !plan.repeatable) {
+                    if (is_only_target && unreachable) || (trail.outcome_unknown && !plan.repeatable) {
                         return Err(trail.error(start, &self.finder));
                     }
                 }
@@ -220,7 +220,7 @@ impl RetryingRpcSender {
         plan: &CallRoutingAndRetryPolicy,
         server: &Arc<ServerConnectionPool>,
         known: &LastKnownLeaderAndTerm,
-        news: &mut watch::Receiver<LastKnownLeaderAndTerm>,
+        leadership: &mut watch::Receiver<LastKnownLeaderAndTerm>,
         Attempt {
             until,
             disconnected_at,
@@ -234,7 +234,8 @@ impl RetryingRpcSender {
             if message.needs_revision() {
                 let view = GetClusterRequest {}.send(connection.clone(), until).await;
                 plan.session.note(view.revision);
-                // A refusal has a revision too, and the change gets its own answer.
+                // A rejection also carries a revision, so ignore it: the change gets its own
+                // response.
                 if let Err(CallTryFailure::Undecided(mut lost)) = view.result {
                     lost.maybe_executed = false;
                     return Err(CallTryFailure::Undecided(lost));
@@ -251,13 +252,13 @@ impl RetryingRpcSender {
                 CallTargetServers::Leader if plan.repeatable => {
                     let mut term = known.term;
                     let newer = |now: &LastKnownLeaderAndTerm| {
-                        // The first term that a client learns is no news of an election.
+                        // The first term that a client learns does not indicate an election.
                         if term == 0 {
                             term = now.term;
                         }
                         now.supersedes(server, term)
                     };
-                    news.wait_for(newer).await.is_ok()
+                    leadership.wait_for(newer).await.is_ok()
                 }
                 CallTargetServers::Leader | CallTargetServers::Any | CallTargetServers::One(_) => {
                     future::pending().await
@@ -314,11 +315,11 @@ impl RetryingRpcSender {
 }
 
 /// Pauses until `until`. Returns early, with `true`, when the client learns of a leader that is
-/// worth a try. The `busy` server is not.
+/// worth a try. The `busy` server does not count.
 async fn pause(
     plan: &CallRoutingAndRetryPolicy,
     until: Instant,
-    news: &mut watch::Receiver<LastKnownLeaderAndTerm>,
+    leadership: &mut watch::Receiver<LastKnownLeaderAndTerm>,
     round: &ServersTriedInRound,
     busy: Option<&ServerConnectionPool>,
 ) -> bool {
@@ -328,16 +329,16 @@ async fn pause(
     }
     // Retry a leader that was already tried since the last pause only if its term is newer, or if
     // the client knew no leader in between.
-    let mut gone = false;
+    let mut saw_no_leader = false;
     let worth_a_try = |now: &LastKnownLeaderAndTerm| {
-        gone |= now.leader.is_none();
-        let new = |leader: &ServerConnectionPool| {
-            gone || now.term > round.term || !leader.is_among(&round.tried)
+        saw_no_leader |= now.leader.is_none();
+        let is_new = |leader: &ServerConnectionPool| {
+            saw_no_leader || now.term > round.term || !leader.is_among(&round.tried)
         };
-        now.leader.as_deref().is_some_and(new) && !busy.is_some_and(|server| now.is_led_by(server))
+        now.leader.as_deref().is_some_and(is_new) && !busy.is_some_and(|server| now.is_led_by(server))
     };
     matches!(
-        time::timeout_at(until, news.wait_for(worth_a_try)).await,
+        time::timeout_at(until, leadership.wait_for(worth_a_try)).await,
         Ok(Ok(_))
     )
 }
@@ -373,9 +374,9 @@ impl FailedCallTries {
             .any(|failure| failure.obstacle == Obstacle::Silent)
     }
 
-    fn has_answer_of(&self, server: &ServerConnectionPool) -> bool {
-        let mut ends = self.failures.iter();
-        ends.any(|end| end.server.is(server) && end.obstacle > Obstacle::Silent)
+    fn has_response_from(&self, server: &ServerConnectionPool) -> bool {
+        let mut failures = self.failures.iter();
+        failures.any(|failure| failure.server.is(server) && failure.obstacle > Obstacle::Silent)
     }
 
     /// The error that the caller gets when all tries of the call have failed.
@@ -387,9 +388,9 @@ impl FailedCallTries {
     }
 
     fn unavailable(&self, start: Instant, finder: &LeaderFinder) -> Unavailable {
-        let tries = self.failures.iter().map(|end| FailedTry {
-            server: end.server.endpoint.to_string(),
-            problem: end.problem.clone(),
+        let tries = self.failures.iter().map(|failure| FailedTry {
+            server: failure.server.endpoint.to_string(),
+            problem: failure.problem.clone(),
         });
         Unavailable {
             obstacle: self.obstacle(finder),
@@ -402,17 +403,17 @@ impl FailedCallTries {
     /// The most informative reason of all failed tries. A server that knows no leader cannot
     /// distinguish an election from a lost majority, so the unreachable voters are counted here.
     fn obstacle(&self, finder: &LeaderFinder) -> Obstacle {
-        let obstacles = self.failures.iter().map(|end| end.obstacle);
-        let most_telling = obstacles.max().unwrap_or(Obstacle::Unreachable);
-        if most_telling != Obstacle::NoLeader {
-            return most_telling;
+        let obstacles = self.failures.iter().map(|failure| failure.obstacle);
+        let most_informative = obstacles.max().unwrap_or(Obstacle::Unreachable);
+        if most_informative != Obstacle::NoLeader {
+            return most_informative;
         }
         let voters = finder.voters();
-        let gone = |voter: &&Arc<ServerConnectionPool>| {
-            let mut ends = self.failures.iter();
-            ends.any(|end| end.server.is(voter) && end.obstacle == Obstacle::Unreachable)
+        let is_unreachable = |voter: &&Arc<ServerConnectionPool>| {
+            let mut failures = self.failures.iter();
+            failures.any(|failure| failure.server.is(voter) && failure.obstacle == Obstacle::Unreachable)
         };
-        if 2 * voters.iter().filter(gone).count() >= voters.len() {
+        if 2 * voters.iter().filter(is_unreachable).count() >= voters.len() {
             Obstacle::NoMajority
         } else {
             Obstacle::NoLeader
@@ -426,23 +427,23 @@ impl FailedCallTries {
         if self.outcome_unknown {
             return None;
         }
-        let most_telling = self.failures.iter().map(|end| end.obstacle).max()?;
+        let most_informative = self.failures.iter().map(|failure| failure.obstacle).max()?;
         let known = finder.leadership().borrow().clone();
-        let decides = |end: &&LastServerFailure| match most_telling {
+        let decides = |failure: &&LastServerFailure| match most_informative {
             Obstacle::Unreachable => true,
-            Obstacle::LeaderSilent => known.is_led_by(&end.server),
+            Obstacle::LeaderSilent => known.is_led_by(&failure.server),
             Obstacle::Silent
             | Obstacle::NoLeader
             | Obstacle::NoMajority
             | Obstacle::Busy
             | Obstacle::Behind => false,
         };
-        let mut refused = self.failures.iter().filter(|end| end.tls.is_some());
+        let mut refused = self.failures.iter().filter(|failure| failure.tls.is_some());
         refused.find(decides)?.tls.as_ref()
     }
 
     fn refused_by_all(&self) -> bool {
-        self.failures.iter().all(|end| end.tls.is_some())
+        self.failures.iter().all(|failure| failure.tls.is_some())
     }
 }
 
@@ -458,7 +459,7 @@ impl ServersTriedInRound {
         self.tried.retain(|server| {
             if limits.is_extended(&server.endpoint) {
                 // A longer try waits until the other servers have had their turn. The first term
-                // that a client learns is no election.
+                // that a client learns does not indicate an election.
                 self.term == 0 || !known.is_led_by(server)
             } else {
                 server.failed_recently() && !known.is_led_by(server)

@@ -157,8 +157,8 @@ async fn send_on_stream<R: MultiplexableRpcRequest>(
     if !request.fits_stream() {
         return request.call(via, until).await;
     }
-    let heard = match via.request_stream().ask(request.on_stream(), until).await {
-        Ok(heard) => heard,
+    let response = match via.request_stream().ask(request.on_stream(), until).await {
+        Ok(response) => response,
         Err(failure) => {
             return RpcResponseWithRevision {
                 revision: None,
@@ -166,9 +166,9 @@ async fn send_on_stream<R: MultiplexableRpcRequest>(
             };
         }
     };
-    let answer = heard.answer.map(|answer| answer.and_then(R::answer));
+    let answer = response.answer.map(|answer| answer.and_then(R::answer));
     RpcResponseWithRevision {
-        revision: Some(heard.revision),
+        revision: Some(response.revision),
         result: match answer {
             Ok(Some(answer)) => Ok(answer),
             Ok(None) => {

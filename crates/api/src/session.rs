@@ -16,8 +16,8 @@ use tonic::metadata::MetadataMap;
 /// the response was made.
 const REVISION_KEY: &str = "quorid-revision";
 
-/// Time for which the revision of a response is good for new request ids. No cluster executes more
-/// than a small part of their 262,144 revisions in this time.
+/// How long the revision of a response can be used for new request ids. An id is valid for 262,144
+/// revisions, and no cluster makes more than a small fraction of that in this time.
 const FRESH_FOR: Duration = Duration::from_secs(2);
 
 /// Highest revision in any response to a client and its clones, and the revision in the latest

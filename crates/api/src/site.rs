@@ -72,7 +72,7 @@ impl Client {
             deadline: LEADER_WAIT,
             ..self.long_call_plan(CallTargetServers::Leader, false)
         };
-        let of_leader = self.call(&plan, RunChecksRequest {}, &mut tries).await;
-        Ok(of_leader.map_or(checks, |response| response.checks))
+        let leader_response = self.call(&plan, RunChecksRequest {}, &mut tries).await;
+        Ok(leader_response.map_or(checks, |response| response.checks))
     }
 }

@@ -52,7 +52,7 @@ impl ClientTls {
 pub enum Remedy {
     /// The user must configure the certificate of the cluster's own CA as trusted.
     Authority,
-    /// The user must correct the clocks of both machines, or renew the server's certificate.
+    /// The user must correct the clocks of both hosts, or renew the server's certificate.
     Dates,
     /// The user must use an address that is in the server's certificate, or add this address to the
     /// certificate.

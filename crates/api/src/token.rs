@@ -1,4 +1,4 @@
-//! Calls about tokens, which programs use instead of passwords.
+//! Calls about tokens, which API clients use instead of passwords.
 
 use std::time::Duration;
 

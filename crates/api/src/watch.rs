@@ -16,14 +16,14 @@ use crate::{
 
 /// Time after which the client stops watching for elections at the leader and changes to a
 /// follower. It changes earlier if the leader does not respond to a call. Because of the delay,
-/// short programs with only one call need no second connection.
+/// short-lived processes that make only one call need no second connection.
 const LEAVE_LEADER_AFTER: Duration = Duration::from_secs(1);
 /// Time after which the client, if it still watches for elections at the leader, tries again to
 /// change to a follower. This applies if no other server could be reached before.
 const LEAVE_LEADER_AGAIN_AFTER: Duration = Duration::from_secs(10);
 /// Bound for the time limit of the first view, which doubles in each round with a timeout.
 const TIMEOUT_MAX: Duration = Duration::from_secs(60);
-/// Servers of version 0.5 may delay the first view of a watch that lacks this header.
+/// Servers of version 0.5 may delay the first view of a watch without this header.
 const USER_AGENT: &str = concat!("quorid-rust/", env!("CARGO_PKG_VERSION"));
 
 /// Watches the cluster at one server at a time, and passes the server's views of the cluster to
@@ -65,14 +65,14 @@ pub(crate) async fn watch_elections(finder: Arc<LeaderFinder>, initial_timeout: 
                 backoff = RetryBackoff::default();
                 timeout = initial_timeout;
                 has_timed_out = false;
-                let patience = if moving && finder.is_leader_of_several(&server) {
+                let leave_leader_after = if moving && finder.is_leader_of_several(&server) {
                     LEAVE_LEADER_AGAIN_AFTER
                 } else {
                     LEAVE_LEADER_AFTER
                 };
-                let left = follow_views(&finder, &server, views, patience).await;
-                moving = matches!(left, LeaderWatchEndReason::Moving);
-                if let LeaderWatchEndReason::Lost(error) = left {
+                let end_reason = follow_views(&finder, &server, views, leave_leader_after).await;
+                moving = matches!(end_reason, LeaderWatchEndReason::Moving);
+                if let LeaderWatchEndReason::Lost(error) = end_reason {
                     tracing::debug!(%server.endpoint, error, "watch of the cluster lost");
                 }
                 tried.clear();
@@ -121,12 +121,12 @@ async fn follow_views(
     finder: &LeaderFinder,
     server: &ServerConnectionPool,
     mut views: Streaming<ClusterView>,
-    patience: Duration,
+    leave_leader_after: Duration,
 ) -> LeaderWatchEndReason {
-    let mut leaving = pin!(time::sleep(patience));
+    let mut leaving = pin!(time::sleep(leave_leader_after));
     loop {
         tokio::select! {
-            heard = views.message() => match heard {
+            message = views.message() => match message {
                 Ok(Some(view)) => {
                     if !finder.accept(view) {
                         return LeaderWatchEndReason::Lost("the server is a member of another cluster".to_owned());
@@ -137,7 +137,7 @@ async fn follow_views(
             },
             // If the client has just failed to move its election watch from the leader to a
             // follower, a slow leader does not trigger another attempt.
-            () = finder.wait_for_suspicion(), if patience < LEAVE_LEADER_AGAIN_AFTER => {
+            () = finder.wait_for_suspicion(), if leave_leader_after < LEAVE_LEADER_AGAIN_AFTER => {
                 if finder.is_leader_of_several(server) {
                     return LeaderWatchEndReason::Moving;
                 }
@@ -146,7 +146,7 @@ async fn follow_views(
                 if finder.is_leader_of_several(server) {
                     return LeaderWatchEndReason::Moving;
                 }
-                leaving.as_mut().reset(time::Instant::now() + patience);
+                leaving.as_mut().reset(time::Instant::now() + leave_leader_after);
             }
         }
     }

@@ -52,7 +52,7 @@ pub struct ParsedAccount {
     pub assign_posix_number: bool,
     /// Clear-text password of the imported account.
     pub password: Option<String>,
-    /// Password hash that another program computed, instead of a clear-text password.
+    /// Password hash computed by another system, instead of a clear-text password.
     pub password_hash: Option<String>,
     /// Whether the import replaces the password of an account that already has one.
     pub replaces_password: bool,
@@ -61,9 +61,9 @@ pub struct ParsedAccount {
     /// Whether the line is a record of another identity server. Its `former_subject` then selects
     /// the account.
     pub is_foreign: bool,
-    /// Whether the user had a second factor there, which does not come along.
+    /// Whether the user had an MFA method in the source system that cannot be imported.
     pub has_lost_factor: bool,
-    /// Names of attributes that an existing account loses; `password` stands for its password.
+    /// Names of attributes to remove from an existing account; `password` stands for its password.
     pub cleared: Vec<String>,
     /// Names of attributes whose JSON value is `null`. Only a sync removes them.
     pub nulls: Vec<String>,
@@ -83,9 +83,9 @@ pub struct ParsedAccount {
 /// Second factors and links of an imported user. `Debug` hides them.
 #[derive(Clone, Default, PartialEq)]
 pub struct Credentials {
-    /// The values, as the servers take them.
+    /// The values in the format of the API.
     pub values: ImportedCredentials,
-    /// Whether they also go to an account that has a second factor.
+    /// Whether they are also set on an account that already has an MFA method.
     pub replace: bool,
 }
 
@@ -134,9 +134,9 @@ impl ParsedAccount {
                 values.len()
             )),
         };
-        let twice = || Err(format!("{} is given twice", field.name()));
+        let duplicate_error = || Err(format!("{} is given twice", field.name()));
         let values = if let AccountField::Attribute(attribute) = field {
-            self.usable(attribute, values)
+            self.usable_values(attribute, values)
         } else {
             values
         };
@@ -144,13 +144,13 @@ impl ParsedAccount {
             AccountField::Attribute(_) if values.is_empty() => {}
             AccountField::Attribute(attribute) if attribute.number == LOGIN_NAME => {
                 if !self.login_name.is_empty() {
-                    return twice();
+                    return duplicate_error();
                 }
                 self.login_name = single(values)?;
             }
             AccountField::Attribute(attribute) if attribute.number == REAL_NAME => {
                 if self.real_name.replace(single(values)?).is_some() {
-                    return twice();
+                    return duplicate_error();
                 }
             }
             AccountField::Attribute(attribute)
@@ -163,7 +163,7 @@ impl ParsedAccount {
             AccountField::Attribute(attribute) => {
                 let mut known = self.attributes.iter_mut();
                 match known.find(|known| known.name == attribute.name) {
-                    Some(_) if field.is_single() => return twice(),
+                    Some(_) if field.is_single() => return duplicate_error(),
                     Some(known) => known.values.extend(values),
                     None => self.attributes.push(Attribute {
                         name: attribute.name.to_string(),
@@ -174,7 +174,7 @@ impl ParsedAccount {
             AccountField::Id => {
                 let id = parse_uuid(&single(values)?).map_err(|why| format!("id: {why}"))?;
                 if self.id.replace(id).is_some() {
-                    return twice();
+                    return duplicate_error();
                 }
             }
             AccountField::Kind => {
@@ -235,12 +235,12 @@ impl ParsedAccount {
             AccountField::PasswordHash => {
                 let hash = single(values)?.trim().to_owned();
                 if self.password_hash.replace(hash).is_some() {
-                    return twice();
+                    return duplicate_error();
                 }
             }
             AccountField::Password => {
-                // Many programs keep the hash under this name. As a password, it would admit every
-                // reader of the file.
+                // Many systems export the hash under this name. If it were used as the password,
+                // anyone who can read the file could log in.
                 let text = single(values)?;
                 let earlier = if is_hash(&text) {
                     self.password_hash.replace(text.trim().to_owned())
@@ -248,7 +248,7 @@ impl ParsedAccount {
                     self.password.replace(text)
                 };
                 if earlier.is_some() {
-                    return twice();
+                    return duplicate_error();
                 }
             }
         }
@@ -266,10 +266,9 @@ impl ParsedAccount {
             .is_some_and(|manager| manager.starts_with(BY_EMPLOYEE_NUMBER))
     }
 
-    /// Converts the values of an attribute from the spellings of files. Invalid values of a
-    /// descriptive attribute are left out; the server refuses those of others, and with them the
-    /// account.
-    fn usable(&mut self, attribute: &SchemaAttribute, texts: Vec<String>) -> Vec<String> {
+    /// Normalizes the values of an attribute. Invalid values of a descriptive attribute are left
+    /// out. Those of other attributes are kept, so that the server rejects the account.
+    fn usable_values(&mut self, attribute: &SchemaAttribute, texts: Vec<String>) -> Vec<String> {
         let mut usable = Vec::new();
         for text in texts.iter().map(|text| values::usual(attribute, text)) {
             // A reference can be checked only when all accounts are known.
@@ -287,8 +286,8 @@ impl ParsedAccount {
         usable
     }
 
-    /// Sets the attribute `disabled` or `expires`. Of several columns, the stricter one counts. An
-    /// invalid value counts before all, so that the server refuses it.
+    /// Sets the attribute `disabled` or `expires`. If several columns set it, the strictest value
+    /// wins. An invalid value wins over all others, so that the server rejects it.
     pub(super) fn limit_logins(&mut self, name: &str, value: String) {
         let leniency = |text: &str| {
             let value = Schema::builtin()
@@ -305,12 +304,12 @@ impl ParsedAccount {
             .iter_mut()
             .find(|attribute| attribute.name == name)
         {
-            Some(there)
-                if there
+            Some(existing)
+                if existing
                     .values
                     .iter()
                     .all(|other| leniency(other) <= leniency(&value)) => {}
-            Some(there) => there.values = vec![value],
+            Some(existing) => existing.values = vec![value],
             None => self.attributes.push(Attribute {
                 name: name.to_owned(),
                 values: vec![value],
@@ -318,8 +317,8 @@ impl ParsedAccount {
         }
     }
 
-    /// Whether the clear-text password looks like a hash without a scheme. As a password, it would
-    /// admit every reader of the file.
+    /// Whether the clear-text password looks like a hash without a scheme. If it were used as the
+    /// password, anyone who can read the file could log in.
     pub fn has_digest_as_password(&self) -> bool {
         self.password.as_deref().is_some_and(is_bare_digest)
     }
@@ -388,13 +387,13 @@ impl ParsedAccount {
         }
         let parts = [self.value("given_name"), self.value("family_name")];
         let parts: Vec<_> = parts.into_iter().flatten().collect();
-        let made = (!parts.is_empty()).then(|| parts.join(" "));
-        self.real_name.clone().or(made)
+        let joined = (!parts.is_empty()).then(|| parts.join(" "));
+        self.real_name.clone().or(joined)
     }
 }
 
 /// Message for a value that an account is imported without. A long value is shortened.
 pub fn left_out(attribute: &str, value: &str, why: impl fmt::Display) -> String {
-    let shown: String = value.chars().take(80).collect();
-    format!("{attribute} `{shown}` was left out: {why}")
+    let shortened: String = value.chars().take(80).collect();
+    format!("{attribute} `{shortened}` was left out: {why}")
 }

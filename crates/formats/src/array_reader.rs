@@ -29,7 +29,7 @@ impl JsonFileShape {
         if rest.starts_with(b"[") {
             return Some(array_at(rest, false));
         }
-        // Each round begins at the `{` or `,` before a member.
+        // Each iteration begins at the `{` or `,` before a member.
         while matches!(rest.first()?, b'{' | b',') {
             let (key, value) = match split_value::<String>(&rest[1..]) {
                 Ok((key, rest)) => (
@@ -67,7 +67,7 @@ fn split_value<'t, T: Deserialize<'t>>(text: &'t [u8]) -> serde_json::Result<(T,
 }
 
 /// Returns the line and the text of the next element, or `None` after the closing bracket. The
-/// input must be past the opening bracket. An element above `bytes_max` ends the file.
+/// input must be past the opening bracket. An element larger than `bytes_max` is a fatal error.
 pub(super) fn next_element(
     input: &mut TextDecodingReader<impl Read>,
     is_in_object: bool,

@@ -1,4 +1,4 @@
-//! Public keys for which backups are encrypted, in the format of the program `age`.
+//! Public keys for which backups are encrypted, in the format of the `age` tool.
 
 #![allow(
     deprecated,
@@ -42,8 +42,8 @@ impl FromStr for BackupPublicKey {
         match text.parse() {
             Ok(classic) => Ok(Self::Classic(classic)),
             Err(_) => {
-                let newer = text.parse().map_err(|_| bad())?;
-                Ok(Self::PostQuantum(Box::new(newer)))
+                let post_quantum = text.parse().map_err(|_| bad())?;
+                Ok(Self::PostQuantum(Box::new(post_quantum)))
             }
         }
     }
@@ -89,7 +89,7 @@ impl BackupPublicKey {
         keys.iter().all(is_classic) || !keys.iter().any(is_classic)
     }
 
-    /// The key as the library takes it.
+    /// The key as a recipient for the `age` library.
     #[must_use]
     pub fn as_age(&self) -> &dyn age::Recipient {
         match self {

@@ -1,4 +1,4 @@
-//! Names that users and other programs give to the columns of files with accounts.
+//! Names that users and other systems give to the columns of files with accounts.
 
 /// Names of columns in the exports of Active Directory, Entra ID, Google Workspace, Keycloak and
 /// others, by the field that they provide. They are written as [`loosely`] returns them.
@@ -82,8 +82,8 @@ const OTHER_NAMES: [(&str, &[&str]); 13] = [
 /// Column of Google Workspace with the address that is also the username.
 pub(super) const GOOGLE_LOGIN: &str = "Email Address [Required]";
 
-/// Parts of the names of columns that may say who must not log in.
-const ABOUT_LOGINS: [&str; 13] = [
+/// Substrings of column names that suggest a status that blocks logins.
+const STATUS_PARTS: [&str; 13] = [
     "accountcontrol",
     "activat",
     "active",
@@ -99,7 +99,7 @@ const ABOUT_LOGINS: [&str; 13] = [
     "terminat",
 ];
 
-/// Columns of well-known exports that have such a part, but keep nobody from logging in.
+/// Columns of well-known exports that contain such a substring, but do not affect logins.
 const HARMLESS: [&str; 7] = [
     "directorysyncenabled",
     "dirsyncenabled",
@@ -144,8 +144,8 @@ const END_PARTS: [&str; 30] = [
     "validto",
     "vertragsende",
 ];
-/// Parts which show that such a column is about something else.
-const OTHER_ENDS: [&str; 8] = [
+/// Substrings that show that such a column is not an end date after all.
+const NOT_END_PARTS: [&str; 8] = [
     "backend",
     "enduser",
     "frontend",
@@ -165,8 +165,8 @@ pub(super) fn loosely(name: &str) -> String {
     kept.flat_map(char::to_lowercase).collect()
 }
 
-/// Returns the name of the field that other programs mean by a column. A remark such as
-/// `[READ ONLY]` is ignored.
+/// Returns the name of the field that other systems mean by a column. A remark such as `[READ
+/// ONLY]` is ignored.
 pub(super) fn usual_field(column: &str) -> Option<&'static str> {
     let name = loosely(column.split('[').next().unwrap_or_default());
     let found = OTHER_NAMES
@@ -191,7 +191,7 @@ pub(super) fn may_be_end_date(column: &str) -> bool {
             .any(|word| END_WORDS.contains(&word))
     };
     let is_end = usual_field(column) == Some("last_day") || has_part(&END_PARTS) || has_word();
-    is_end && !has_part(&OTHER_ENDS)
+    is_end && !has_part(&NOT_END_PARTS)
 }
 
 /// A column's name in lower case, with spaces between its words, also those in camel case.
@@ -199,7 +199,7 @@ fn words(column: &str) -> String {
     let mut words = String::new();
     let mut previous = ' ';
     for c in column.chars() {
-        if !c.is_alphabetic() || c.is_uppercase() && previous.is_lowercase() {
+        if !c.is_alphabetic() || (c.is_uppercase() && previous.is_lowercase()) {
             words.push(' ');
         }
         words.extend(c.to_lowercase().filter(|c| c.is_alphabetic()));
@@ -211,6 +211,7 @@ fn words(column: &str) -> String {
 /// Whether the name of a column suggests a status, a lock or an expiry.
 pub(super) fn may_be_status(column: &str) -> bool {
     let name = loosely(column);
+    let has_status_part = STATUS_PARTS.iter().any(|part| name.contains(part));
     matches!(usual_field(column), Some("active" | "disabled"))
-        || ABOUT_LOGINS.iter().any(|part| name.contains(part)) && !HARMLESS.contains(&name.as_str())
+        || (has_status_part && !HARMLESS.contains(&name.as_str()))
 }

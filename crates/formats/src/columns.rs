@@ -30,7 +30,7 @@ pub enum AccountField<'s> {
     Attribute(&'s SchemaAttribute),
     /// Password in clear text.
     Password,
-    /// Password hash that another program computed.
+    /// Password hash computed by another system.
     PasswordHash,
     /// Seed of an authenticator app, in base32.
     TotpSeed,
@@ -113,8 +113,8 @@ impl<'s> AccountField<'s> {
         }
     }
 
-    /// Whether only one column may provide the field. Of several that limit logins, the strictest
-    /// counts.
+    /// Whether only one column may provide the field. Several columns may limit logins; the
+    /// strictest one wins.
     pub(super) fn has_one_column(self) -> bool {
         self.is_single() && !["disabled", "expires"].contains(&self.name()) && self != Self::LastDay
     }
@@ -173,7 +173,7 @@ struct MappedColumn<'s> {
 impl ImportColumnMapping {
     /// Looks up the account field of a column mapping in the schema. The name of the field may have
     /// hyphens instead of underscores.
-    fn by(self, schema: &Schema) -> Result<MappedColumn<'_>, String> {
+    fn resolve(self, schema: &Schema) -> Result<MappedColumn<'_>, String> {
         let Self { column, name } = self;
         let named = |name: &str| AccountField::named(schema, name);
         let field = named(&name.replace('-', "_")).or_else(|| named(&name));
@@ -184,7 +184,7 @@ impl ImportColumnMapping {
         let loose = loosely(&column);
         let meaning = usual_field(&column).unwrap_or(&loose);
         let name = field.name();
-        // A status or a state may be true for disabled accounts as well.
+        // A column named "status" or "state" may also be `true` for disabled accounts.
         if matches!(
             (meaning, name),
             ("active", "disabled") | ("disabled", "active")
@@ -223,11 +223,11 @@ impl<'s> ImportColumnRules<'s> {
         ignored: Vec<String>,
         update: bool,
     ) -> Result<Self, String> {
-        let mappings = mappings.into_iter().map(|mapping| mapping.by(schema));
+        let mappings = mappings.into_iter().map(|mapping| mapping.resolve(schema));
         let mappings = mappings.collect::<Result<Vec<_>, _>>()?;
         for (index, mapping) in mappings.iter().enumerate() {
             let column = &mapping.column;
-            if ignored.iter().any(|ignored| same(ignored, column)) {
+            if ignored.iter().any(|ignored| same_column(ignored, column)) {
                 return Err(format!(
                     "--map and --ignore both name the column `{column}`"
                 ));
@@ -242,7 +242,7 @@ impl<'s> ImportColumnRules<'s> {
             if let Some(other) = before.find(|other| other.field == mapping.field)
                 && mapping.field.has_one_column()
             {
-                return Err(two_columns(&other.column, column, mapping.field));
+                return Err(duplicate_field_error(&other.column, column, mapping.field));
             }
         }
         Ok(Self {
@@ -320,9 +320,9 @@ impl<'s> ImportColumnRules<'s> {
         true
     }
 
-    /// Whether a column may provide the attribute whose name it has. With `--ignore-others`, only
-    /// an export provides a skipped attribute, unless the column is one that this option never
-    /// skips.
+    /// Whether a column may provide the attribute of the same name. With `--ignore-others`, an
+    /// attribute for which [`is_skipped`] is true is read only from a Quorid export, or from a
+    /// column that may be a status, which that option never skips.
     pub(super) fn may_provide(
         &self,
         column: &str,
@@ -332,7 +332,7 @@ impl<'s> ImportColumnRules<'s> {
         self.others.is_none()
             || !is_skipped(attribute)
             || may_be_status(column)
-            || origin == Origin::Export && column == attribute.name
+            || (origin == Origin::Export && column == attribute.name)
     }
 
     fn may_provide_field(&self, column: &str, field: AccountField<'_>, origin: Origin) -> bool {
@@ -348,7 +348,7 @@ impl<'s> ImportColumnRules<'s> {
         let of_column = self
             .mappings
             .iter()
-            .filter(|mapping| same(&mapping.column, column));
+            .filter(|mapping| same_column(&mapping.column, column));
         of_column.map(|mapping| mapping.field).collect()
     }
 
@@ -359,7 +359,7 @@ impl<'s> ImportColumnRules<'s> {
 
     /// Whether the option `--ignore` names this column.
     pub fn ignores(&self, column: &str) -> bool {
-        self.ignored.iter().any(|ignored| same(ignored, column))
+        self.ignored.iter().any(|ignored| same_column(ignored, column))
     }
 
     /// Account fields that a column of an import file provides. Empty for a column that is ignored,
@@ -374,7 +374,7 @@ impl<'s> ImportColumnRules<'s> {
             .or_else(|| self.usual_fields(column, origin))
     }
 
-    /// Account fields that users and other programs mean by a column, unless `--map` names another
+    /// Account fields that users and other systems mean by a column, unless `--map` names another
     /// column for them.
     fn usual_fields(&self, column: &str, origin: Origin) -> Option<Vec<AccountField<'s>>> {
         if let Some(mut fields) = self.preset_fields(column) {
@@ -384,7 +384,7 @@ impl<'s> ImportColumnRules<'s> {
         let (usual, loose) = (usual_field(column), loosely(column));
         let is_meant = |field: &AccountField<'s>| {
             let name = field.name();
-            let is_login = name == "login_name" && same(column, GOOGLE_LOGIN);
+            let is_login = name == "login_name" && same_column(column, GOOGLE_LOGIN);
             (Some(name) == usual || loosely(name) == loose || is_login)
                 && *field != AccountField::Id
                 && !(field.has_one_column() && self.maps_to(*field))
@@ -485,20 +485,20 @@ impl<'s> ImportColumnRules<'s> {
         if self.preset_fields(column).is_some() {
             return None;
         }
-        let counts = |field: &AccountField<'s>| self.update || *field != AccountField::Id;
-        let mut fields = AccountField::all(self.schema).filter(counts);
+        let is_allowed = |field: &AccountField<'s>| self.update || *field != AccountField::Id;
+        let mut fields = AccountField::all(self.schema).filter(is_allowed);
         let named = fields.find(|field| {
-            same(field.name(), column) && self.may_provide_field(column, *field, origin)
+            same_column(field.name(), column) && self.may_provide_field(column, *field, origin)
         });
-        let servers = COMPUTED_COLUMNS
+        let is_server_managed = COMPUTED_COLUMNS
             .iter()
-            .any(|computed| same(computed, column))
-            || same(LAST_LOGIN_DAY, column)
-            || same(EXPIRING_GROUPS, column)
+            .any(|computed| same_column(computed, column))
+            || same_column(LAST_LOGIN_DAY, column)
+            || same_column(EXPIRING_GROUPS, column)
             || is_read_only_attribute(self.schema, column);
         match named {
             Some(field) => Some(vec![field]),
-            None => servers.then(Vec::new),
+            None => is_server_managed.then(Vec::new),
         }
     }
 }
@@ -625,10 +625,10 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
     }
 
     fn of_header(&self, cells: &[String]) -> Result<CsvHeader<AccountField<'s>>, String> {
-        let is_there = |column: &str| cells.iter().any(|cell| same(cell, column));
-        let origin = Origin::detect(is_there);
+        let has_column = |column: &str| cells.iter().any(|cell| same_column(cell, column));
+        let origin = Origin::detect(has_column);
         let mut maps = self.mappings.iter();
-        if let Some(mapping) = maps.find(|mapping| !is_there(&mapping.column)) {
+        if let Some(mapping) = maps.find(|mapping| !has_column(&mapping.column)) {
             return Err(format!(
                 "the file has no column `{}`, which --map names; its columns are `{}`",
                 mapping.column,
@@ -648,10 +648,11 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
                 unnamed.push(index);
                 continue;
             }
-            // A column of another program's name yields to any other column for the same field.
+            // A column that is only recognized by an alias yields to any other column for the same
+            // field.
             let is_free = |field: &AccountField<'s>| {
                 !field.has_one_column()
-                    || !named.contains(field) && fields.iter().all(|(other, _)| other != field)
+                    || (!named.contains(field) && fields.iter().all(|(other, _)| other != field))
             };
             let usual = || {
                 let free: Vec<_> = self
@@ -662,11 +663,13 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
                 (!free.is_empty()).then_some(free)
             };
             let Some(read_as) = self.named_fields(cell, origin).or_else(usual) else {
-                unknown.extend((!self.ignores_unknown(cell)).then_some(cell.as_str()));
+                if !self.ignores_unknown(cell) {
+                    unknown.push(cell.as_str());
+                }
                 has_skipped = true;
                 continue;
             };
-            if !self.skips(cell) && cells[..index].iter().any(|before| same(before, cell)) {
+            if !self.skips(cell) && cells[..index].iter().any(|before| same_column(before, cell)) {
                 return Err(format!("the column `{cell}` appears twice"));
             }
             for field in read_as {
@@ -674,28 +677,28 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
                 if let Some((_, other)) = before.find(|(other, _)| *other == field)
                     && field.has_one_column()
                 {
-                    return Err(two_columns(&cells[*other], cell, field));
+                    return Err(duplicate_field_error(&cells[*other], cell, field));
                 }
                 fields.push((field, index));
             }
         }
         if !unknown.is_empty() {
-            let advice = if is_there("user_id") && is_there("email_verified") {
+            let advice = if has_column("user_id") && has_column("email_verified") {
                 AUTH0
             } else {
                 ""
             };
             return Err(format!("{advice}{}", unknown_names("column", &unknown)));
         }
-        let of = |name: &str| fields.iter().find(|(field, _)| field.name() == name);
-        let username = of("login_name").map(|(_, index)| *index);
-        if username.is_none() && of("id").is_none() {
-            self.check_derivable(|name| of(name).is_some(), has_skipped)?;
+        let find_field = |name: &str| fields.iter().find(|(field, _)| field.name() == name);
+        let username = find_field("login_name").map(|(_, index)| *index);
+        if username.is_none() && find_field("id").is_none() {
+            self.check_derivable(|name| find_field(name).is_some(), has_skipped)?;
         }
         // An ignored column may have the names.
         if !self.update
             && !self.ignored_others().is_empty()
-            && !NAMES.iter().any(|name| of(name).is_some())
+            && !NAMES.iter().any(|name| find_field(name).is_some())
         {
             return Err(missing_column("real_name"));
         }
@@ -725,8 +728,8 @@ const HEADER: &str = "the first line must name the columns, as in login_name,rea
 /// Maximum number of ignored columns whose names are kept for the report.
 const OTHERS_LISTED_MAX: usize = 100;
 
-/// Error message for unknown columns, keys or LDAP attributes. It advises ignoring only what cannot
-/// let users in.
+/// Error message for unknown columns, keys or LDAP attributes. It suggests ignoring a column only
+/// if that cannot grant access.
 pub(super) fn unknown_names(what: &str, unknown: &[&str]) -> String {
     let names = not_recognised(what, unknown);
     let Some(name) = unknown.iter().find(|column| may_limit_logins(column)) else {
@@ -761,13 +764,13 @@ fn missing_column(name: &str) -> String {
     format!("the column `{name}` is missing; {HEADER}")
 }
 
-fn two_columns(one: &str, other: &str, field: AccountField<'_>) -> String {
+fn duplicate_field_error(one: &str, other: &str, field: AccountField<'_>) -> String {
     let name = field.name();
     format!("both columns `{one}` and `{other}` are read as {name}, which takes only one value")
 }
 
 /// Whether two column names of import files are equal, ignoring case and surrounding white space.
-fn same(one: &str, other: &str) -> bool {
+fn same_column(one: &str, other: &str) -> bool {
     let folded = |text: &str| text.trim().to_lowercase();
     folded(one) == folded(other)
 }

@@ -79,7 +79,8 @@ impl<R: Read> CsvReader<R> {
             is_valid = read.is_ok() && is_well_quoted(&text, &fields);
         }
         let fields = if !is_valid {
-            // The parser has taken the following rows, or the end of the file, for part of a field.
+            // The parser has treated the following rows, or the end of the file, as part of a
+            // field.
             if fields.as_slice().iter().any(is_break) {
                 let why = "a quote is opened here and never closed: is the file cut off?";
                 return Err(ImportReadError::truncated(line, why));
@@ -119,7 +120,7 @@ fn best_separator(text: &[u8], is_column: &impl Fn(&str) -> bool) -> (u8, usize)
         });
         (scores.max().unwrap_or_default(), separator)
     };
-    // The last of equal ones wins.
+    // On a tie, the last separator wins.
     let best = b"|\t;,"
         .map(score)
         .into_iter()
@@ -211,7 +212,9 @@ impl<R: Read> Read for LineFeeder<R> {
         }
         if let Some(&last) = text.last() {
             let ends_crlf = self.previous == b'\r' && text == b"\n";
-            self.line += u64::from(is_break(&last) && !ends_crlf);
+            if is_break(&last) && !ends_crlf {
+                self.line += 1;
+            }
             self.previous = last;
         }
         Ok(length)

@@ -28,7 +28,7 @@ pub enum DateFormat {
 pub(crate) enum Boundary {
     /// Access begins then.
     Start,
-    /// Access ends then. A day means its beginning.
+    /// Access ends then. A date without a time means the start of that day.
     End,
     /// Access ends when this day is over.
     LastDay,
@@ -42,8 +42,8 @@ pub(crate) struct Calendar {
 }
 
 impl Calendar {
-    /// Converts a date to RFC 3339 in UTC. `None` for an empty date such as `0000-00-00`. The
-    /// error is a predicate for the text, such as "is not a date".
+    /// Converts a date to RFC 3339 in UTC. `None` for an empty date such as `0000-00-00`. The error
+    /// completes a sentence about the text, such as "is not a date".
     pub(crate) fn convert(
         &self,
         text: &str,
@@ -70,11 +70,11 @@ impl Calendar {
         }
         // Many systems write a day as its midnight, with the offset of their own servers.
         let is_last_day = boundary == Boundary::LastDay && local.time() == Time::midnight();
-        let written = offset.map(TimeZone::fixed);
+        let explicit_zone = offset.map(TimeZone::fixed);
         let zone = if is_last_day || time.is_none() {
-            self.zone.clone().or(written)
+            self.zone.clone().or(explicit_zone)
         } else {
-            written.or_else(|| self.zone.clone())
+            explicit_zone.or_else(|| self.zone.clone())
         };
         let local = if is_last_day {
             local.tomorrow().map_err(|_| NOT_A_DATE)?

@@ -3,7 +3,7 @@
 use std::{fmt, str::FromStr};
 
 /// Message for text that does not decode. Nothing in a file names a legacy code page, and a wrong
-/// guess would change users's names.
+/// guess would change users' names.
 pub const UNDECODABLE: &str = "the text is not valid UTF-8, or not in the specified encoding; \
     save the file as UTF-8, or specify its --encoding, such as windows-1252 or utf-16le";
 

@@ -72,9 +72,9 @@ pub struct LdifImportConverter<'s> {
     /// have.
     private_groups: HashSet<NameDigest>,
     /// Primary groups of the accounts of the LDIF file, except private groups of their own.
-    first_groups: Vec<PrimaryGroupMembership>,
+    primary_groups: Vec<PrimaryGroupMembership>,
     windows_groups: PrimaryGroups,
-    /// `None` for a file, which removes no values.
+    /// The attributes that the server maintains. `None` for a file, whose import removes no values.
     maintained: Option<Maintained>,
     passed_over: IgnoredLdifItemCounts,
     unknown: BTreeSet<String>,
@@ -265,39 +265,40 @@ struct ParsedLdifEntry<'e> {
     dn: &'e str,
     /// First component of the entry's DN as a pair of attribute and value. `None` if the DN is
     /// invalid.
-    own: Option<(String, String)>,
-    below: Vec<(String, String)>,
+    rdn: Option<(String, String)>,
+    /// The remaining components of the DN.
+    parent_rdns: Vec<(String, String)>,
     values: Vec<(String, Vec<&'e [u8]>)>,
 }
 
 impl<'e> ParsedLdifEntry<'e> {
-    fn by(entry: &'e LdifEntry) -> Self {
+    fn new(entry: &'e LdifEntry) -> Self {
         let parts = Dn::parse(&entry.dn).map_or_else(|_| Vec::new(), |dn| parts(&dn));
         let mut parts = parts.into_iter();
-        let own = parts.next();
+        let rdn = parts.next();
         let mut values: Vec<(String, Vec<&[u8]>)> = Vec::new();
         for (name, value) in &entry.attributes {
             let name = usual_attribute_name(name).to_ascii_lowercase();
-            match values.iter_mut().find(|(there, _)| *there == name) {
-                Some((_, there)) => there.push(value),
+            match values.iter_mut().find(|(known_name, _)| *known_name == name) {
+                Some((_, known_values)) => known_values.push(value),
                 None => values.push((name, vec![value])),
             }
         }
         Self {
             dn: &entry.dn,
-            own,
-            below: parts.collect(),
+            rdn,
+            parent_rdns: parts.collect(),
             values,
         }
     }
 
     fn first(&self, name: &str) -> Option<&'e [u8]> {
-        let (_, values) = self.values.iter().find(|(there, _)| there == name)?;
+        let (_, values) = self.values.iter().find(|(known_name, _)| known_name == name)?;
         values.first().copied()
     }
 
     fn texts(&self, name: &str) -> impl Iterator<Item = &'e str> {
-        let values = self.values.iter().find(|(there, _)| there == name);
+        let values = self.values.iter().find(|(known_name, _)| known_name == name);
         let values = values.map_or(&[][..], |(_, values)| values.as_slice());
         values.iter().filter_map(|value| str::from_utf8(value).ok())
     }
@@ -318,13 +319,13 @@ impl<'e> ParsedLdifEntry<'e> {
             attribute == "ou" && value.eq_ignore_ascii_case("services")
         };
         let users = &PEOPLE[..3];
-        self.has_class(&["account"]) && !self.has_class(users) && self.below.iter().any(is_unit)
+        self.has_class(&["account"]) && !self.has_class(users) && self.parent_rdns.iter().any(is_unit)
     }
 
     /// Values of the LDIF attribute `name`. If the first component of the entry's DN has this
     /// attribute, its value comes first.
     fn named_by(&self, name: &str) -> Vec<&str> {
-        let own = self.own.iter().filter(|(attribute, _)| attribute == name);
+        let own = self.rdn.iter().filter(|(attribute, _)| attribute == name);
         let own = own.map(|(_, value)| value.as_str());
         own.chain(self.texts(name)).collect()
     }
@@ -350,7 +351,7 @@ impl<'s> LdifImportConverter<'s> {
             identities: Identities::default(),
             namesakes: Namesakes::default(),
             private_groups: HashSet::new(),
-            first_groups: Vec::new(),
+            primary_groups: Vec::new(),
             windows_groups: PrimaryGroups::default(),
             maintained: None,
             passed_over: IgnoredLdifItemCounts::default(),
@@ -377,29 +378,29 @@ impl<'s> LdifImportConverter<'s> {
             Ok(entry) => entry,
             Err(why) => return self.account(position, Err(InvalidImportLine::invalid("", why))),
         };
-        let said = ParsedLdifEntry::by(&entry);
-        if !self.is_new(&said) {
+        let parsed = ParsedLdifEntry::new(&entry);
+        if !self.is_new(&parsed) {
             return;
         }
-        if self.is_false_user(&said) {
+        if self.is_non_user(&parsed) {
             self.passed_over.entries += 1;
             return;
         }
-        if said.has_class(&GROUPS) {
-            return self.group(position, &said);
+        if parsed.has_class(&GROUPS) {
+            return self.group(position, &parsed);
         }
-        let kind = if said.is_service() {
+        let kind = if parsed.is_service() {
             ObjectKind::Service
         } else {
             ObjectKind::User
         };
-        let account = if self.has_username(&said) {
-            self.read_account(position, &said, kind)
-        } else if said.has_class(&PEOPLE) {
+        let account = if self.has_username(&parsed) {
+            self.read_account(position, &parsed, kind)
+        } else if parsed.has_class(&PEOPLE) {
             let why = format!(
                 "`{}` has no uid to use as its username; to use another attribute, add for example --map \
                  mail=login_name",
-                said.dn
+                parsed.dn
             );
             Err(InvalidImportLine::invalid("", why))
         } else {
@@ -407,7 +408,7 @@ impl<'s> LdifImportConverter<'s> {
             return;
         };
         let account = account.map_err(|mut bad| {
-            let key = tracking::key(&said, self.names.schema);
+            let key = tracking::key(&parsed, self.names.schema);
             bad.source_id = key.map(|key| key.values.concat()).unwrap_or_default();
             bad
         });
@@ -416,11 +417,11 @@ impl<'s> LdifImportConverter<'s> {
 
     /// Whether an entry has the class `person` only because Active Directory derives its class
     /// from that. A contact is a user if `--map` gives it a username.
-    fn is_false_user(&self, entry: &ParsedLdifEntry<'_>) -> bool {
+    fn is_non_user(&self, entry: &ParsedLdifEntry<'_>) -> bool {
         let is_contact = || entry.has_class(&["contact"]) && !self.has_username(entry);
         entry.has_class(&["computer"])
-            || self.names.is_active_directory()
-                && (active_directory::is_system_account(entry) || is_contact())
+            || (self.names.is_active_directory()
+                && (active_directory::is_system_account(entry) || is_contact()))
     }
 
     fn account(
@@ -435,18 +436,18 @@ impl<'s> LdifImportConverter<'s> {
         });
     }
 
-    fn group(&mut self, position: FilePosition, said: &ParsedLdifEntry<'_>) {
-        let names = said.named_by("cn");
+    fn group(&mut self, position: FilePosition, parsed: &ParsedLdifEntry<'_>) {
+        let names = parsed.named_by("cn");
         let Some(name) = names.first().map(|name| (*name).to_owned()) else {
-            let why = format!("the group `{}` has no cn to use as its name", said.dn);
+            let why = format!("the group `{}` has no cn to use as its name", parsed.dn);
             return self.account(position, Err(InvalidImportLine::invalid("", why)));
         };
         let named = ObjectNamedByDn::Group(name.clone());
         // A server returns a group twice if it also matches the filter for users.
-        if self.names.origin != Origin::File && self.dns.resolve(said.dn).as_ref() == Some(&named) {
+        if self.names.origin != Origin::File && self.dns.resolve(parsed.dn).as_ref() == Some(&named) {
             return;
         }
-        if let Err(why) = self.claim(position.line, said, named) {
+        if let Err(why) = self.claim(position.line, parsed, named) {
             let name = format!("group:{name}");
             return self.account(position, Err(InvalidImportLine::invalid(&name, why)));
         }
@@ -455,7 +456,7 @@ impl<'s> LdifImportConverter<'s> {
             ..ParsedGroup::default()
         };
         let mut members = Vec::new();
-        for (attribute, values) in &said.values {
+        for (attribute, values) in &parsed.values {
             let texts = values
                 .iter()
                 .map(|value| String::from_utf8_lossy(value).into_owned());
@@ -472,14 +473,14 @@ impl<'s> LdifImportConverter<'s> {
             line.members.clear();
         }
         if self.names.is_active_directory() {
-            self.windows_groups.add_group(said, self.groups.len());
+            self.windows_groups.add_group(parsed, self.groups.len());
         }
         self.groups.push(LdifGroup {
             position,
             line,
             members,
-            key: tracking::id(said).unwrap_or_default(),
-            other_name: said.texts("samaccountname").take(1).collect(),
+            key: tracking::id(parsed).unwrap_or_default(),
+            other_name: parsed.texts("samaccountname").take(1).collect(),
         });
     }
 
@@ -492,11 +493,11 @@ impl<'s> LdifImportConverter<'s> {
                 let values = texts.iter().map(|text| names::value(row, text));
                 let values: Vec<_> = values.take(row.values_max).collect();
                 if values.len() < texts.len() {
-                    self.passed_over.value(further(name));
+                    self.passed_over.value(extra_values_label(name));
                 }
                 line.attributes.insert(row.name.to_string(), values);
             }
-            Err(ImportTarget::Unknown) if !self.names.is_of_accounts(name) => self.unknown(name),
+            Err(ImportTarget::Unknown) if !self.names.is_account_attribute(name) => self.unknown(name),
             Err(_) => self.passed_over.value(format!("{name} of groups")),
         }
     }
@@ -517,7 +518,7 @@ impl<'s> LdifImportConverter<'s> {
         self.resolve_members();
         std::mem::take(&mut self.windows_groups).resolve(&mut self.groups, &mut self.passed_over);
         self.add_primary_group_members();
-        self.name_members_once();
+        self.deduplicate_members();
         let rows = self.names.schema.rows().iter();
         let references = rows.filter(|row| row.syntax == AttributeSyntax::Reference);
         Ok(LdifContent {
@@ -530,7 +531,7 @@ impl<'s> LdifImportConverter<'s> {
             },
             others: LdifRemainder {
                 groups: self.groups,
-                primary_groups: self.first_groups,
+                primary_groups: self.primary_groups,
                 namesakes: self.namesakes,
                 passed_over: self.passed_over,
                 deletes_others: false,
@@ -582,7 +583,8 @@ impl<'s> LdifImportConverter<'s> {
             let key = number(group).map(|number| private_group_key(&line.group_name, &number));
             let is_owner = |name: &String| name.eq_ignore_ascii_case(&line.group_name);
             let only_owner = line.members.iter().all(is_owner) && line.member_groups.is_empty();
-            !(only_owner && key.is_some_and(|key| self.private_groups.contains(&key)))
+            let is_private = only_owner && key.is_some_and(|key| self.private_groups.contains(&key));
+            !is_private
         });
         for _ in self.groups.len()..before {
             self.passed_over.value("private groups of accounts");
@@ -593,7 +595,7 @@ impl<'s> LdifImportConverter<'s> {
                 numbered.entry(number).or_default().push(index);
             }
         }
-        self.first_groups.retain(|membership| {
+        self.primary_groups.retain(|membership| {
             let indexes = numbered.get(&membership.number);
             for &index in indexes.into_iter().flatten() {
                 let members = &mut self.groups[index].line.members;
@@ -603,17 +605,17 @@ impl<'s> LdifImportConverter<'s> {
         });
     }
 
-    fn name_members_once(&mut self) {
+    fn deduplicate_members(&mut self) {
         for line in self.groups.iter_mut().map(|group| &mut group.line) {
             for names in [&mut line.members, &mut line.member_groups] {
-                let mut there = BTreeSet::new();
-                names.retain(|name| there.insert(name.to_lowercase()));
+                let mut seen = BTreeSet::new();
+                names.retain(|name| seen.insert(name.to_lowercase()));
             }
         }
     }
 }
 
-fn further(attribute: &str) -> String {
+fn extra_values_label(attribute: &str) -> String {
     format!("further values of {attribute}")
 }
 

@@ -104,14 +104,14 @@ pub fn without_hashes(message: &str) -> String {
     let is_end = |c: char| c.is_whitespace() || "`'\":;".contains(c);
     let hide = |part: &str| {
         let word = part.trim_end_matches(is_end);
-        // A comma separates the parameters of Argon2 into columns, and its salt and digest stand in
-        // the last one.
+        // In CSV, the commas between Argon2's parameters split the hash into columns. The last
+        // column has its salt and digest.
         let has_digest = word.matches('$').count() >= 2
             && word
                 .rsplit('$')
                 .next()
                 .is_some_and(|digest| digest.len() >= 22);
-        if has_digest || word.len() >= HASH_CHARS_MIN && is_hash(word) {
+        if has_digest || (word.len() >= HASH_CHARS_MIN && is_hash(word)) {
             format!("[a hash]{}", &part[word.len()..])
         } else {
             part.to_owned()

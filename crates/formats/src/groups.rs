@@ -222,7 +222,7 @@ impl<'s> ImportLineParser for GroupFileColumns<'s> {
             !self.0.ignores(key)
                 && (KEYS.contains(&key.as_str()) || !self.0.ignores_unless_status(key))
         });
-        // Errors in the text itself have a position.
+        // If no key was removed, parse the original text, so that errors have a position.
         if object.len() == keys {
             serde_json::from_slice(text).map(Ok)
         } else {

@@ -85,7 +85,9 @@ pub(super) fn line(
                 continue;
             }
             None => {
-                unknown.extend((!columns.ignores_unknown(key)).then_some(key.as_str()));
+                if !columns.ignores_unknown(key) {
+                    unknown.push(key.as_str());
+                }
                 has_skipped = true;
                 continue;
             }
@@ -108,8 +110,8 @@ pub(super) fn line(
     if columns.update {
         return Ok(line);
     }
-    // Only JSON objects that lack the key for the username are refused here. Empty names are
-    // left for the server to refuse.
+    // Only objects without the username key are rejected here. Empty names are left for the server
+    // to reject.
     if line.login_name.is_empty() && !line.has_derived_name && !given.contains("login_name") {
         return Err(bad(format!("`login_name` is missing; {DERIVE}")));
     }
@@ -130,7 +132,7 @@ fn put<'s>(
     }
     let values = texts(key, value)?;
     let is_blank = value.as_str().is_some_and(|text| text.trim().is_empty());
-    if values.is_empty() || is_blank && field != AccountField::LastDay {
+    if values.is_empty() || (is_blank && field != AccountField::LastDay) {
         return Ok(());
     }
     columns.put(line, field, values)
@@ -175,9 +177,9 @@ fn put_attributes(
             None if columns.ignores_unknown(&key) => {}
             Some(_) | None => {
                 let values = texts(&key, &value)?;
-                line.account
-                    .attributes
-                    .extend((!values.is_empty()).then_some(Attribute { name: key, values }));
+                if !values.is_empty() {
+                    line.account.attributes.push(Attribute { name: key, values });
+                }
             }
         }
     }
@@ -220,10 +222,10 @@ impl JsonObjectMembers {
 pub(super) fn bad_line(error: &serde_json::Error, line: u64) -> InvalidImportLine {
     // serde_json counts lines from the beginning of the JSON object, so the number is converted to
     // a line number in the import file.
-    let counted = format!("at line {} column", error.line());
-    let place = match error.line() {
+    let relative_position = format!("at line {} column", error.line());
+    let file_position = match error.line() {
         0 | 1 => "at column".to_owned(),
-        further => format!("at line {} column", line + further as u64 - 1),
+        relative_line => format!("at line {} column", line + relative_line as u64 - 1),
     };
-    InvalidImportLine::invalid("", error.to_string().replace(&counted, &place))
+    InvalidImportLine::invalid("", error.to_string().replace(&relative_position, &file_position))
 }

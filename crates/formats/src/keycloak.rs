@@ -4,8 +4,9 @@
 //! [`read`] streams the users, because they need not fit into memory. [`Site`] translates the rest
 //! of a realm, and [`TranslatedUser`] one user.
 //!
-//! **Invariant:** nobody gets more than Keycloak gave. Each key is translated, known to be harmless
-//! (`keys.rs`), or reported. A client with a restriction that is not translated is closed.
+//! **Invariant:** nobody gets more access than in Keycloak. Each key is translated, known to be
+//! harmless (`keys.rs`), or reported. A client with a restriction that is not translated is
+//! disabled.
 
 mod clients;
 mod credentials;
@@ -45,7 +46,7 @@ pub use self::{
 };
 use crate::{FilePosition, text::TextDecodingReader, without_hashes};
 
-/// Receiver of each user, with the index of its realm in the file. It may end the reading.
+/// Callback for each user, with the index of its realm in the file. It can stop the reading.
 pub type UserSink<'a> = dyn FnMut(usize, FilePosition, User) -> ControlFlow<()> + 'a;
 
 /// Reads a file, and returns its realms without their users. An error names its line.

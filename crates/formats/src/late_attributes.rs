@@ -24,7 +24,7 @@ pub(crate) enum Origin {
 }
 
 impl Origin {
-    /// Recognises an export by names that every version writes, and that other programs do not
+    /// Recognises an export by names that every version writes, and that other systems do not
     /// combine.
     pub(crate) fn detect(has_column: impl Fn(&str) -> bool) -> Self {
         let has_accounts = has_column("has_password") && has_column("etag");

@@ -13,8 +13,8 @@ pub use self::{
 
 /// Prefix of an LDIF comment with an attribute of the entry that other LDAP servers do not know.
 const HAS: &str = "# quorid-has: ";
-/// Prefix of an LDIF comment with the name of an attribute that the entry lacks. The attribute was
-/// only written because other LDAP servers require it.
+/// Prefix of an LDIF comment with the name of an attribute that the entry does not have. The
+/// attribute was only written because other LDAP servers require it.
 const LACKS: &str = "# quorid-lacks: ";
 
 /// Entry of an LDIF file.

@@ -144,13 +144,13 @@ pub fn format_of(
 /// `None` if `ahead` is too short to decide that.
 fn first_content_line(ahead: &[u8]) -> Option<&[u8]> {
     let mut lines = ahead.split_inclusive(|byte| *byte == b'\n');
-    let says_nothing = |line: &&[u8]| {
+    let is_skipped_line = |line: &&[u8]| {
         let text = line.trim_ascii();
         text.is_empty()
             || text.starts_with(b"#")
             || [&b"version: 1"[..], b"version:1"].contains(&text)
     };
-    let first = lines.find(|line| !says_nothing(line))?;
+    let first = lines.find(|line| !is_skipped_line(line))?;
     let is_enough = first.ends_with(b"\n") || first.trim_ascii_start().len() > b"version: 1".len();
     is_enough.then(|| first.trim_ascii_start())
 }

@@ -61,7 +61,7 @@ pub trait ImportLineParser: Clone {
     type Field: Copy;
     /// Maximum length of a line in the import file.
     const LIMIT: ImportLineLengthLimit;
-    /// Keys under which the exports of other programs have their array of objects, in lower case.
+    /// Keys under which the exports of other systems have their array of objects, in lower case.
     const ARRAY_KEYS: &'static [&'static str];
     /// Whether a row such as `Total,,,2003` is skipped. A group may well have that name.
     const SKIPS_TOTALS: bool = false;
@@ -236,7 +236,7 @@ enum FormatReader<R, C: ImportLineParser> {
     Csv {
         reader: Box<CsvReader<R>>,
         header: CsvHeader<C::Field>,
-        /// Cells of the header, which a file that was joined from several has again.
+        /// Cells of the header, which are repeated in a file that was concatenated from several.
         names: Vec<Vec<u8>>,
         columns: C,
     },
@@ -259,15 +259,15 @@ type BoxedImportLines<L> =
 
 impl<R> AccountImportFileReader<'_, R> {
     /// Creates an iterator over the accounts of an LDIF file whose entries were all read.
-    pub fn from_ldif(found: LdifContent) -> Self {
+    pub fn from_ldif(content: LdifContent) -> Self {
         Self {
-            format: FormatReader::Entries(Box::new(found.accounts.into_lines())),
+            format: FormatReader::Entries(Box::new(content.accounts.into_lines())),
             ended: false,
             is_strict: false,
             unterminated: None,
             warnings: Vec::new(),
             column_names: Vec::new(),
-            others: Some(found.others),
+            others: Some(content.others),
         }
     }
 }
@@ -331,7 +331,7 @@ impl<R: BufRead, C: ImportLineParser> ImportFileReader<R, C> {
     /// Opens a JSON file. Detects whether it has one object on each line, an array of objects, or
     /// an object with such an array.
     pub fn open_json(mut input: TextDecodingReader<R>, columns: C) -> Result<Self, String> {
-        check_single_bytes(&mut input)?;
+        reject_utf16(&mut input)?;
         let failed = |error: io::Error| error.to_string();
         let is_array_key = |key: &str| C::ARRAY_KEYS.contains(&key) && !columns.knows(key);
         let ahead = input.ahead_until(|ahead| JsonFileShape::detect(ahead, is_array_key).is_some());
@@ -492,7 +492,7 @@ pub fn csv_columns(
 }
 
 /// Rejects UTF-16 without a byte order mark, whose ASCII characters are valid UTF-8 with NULs.
-fn check_single_bytes(input: &mut TextDecodingReader<impl BufRead>) -> Result<(), String> {
+fn reject_utf16(input: &mut TextDecodingReader<impl BufRead>) -> Result<(), String> {
     let start = input.peek(2).map_err(|error| error.to_string())?;
     if start.iter().take(2).any(|byte| *byte == 0) {
         return Err(UNDECODABLE.to_owned());
@@ -505,7 +505,7 @@ fn read_entries<R: BufRead>(
     columns: ImportColumnRules<'_>,
     storage: Box<dyn ImportBlockStorage>,
 ) -> Result<LdifContent, String> {
-    check_single_bytes(&mut input)?;
+    reject_utf16(&mut input)?;
     let mut reader = LdifReader::new(input);
     let mut entries = LdifImportConverter::new(columns, storage);
     let mut is_empty = true;
@@ -519,9 +519,9 @@ fn read_entries<R: BufRead>(
     if is_empty {
         return Err(EMPTY.to_owned());
     }
-    let mut found = entries.finish()?;
-    found.others.warning = reader.unterminated().map(|line| (line, UNTERMINATED));
-    Ok(found)
+    let mut content = entries.finish()?;
+    content.others.warning = reader.unterminated().map(|line| (line, UNTERMINATED));
+    Ok(content)
 }
 
 /// The cells of a CSV record.
@@ -534,12 +534,12 @@ fn read_header<R: BufRead, C: ImportLineParser>(
     mut input: TextDecodingReader<R>,
     columns: &C,
 ) -> Result<(CsvReader<R>, CsvCells, Option<CsvCells>), String> {
-    check_single_bytes(&mut input)?;
+    reject_utf16(&mut input)?;
     let is_column = |name: &str| !name.is_empty() && columns.knows(name);
     let mut reader =
         CsvReader::open(input, C::LIMIT, is_column).map_err(|error| error.to_string())?;
     let mut unknown: Vec<CsvCells> = Vec::new();
-    let count = |cells: &CsvCells| {
+    let filled_cells = |cells: &CsvCells| {
         cells
             .iter()
             .filter(|cell| !cell.trim_ascii().is_empty())
@@ -555,14 +555,14 @@ fn read_header<R: BufRead, C: ImportLineParser>(
         let names = trimmed(&cells);
         let known = names.iter().filter(|name| is_column(name)).count();
         // A title or a value may be a word that also names a column, such as `Groups` or `active`.
-        let may_be_other = count(&cells) == 1
-            || known == 1 && unknown.iter().any(|other| count(other) >= count(&cells));
-        if known > 0 && !(may_be_other && columns.of_header(&names).is_err()) {
+        let may_be_data = filled_cells(&cells) == 1
+            || (known == 1 && unknown.iter().any(|other| filled_cells(other) >= filled_cells(&cells)));
+        if known > 0 && (!may_be_data || columns.of_header(&names).is_ok()) {
             return Ok((reader, cells, None));
         }
         unknown.push(cells);
     }
-    let at = unknown.iter().position(|cells| count(cells) > 1);
+    let at = unknown.iter().position(|cells| filled_cells(cells) > 1);
     let mut records = unknown.into_iter().skip(at.unwrap_or(0));
     let header = records
         .next()

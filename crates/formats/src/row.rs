@@ -140,7 +140,8 @@ impl Row {
     /// Returns the account, after the last field was added.
     pub(crate) fn finish(self) -> Result<ParsedAccount, String> {
         let mut account = self.account;
-        // A bad date must not hold back a termination, and no date could let a disabled user in.
+        // An invalid date must not block a termination, and a disabled user cannot log in whatever
+        // the date.
         let is_disabled = account.value("disabled").is_some_and(is_true);
         for date in self.invalid_dates {
             let InvalidDate {

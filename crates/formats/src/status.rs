@@ -4,7 +4,7 @@ use std::collections::HashMap;
 
 use super::{column_names::loosely, values::flag};
 
-/// Users on leave are still employed. Those whom Okta only asks for a new password can log in.
+/// Users on leave are still employed. Okta users who only need a new password can log in.
 const ACTIVE: &[&str] = &[
     "active",
     "aktiv",

@@ -79,7 +79,8 @@ impl<R: Read> TextDecodingReader<R> {
         self.line
     }
 
-    /// Checks that a part of the text was decoded. With an encoding, U+FFFD replaces what was not.
+    /// Checks that a part of the text is valid. With an explicit encoding, the decoder has replaced
+    /// invalid bytes with U+FFFD, so that character counts as invalid.
     pub(super) fn decoded<'t>(&self, text: &'t [u8]) -> Result<&'t str, &'static str> {
         match str::from_utf8(text) {
             Ok(text) if !(self.has_encoding && text.contains('\u{fffd}')) => Ok(text),
@@ -93,8 +94,8 @@ impl<R: Read> TextDecodingReader<R> {
         Ok(self.ahead())
     }
 
-    /// Returns the next text without consuming it. Reads on until `is_enough` accepts the text, or
-    /// that has 64 KiB.
+    /// Returns the next text without consuming it. Reads ahead until `is_enough` accepts the text
+    /// or it reaches 64 KiB.
     pub fn ahead_until(&mut self, is_enough: impl Fn(&[u8]) -> bool) -> io::Result<&[u8]> {
         while !is_enough(self.ahead()) && self.ahead().len() < CHUNK_BYTES && self.read_more()? {}
         Ok(self.ahead())

@@ -1,4 +1,4 @@
-//! Values as spreadsheets and other programs write them into files.
+//! Values as spreadsheets and other systems write them into files.
 
 use quorid_directory::{AttributeSyntax, SchemaAttribute, Time};
 
@@ -27,8 +27,8 @@ const FALSE: [&str; 14] = [
     "false", "no", "n", "0", "falsch", "nein", "faux", "non", "falso", "não", "onwaar", "nee",
     "fałsz", "nie",
 ];
-/// Characters with which a spreadsheet takes a cell for a formula.
-const FORMULA: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
+/// Leading characters that make a spreadsheet treat a cell as a formula.
+const FORMULA_PREFIXES: [char; 6] = ['=', '+', '-', '@', '\t', '\r'];
 
 /// Converts a value to the spelling that servers accept. A value that has no such spelling is only
 /// trimmed.
@@ -45,11 +45,11 @@ pub(super) fn usual(attribute: &SchemaAttribute, text: &str) -> String {
     converted.unwrap_or_else(|| text.to_owned())
 }
 
-/// Marks a cell as text, by an apostrophe, if a spreadsheet would take it for a formula. An import
-/// removes the mark.
+/// Prefixes a cell with an apostrophe if a spreadsheet would treat it as a formula. An import
+/// removes the apostrophe.
 #[must_use]
 pub fn with_text_mark(cell: &str) -> String {
-    if cell.trim_start_matches('\'').starts_with(FORMULA) {
+    if cell.trim_start_matches('\'').starts_with(FORMULA_PREFIXES) {
         format!("'{cell}")
     } else {
         cell.to_owned()
@@ -60,7 +60,7 @@ pub fn with_text_mark(cell: &str) -> String {
 /// formula `="007"`.
 pub(super) fn without_text_mark(cell: &str) -> &str {
     let marked = cell.strip_prefix('\'');
-    let marked = marked.filter(|rest| rest.trim_start_matches('\'').starts_with(FORMULA));
+    let marked = marked.filter(|rest| rest.trim_start_matches('\'').starts_with(FORMULA_PREFIXES));
     let formula = || {
         cell.strip_prefix("=\"")?
             .strip_suffix('"')
@@ -122,7 +122,7 @@ mod tests {
     fn marked_cells_are_no_formulas_and_are_read_as_they_were() {
         for cell in ["=1+1", "+351", "-1", "@x", "'=1", "=\"a\"", "'t", "Ana"] {
             let marked = with_text_mark(cell);
-            assert!(!marked.starts_with(FORMULA), "{cell}");
+            assert!(!marked.starts_with(FORMULA_PREFIXES), "{cell}");
             assert_eq!(without_text_mark(&marked), cell);
         }
         assert_eq!(without_text_mark("=\"007\""), "007");

@@ -41,7 +41,7 @@ pub fn is_due(service: &DirectoryService, acme: &Acme) -> bool {
 /// Makes one attempt to get a certificate, if this server leads and one is due.
 pub async fn attempt(service: &DirectoryService, http: &Client) {
     let certificates = service.certificates();
-    // Without a change, this is a read barrier that only the leader passes.
+    // An empty update acts as a read barrier that only the leader passes.
     let Ok(stored) = certificates.update(IfNotLeader::Refuse, |_| {}).await else {
         return;
     };
@@ -57,11 +57,11 @@ pub async fn attempt(service: &DirectoryService, http: &Client) {
         transport: Transport::new(http, &acme.settings.root),
         settings: acme.settings.clone(),
         acme,
-        validated_port: None,
+        validating_port: None,
     };
     let result = timeout(ATTEMPT_TIMEOUT, attempt.run()).await;
     let unvalidated = attempt
-        .validated_port
+        .validating_port
         .map(|port| Failure::Unvalidated { port });
     match result.unwrap_or(Err(unvalidated.unwrap_or(Failure::TimedOut))) {
         Ok(()) | Err(Failure::Superseded) => {}
@@ -78,7 +78,7 @@ struct Attempt<'a> {
     /// The state after the last stored step.
     acme: Acme,
     /// The port of the challenge, while the CA is validating it.
-    validated_port: Option<u16>,
+    validating_port: Option<u16>,
 }
 
 impl Attempt<'_> {
@@ -136,7 +136,8 @@ impl Attempt<'_> {
             if stored.secret == self.keys.secret() {
                 (account, stored.key)
             } else {
-                // With the old key, a thief could use the account's cached authorizations.
+                // Rotate the key: with a stolen old key, an attacker could use the account's cached
+                // authorizations.
                 let credentials = account.update_key().await.map_err(Failure::of_account)?;
                 (
                     account,
@@ -207,7 +208,7 @@ impl Attempt<'_> {
         let mut pause = POLL_MIN;
         loop {
             if order.state().status != OrderStatus::Pending {
-                self.validated_port = None;
+                self.validating_port = None;
             }
             match order.state().status {
                 OrderStatus::Pending | OrderStatus::Processing => {}
@@ -230,14 +231,14 @@ impl Attempt<'_> {
         let Some(mut authorization) = authorizations.next().await.transpose()? else {
             return Ok(());
         };
-        // An earlier leader may have asked already.
+        // An earlier leader may already have requested the validation.
         let mut challenges = authorization.challenges.iter();
-        let asked = challenges.find(|challenge| challenge.status != ChallengeStatus::Pending);
-        self.validated_port = asked.map(|challenge| port_of(&challenge.r#type));
-        if authorization.status != AuthorizationStatus::Pending || asked.is_some() {
+        let started = challenges.find(|challenge| challenge.status != ChallengeStatus::Pending);
+        self.validating_port = started.map(|challenge| port_of(&challenge.r#type));
+        if authorization.status != AuthorizationStatus::Pending || started.is_some() {
             return Ok(());
         }
-        // Alternating gets past one blocked port.
+        // Alternate the challenge types, in case one of the two ports is blocked.
         let mut kinds = [ChallengeType::TlsAlpn01, ChallengeType::Http01];
         kinds.rotate_left(self.acme.attempts.failed_validations as usize % 2);
         let offered = &authorization.challenges;
@@ -255,7 +256,7 @@ impl Attempt<'_> {
         .await?;
         // Some CAs validate before they respond.
         let port = port_of(&challenge.r#type);
-        self.validated_port = Some(port);
+        self.validating_port = Some(port);
         let validated = challenge.set_ready().await;
         validated.map_err(|error| Failure::of_challenge(error, port))
     }
@@ -295,7 +296,7 @@ impl Attempt<'_> {
 
 /// Finds out why an order is invalid. CAs put the reason into the challenge.
 async fn invalid_order(order: &mut Order) -> Failure {
-    let of_order = order.state().error.clone();
+    let order_error = order.state().error.clone();
     let mut authorizations = order.authorizations();
     if let Some(Ok(mut authorization)) = authorizations.next().await
         && let Ok(state) = authorization.refresh().await
@@ -307,7 +308,7 @@ async fn invalid_order(order: &mut Order) -> Failure {
             }
         }
     }
-    Failure::InvalidOrder(of_order)
+    Failure::InvalidOrder(order_error)
 }
 
 fn port_of(kind: &ChallengeType) -> u16 {

@@ -57,23 +57,23 @@ pub enum Error {
         "it is not a URL with an endpoint and a bucket, such as https://s3.example.org/backups"
     )]
     Address,
-    /// There was no complete answer.
+    /// No complete response was received.
     #[error(transparent)]
     Http(#[from] http_client::Error),
-    /// The server has refused a request.
+    /// The server rejected a request.
     #[error("it returned {status}{why}")]
     Refused {
-        /// Status of the answer.
+        /// HTTP status of the response.
         status: StatusCode,
         /// S3's error code, such as `SlowDown`; may be empty.
         code: String,
-        /// Code and message in the answer, after a colon; may be empty.
+        /// Code and message in the response, after a colon; may be empty.
         why: String,
     },
-    /// An answer is not that of S3.
+    /// The response is not a valid S3 response.
     #[error("its response is not a valid S3 response")]
     Foreign,
-    /// An object was not read back as it was written.
+    /// An object read back after an upload differs from what was written.
     #[error("it does not return the data that was uploaded")]
     Differs,
     /// The role with this name gave no credentials.
@@ -178,11 +178,12 @@ impl Client {
         }
     }
 
-    /// Returns name and size of the objects whose names have this beginning and sort after `after`.
-    pub async fn list(&self, beginning: &str, after: &str) -> Result<Vec<(String, u64)>, Error> {
-        let prefix = self.key(beginning);
+    /// Returns name and size of the objects whose names start with `name_prefix` and sort after
+    /// `after`.
+    pub async fn list(&self, name_prefix: &str, after: &str) -> Result<Vec<(String, u64)>, Error> {
+        let prefix = self.key(name_prefix);
         let start = self.key(after);
-        let mut found = Vec::new();
+        let mut listing = Vec::new();
         let mut token = None::<String>;
         loop {
             let mut query: Vec<_> = token
@@ -195,14 +196,16 @@ impl Client {
                 ("list-type", "2"),
                 ("prefix", &prefix),
             ]);
-            query.extend((!after.is_empty()).then_some(("start-after", start.as_str())));
-            let answer = self.send(Call::new(Method::Get, "").query(&query)).await?;
-            let Page { objects, next } = parse_listing(&text(answer)?).ok_or(Error::Foreign)?;
-            found.extend(objects.into_iter().filter_map(|(key, bytes)| {
+            if !after.is_empty() {
+                query.push(("start-after", start.as_str()));
+            }
+            let response = self.send(Call::new(Method::Get, "").query(&query)).await?;
+            let Page { objects, next } = parse_listing(&text(response)?).ok_or(Error::Foreign)?;
+            listing.extend(objects.into_iter().filter_map(|(key, bytes)| {
                 Some((key.strip_prefix(&self.folder)?.to_owned(), bytes))
             }));
             if next.is_none() || next == token {
-                return Ok(found);
+                return Ok(listing);
             }
             token = next;
         }
@@ -236,8 +239,8 @@ impl Client {
         Ok(self.send(call).await?.body?)
     }
 
-    /// Deletes an object. Returns false if the key is not allowed to, as sites choose against
-    /// ransomware.
+    /// Deletes an object. Returns false if the key is not allowed to, which some sites configure as
+    /// protection against ransomware.
     pub async fn delete(&self, name: &str) -> Result<bool, Error> {
         match self.send(Call::new(Method::Delete, &self.key(name))).await {
             Ok(_) => Ok(true),
@@ -259,12 +262,12 @@ impl Client {
         match self.send_with_retries(&call, Some(&checksum)).await {
             // AWS requires the header to be signed. A gateway that drops it breaks that signature.
             Err(error) if error.is_denied() => {
-                let answer = self
+                let response = self
                     .send_with_retries(&call, None)
                     .await
                     .map_err(|_| error)?;
                 self.sends_checksums.store(false, Ordering::Relaxed);
-                Ok(answer)
+                Ok(response)
             }
             sent => sent,
         }
@@ -278,7 +281,7 @@ impl Client {
         let mut failures = 0;
         loop {
             let error = match Box::pin(self.attempt(call, checksum)).await {
-                Ok(answer) => return Ok(answer),
+                Ok(response) => return Ok(response),
                 Err(error) => error,
             };
             // Temporary credentials can be revoked before they expire.
@@ -286,7 +289,8 @@ impl Client {
                 && failures == 0
                 && self.temporary.lock().await.take().is_some();
             failures += 1;
-            if failures == ATTEMPTS || !(error.is_transient() || is_renewed) {
+            let is_retryable = error.is_transient() || is_renewed;
+            if failures == ATTEMPTS || !is_retryable {
                 return Err(error);
             }
             sleep(backoff(FIRST_PAUSE, failures, LONGEST_PAUSE)).await;
@@ -322,22 +326,22 @@ impl Client {
         if matches!(call.method, Method::Post | Method::Put) {
             head = head.header(header::CONTENT_LENGTH, call.body.len());
         }
-        let answer = successful(
+        let response = error_for_status(
             self.session
                 .lock()
                 .await
                 .send(head, call.body.clone())
                 .await?,
         )?;
-        let body = answer.body?;
+        let body = response.body?;
         // The completion of an upload can fail with status 200.
         let reply = (call.method == Method::Post).then(|| String::from_utf8_lossy(&body));
         if let Some(reply) = reply.filter(|reply| reply.contains("<Error")) {
-            return Err(refusal(answer.status, &reply));
+            return Err(error_from_response(response.status, &reply));
         }
         Ok(Answer {
             body: Ok(body),
-            ..answer
+            ..response
         })
     }
 
@@ -379,7 +383,7 @@ impl<'a> Call<'a> {
 }
 
 impl Error {
-    /// Whether the key lacks the permission. Backblaze B2 says so with status 401.
+    /// Whether the access key is missing the permission. Backblaze B2 reports that with status 401.
     fn is_denied(&self) -> bool {
         matches!(self, Self::Refused { status, .. } if [401, 403].contains(&status.as_u16()))
     }
@@ -412,7 +416,7 @@ impl Error {
             "SlowDown",
         ];
         match self {
-            // Invalid data is a failed TLS handshake.
+            // `InvalidData` means a failed TLS handshake.
             Self::Http(Connect(error)) => {
                 ![io::ErrorKind::PermissionDenied, io::ErrorKind::InvalidData]
                     .contains(&error.kind())
@@ -430,7 +434,7 @@ impl Error {
     }
 }
 
-/// Hashes in steps, because the thread also serves clients.
+/// Computes `Content-MD5`. Yields between chunks, because this thread also serves clients.
 async fn content_md5(body: &[u8]) -> String {
     let mut hash = Md5::new();
     for chunk in body.chunks(256 << 10) {
@@ -440,15 +444,15 @@ async fn content_md5(body: &[u8]) -> String {
     STANDARD.encode(hash.finalize())
 }
 
-fn successful(answer: Answer) -> Result<Answer, Error> {
-    if answer.status.is_success() {
-        return Ok(answer);
+fn error_for_status(response: Answer) -> Result<Answer, Error> {
+    if response.status.is_success() {
+        return Ok(response);
     }
-    Err(refusal(answer.status, &text(answer).unwrap_or_default()))
+    Err(error_from_response(response.status, &text(response).unwrap_or_default()))
 }
 
-fn text(answer: Answer) -> Result<String, Error> {
-    Ok(String::from_utf8_lossy(&answer.body?).into_owned())
+fn text(response: Answer) -> Result<String, Error> {
+    Ok(String::from_utf8_lossy(&response.body?).into_owned())
 }
 
 /// The text of the first element with this name, at any depth.
@@ -488,7 +492,7 @@ fn parse_listing(text: &str) -> Option<Page> {
     Some(Page { objects, next })
 }
 
-fn refusal(status: StatusCode, body: &str) -> Error {
+fn error_from_response(status: StatusCode, body: &str) -> Error {
     let document = roxmltree::Document::parse(body.trim_start()).ok();
     let field = |name| child_text(document.as_ref()?.root(), name);
     let parts = ["Code", "Message"].into_iter().filter_map(field);

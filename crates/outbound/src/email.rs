@@ -55,7 +55,7 @@ pub const PAUSES: [Duration; 3] = [
 ];
 
 /// Maximum number of emails that are sent at the same time.
-const PLACES: usize = 16;
+const CONCURRENT_EMAILS_MAX: usize = 16;
 
 /// Reason why an email could not be sent.
 #[derive(Debug, thiserror::Error)]
@@ -86,10 +86,10 @@ pub enum EmailError {
     /// There is no token for the login.
     #[error("{0}")]
     Token(oauth::Error),
-    /// The SMTP server lacks an extension that the settings need.
+    /// The SMTP server does not support an extension that the settings need.
     #[error("the mail server does not offer {0}")]
     Lacks(&'static str),
-    /// The recipient's address needs an extension that the SMTP server lacks.
+    /// The recipient's address needs an extension that the SMTP server does not support.
     #[error(
         "the email address has non-ASCII characters, and the mail server does not offer SMTPUTF8"
     )]
@@ -156,7 +156,7 @@ pub struct EmailClient {
     pub settings: EmailSettings,
     transport: Transport,
     from: Mailbox,
-    places: Semaphore,
+    slots: Semaphore,
     clock: Arc<dyn Clock>,
     entropy: Arc<dyn RandomByteSource>,
 }
@@ -179,7 +179,7 @@ impl EmailClient {
             transport: Transport::new(&settings, secret, from.email.domain(), http)?,
             from,
             settings,
-            places: Semaphore::new(PLACES),
+            slots: Semaphore::new(CONCURRENT_EMAILS_MAX),
             clock,
             entropy,
         })
@@ -191,8 +191,8 @@ impl EmailClient {
         Language::find(locale).unwrap_or(self.settings.language)
     }
 
-    /// Returns the site's present branding. Without single sign-on, emails call the site by the
-    /// name of their sender.
+    /// Returns the site's current branding. Without single sign-on, the sender's name is used as
+    /// the site name.
     #[must_use]
     pub fn brand(&self, service: &DirectoryService) -> Brand {
         if let Ok(SsoAvailability::Ready(sso)) = service.sso().availability() {
@@ -212,10 +212,10 @@ impl EmailClient {
     /// Reserves a slot for sending one email. Returns none if too many emails are being sent. The
     /// caller keeps the slot until the email is sent.
     pub fn place(&self) -> Option<SemaphorePermit<'_>> {
-        self.places.try_acquire().ok()
+        self.slots.try_acquire().ok()
     }
 
-    /// Connects, logs in and names the sender, but sends no email.
+    /// Connects, authenticates and sends `MAIL FROM`, but sends no email.
     pub async fn test(&self) -> Result<(), EmailError> {
         self.transport.test(&self.from.email).await
     }

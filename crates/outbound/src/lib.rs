@@ -12,16 +12,17 @@ pub mod provisioning;
 
 use std::time::Duration;
 
-/// Maximum length of a stored error of another program, in characters.
+/// Maximum length of a stored error from a remote system, in characters.
 const REASON_CHARS_MAX: usize = 200;
 
-/// Replaces all that an email program or a terminal would show as a line break, or would obey.
+/// Replaces line breaks and control characters, which an email client or a terminal would
+/// interpret.
 fn one_line(text: &str) -> String {
     let is_break = |c: char| c.is_control() || matches!(c, '\u{2028}' | '\u{2029}');
     text.replace(is_break, " ")
 }
 
-/// Makes one short line of another program's error. It may quote a secret, which must be neither
+/// Shortens an error from a remote system to one line and redacts `secret`, which must be neither
 /// stored nor logged.
 fn reason(error: &str, secret: &str) -> String {
     let line = if secret.is_empty() {

@@ -28,9 +28,9 @@ use tokio::{
 use tracing::{info, warn};
 
 /// Interval at which the leader checks for new back-channel logouts to send to apps.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Usual time-out for an app's response to a back-channel logout.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Delay before the first retry of a back-channel logout to an app. It doubles with each further
 /// failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(2);
@@ -39,11 +39,11 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(10);
 /// the app got in the session have expired.
 const GIVEN_UP_AFTER_MS: u64 = 60 * 60 * 1_000;
 /// Maximum number of back-channel logouts that are sent to one app at the same time.
-const AT_ONCE: usize = 16;
+const CONCURRENCY: usize = 16;
 /// Maximum number of back-channel logouts that are read at once, and that an app gets in one round.
 const BATCH: usize = 1_024;
 
-/// Task that sends back-channel back-channel logouts to apps. Each server runs one.
+/// Task that sends back-channel logouts to apps. Each server runs one.
 pub struct BackchannelLogoutSender {
     /// Service layer, from which pending back-channel logouts are read. The sending task ends when
     /// it is dropped.
@@ -103,7 +103,7 @@ impl BackchannelLogoutSender {
         let mut apps: BTreeMap<ObjectId, Progress> = BTreeMap::new();
         let mut tasks = JoinSet::new();
         loop {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
             let Some(service) = sender.service.upgrade() else {
                 return;
             };
@@ -135,19 +135,19 @@ impl BackchannelLogoutSender {
         mut progress: Progress,
     ) -> Progress {
         let mut has_failed = false;
-        for (number, chunk) in notices.chunks(AT_ONCE).enumerate() {
+        for (number, chunk) in notices.chunks(CONCURRENCY).enumerate() {
             let Some(service) = self.service.upgrade() else {
                 break;
             };
             progress.cursor = chunk.last().map(|notice| notice.session);
             let started = Instant::now();
-            let timeout = progress.timeout.limit(ANSWER_TIMEOUT);
+            let timeout = progress.timeout.limit(RESPONSE_TIMEOUT);
             let (mut done, failure) = self.send_all(&service, chunk, timeout).await;
-            progress.timeout.record(ANSWER_TIMEOUT, started.elapsed());
+            progress.timeout.record(RESPONSE_TIMEOUT, started.elapsed());
             let is_down = done.is_empty();
             if let Some((notice, error)) = failure {
                 let failed = if is_down {
-                    &notices[number * AT_ONCE..]
+                    &notices[number * CONCURRENCY..]
                 } else {
                     chunk
                 };
@@ -158,8 +158,9 @@ impl BackchannelLogoutSender {
                     .map(key)
                     .filter(|notice| !done.contains(notice))
                     .collect();
-                if progress.failures == 0 && !has_failed || !given_up.is_empty() {
-                    warn_not_told(&notice, &error, given_up.len());
+                let is_first_failure = progress.failures == 0 && !has_failed;
+                if is_first_failure || !given_up.is_empty() {
+                    warn_undelivered(&notice, &error, given_up.len());
                 }
                 has_failed = true;
                 done.extend(given_up);
@@ -207,12 +208,12 @@ impl BackchannelLogoutSender {
                     );
                     done.push(key(&notice.notice));
                 }
-                // The app rejects the notice, for example for an unknown session. One that has
-                // cached the former keys will accept it later.
+                // The app rejects the notice, for example for an unknown session. Shortly after a
+                // key rotation, retry instead: the app may still have the old keys cached.
                 Err(error @ Error::Refused(StatusCode::BAD_REQUEST))
                     if !service.sso().has_keys_younger_than(GIVEN_UP_AFTER_MS) =>
                 {
-                    warn_not_told(&notice, &error, 1);
+                    warn_undelivered(&notice, &error, 1);
                     done.push(key(&notice.notice));
                 }
                 Err(error) => failure = Some((notice, error)),
@@ -253,7 +254,7 @@ async fn next_rounds(
     Ok(rounds)
 }
 
-fn warn_not_told(notice: &SignedBackchannelLogout, error: &Error, given_up: usize) {
+fn warn_undelivered(notice: &SignedBackchannelLogout, error: &Error, given_up: usize) {
     let (app, address) = (&notice.client_id, &notice.address);
     let next = if given_up == 0 {
         "trying again"

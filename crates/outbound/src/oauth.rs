@@ -1,4 +1,5 @@
-//! Access tokens for requests to other programs, by client credentials (RFC 6749, section 4.4).
+//! Access tokens for requests to other services, via the client credentials grant (RFC 6749,
+//! section 4.4).
 
 use std::time::Duration;
 
@@ -44,7 +45,7 @@ pub struct Credentials {
 pub struct TokenSource {
     client: Client,
     credentials: Credentials,
-    /// The method that the endpoint took last.
+    /// The method that the endpoint last accepted.
     method: Option<AuthMethod>,
     cached: Option<Token>,
 }
@@ -103,7 +104,7 @@ impl TokenSource {
         Ok(self.cached.insert(token).text.clone())
     }
 
-    /// Drops the token, so that the next one is new. Call it when a program has refused the token.
+    /// Drops the token, so that the next one is new. Call it when a service has rejected the token.
     pub fn forget(&mut self) {
         self.cached = None;
     }
@@ -136,11 +137,11 @@ impl TokenSource {
         let form = request.form.as_deref().cloned().unwrap_or_default();
         // Without it, an empty form would have no length, and some gateways answer 411.
         let head = head.header(header::CONTENT_LENGTH, form.len());
-        let asked = Instant::now();
+        let requested_at = Instant::now();
         let answer = self.client.session().send(head, form.into()).await;
         let token = answer
             .map_err(unavailable)
-            .and_then(|answer| Token::parse(answer, asked));
+            .and_then(|answer| Token::parse(answer, requested_at));
         token.map_err(|error| Error {
             text: self.credentials.redact(&error.text, &request),
             ..error
@@ -184,13 +185,13 @@ impl Credentials {
 }
 
 impl Token {
-    /// Reads the answer to a request that began at `asked` (RFC 6749, sections 5.1 and 5.2).
-    fn parse(answer: Answer, asked: Instant) -> Result<Self, Error> {
+    /// Reads the answer to a request that began at `requested_at` (RFC 6749, sections 5.1 and 5.2).
+    fn parse(answer: Answer, requested_at: Instant) -> Result<Self, Error> {
         let body = Zeroizing::new(answer.body.map_err(unavailable)?);
         let body: Value = serde_json::from_slice(&body).unwrap_or_default();
         let text = body["access_token"].as_str().unwrap_or_default();
         if !answer.status.is_success() || body["error"].is_string() {
-            return Err(refusal(answer.status, &body));
+            return Err(error_from_response(answer.status, &body));
         }
         if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(Error {
@@ -206,7 +207,7 @@ impl Token {
             .map_or(LIFETIME_DEFAULT, |lifetime| lifetime.min(LIFETIME_MAX));
         Ok(Self {
             text: Zeroizing::new(text.to_owned()),
-            renewal: asked + lifetime - MARGIN.min(lifetime / 2),
+            renewal: requested_at + lifetime - MARGIN.min(lifetime / 2),
         })
     }
 }
@@ -218,7 +219,7 @@ fn unavailable(error: quorid_runtime::http_client::Error) -> Error {
     }
 }
 
-fn refusal(status: StatusCode, body: &Value) -> Error {
+fn error_from_response(status: StatusCode, body: &Value) -> Error {
     let code = body["error"].as_str().unwrap_or_default();
     let kind = match status.as_u16() {
         408 | 429 | 500.. => ErrorKind::Unavailable,
@@ -403,10 +404,10 @@ mod tests {
                 headers: http::HeaderMap::new(),
                 body: Ok(body.to_string().into()),
             };
-            let asked = Instant::now();
-            let token = Token::parse(answer, asked).ok();
+            let requested_at = Instant::now();
+            let token = Token::parse(answer, requested_at).ok();
             assert_eq!(
-                token.map(|token| (token.renewal - asked).as_secs()),
+                token.map(|token| (token.renewal - requested_at).as_secs()),
                 renewal_s,
                 "{body}"
             );

@@ -40,13 +40,13 @@ use self::worker::{Stop, Worker};
 /// arrive.
 pub const REPEAT_AFTER: Duration = Duration::from_secs(60);
 
-/// Longest time between two looks at the targets.
-const LOOK: Duration = Duration::from_millis(250);
-/// Shortest time between two looks, and the same in a burst. Each makes the server commit its batch
-/// of commands.
-const LOOK_PAUSE: Duration = Duration::from_millis(2);
-const BURST_LOOK_PAUSE: Duration = Duration::from_millis(25);
-/// Number of changes within [`LOOK`] that makes a burst.
+/// Maximum time between two polls of the targets.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// Minimum time between two polls, normally and during a burst. Each poll makes the server commit
+/// its batch of commands.
+const POLL_PAUSE: Duration = Duration::from_millis(2);
+const BURST_POLL_PAUSE: Duration = Duration::from_millis(25);
+/// Number of changes within [`POLL_INTERVAL`] that makes a burst.
 const BURST_CHANGES: usize = 50;
 /// Time after which a burst counts as the usual load, so that deliveries cannot fall behind for
 /// ever.
@@ -69,9 +69,9 @@ pub struct Dispatcher {
 struct News {
     /// Number of changes so far.
     changes: usize,
-    /// Revision of the last change that overtakes others.
+    /// Revision of the last urgent change, which skips the queue.
     last_urgent: Revision,
-    /// Revision of the last question for a deprovisioning status.
+    /// Revision of the last request for a deprovisioning status.
     last_asked: Revision,
     is_burst: bool,
 }
@@ -99,19 +99,19 @@ struct Task {
     _running: JoinSet<()>,
 }
 
-/// Recognises bursts by the number of changes in intervals of [`LOOK`].
+/// Recognises bursts by the number of changes in intervals of [`POLL_INTERVAL`].
 struct Load {
-    began: Instant,
+    started_at: Instant,
     changes: usize,
-    burst_began: Option<Instant>,
+    burst_started_at: Option<Instant>,
 }
 
 impl Load {
     fn new() -> Self {
         Self {
-            began: Instant::now(),
+            started_at: Instant::now(),
             changes: 0,
-            burst_began: None,
+            burst_started_at: None,
         }
     }
 
@@ -120,17 +120,17 @@ impl Load {
         self.changes += changes;
         let is_burst = self.changes >= BURST_CHANGES;
         if is_burst {
-            self.burst_began.get_or_insert_with(Instant::now);
+            self.burst_started_at.get_or_insert_with(Instant::now);
         }
-        if self.began.elapsed() >= LOOK {
-            let burst_began = if is_burst { self.burst_began } else { None };
+        if self.started_at.elapsed() >= POLL_INTERVAL {
+            let burst_started_at = if is_burst { self.burst_started_at } else { None };
             *self = Self {
-                burst_began,
+                burst_started_at,
                 ..Self::new()
             };
         }
-        self.burst_began
-            .is_some_and(|began| began.elapsed() < BURST_MAX)
+        self.burst_started_at
+            .is_some_and(|started_at| started_at.elapsed() < BURST_MAX)
     }
 }
 
@@ -139,9 +139,9 @@ impl Dispatcher {
     pub async fn run(self) {
         let mut term = None;
         while let Some(service) = self.service.upgrade() {
-            let pause = self.look(&service, &mut term).await.unwrap_or_else(|_| {
+            let pause = self.poll(&service, &mut term).await.unwrap_or_else(|_| {
                 term = None;
-                LOOK
+                POLL_INTERVAL
             });
             drop(service);
             sleep(pause).await;
@@ -149,15 +149,15 @@ impl Dispatcher {
     }
 
     /// Waits for a command, and tells the tasks of its changes. Returns the pause before the next
-    /// look.
-    async fn look(
+    /// poll.
+    async fn poll(
         &self,
         service: &Arc<DirectoryService>,
         term: &mut Option<Term>,
     ) -> Result<Duration, ServiceError> {
         let deliveries = service.deliveries();
         if let Some(term) = term.as_ref().filter(|term| !term.tasks.is_empty()) {
-            deliveries.wait_beyond(term.seen, LOOK).await?;
+            deliveries.wait_beyond(term.seen, POLL_INTERVAL).await?;
         }
         let Outlook {
             term: number,
@@ -183,7 +183,8 @@ impl Dispatcher {
             term.tasks.entry(id).or_insert_with(start);
         }
         let mut news = *term.news.borrow();
-        (news.changes, news.is_burst) = (news.changes + changes, term.load.add(changes));
+        news.changes += changes;
+        news.is_burst = term.load.add(changes);
         news.last_asked = asked;
         for (revision, record) in urgent {
             let record = Arc::new(record);
@@ -195,9 +196,9 @@ impl Dispatcher {
         term.news
             .send_if_modified(|known| std::mem::replace(known, news) != news);
         Ok(match (term.tasks.is_empty(), news.is_burst) {
-            (true, _) => LOOK,
-            (_, true) => BURST_LOOK_PAUSE,
-            (_, false) => LOOK_PAUSE,
+            (true, _) => POLL_INTERVAL,
+            (_, true) => BURST_POLL_PAUSE,
+            (_, false) => POLL_PAUSE,
         })
     }
 
@@ -208,12 +209,14 @@ impl Dispatcher {
         version: Revision,
         news: watch::Receiver<News>,
     ) -> Task {
-        let (service, client, repeat_after) =
-            (Arc::clone(service), self.client.clone(), self.repeat_after);
-        let ((urgent, mut overtaking), mut running) = (mpsc::channel(URGENT_MAX), JoinSet::new());
+        let service = Arc::clone(service);
+        let client = self.client.clone();
+        let repeat_after = self.repeat_after;
+        let (urgent, mut urgent_changes) = mpsc::channel(URGENT_MAX);
+        let mut running = JoinSet::new();
         running.spawn(async move {
             if id.protocol == Protocol::Webhook {
-                overtaking.close();
+                urgent_changes.close();
             }
             loop {
                 let work = async {
@@ -221,14 +224,14 @@ impl Dispatcher {
                         Worker::start(Arc::clone(&service), id, news.clone()).await?;
                     match id.protocol {
                         Protocol::Scim => {
-                            scim::run(worker, &client, target, &mut overtaking, repeat_after).await
+                            scim::run(worker, &client, target, &mut urgent_changes, repeat_after).await
                         }
                         Protocol::Webhook => webhook::run(worker, &client, target).await,
                     }
                 };
                 let Err::<std::convert::Infallible, Stop>(why) = work.await;
                 debug!(app = %id.app, "deliveries begin anew: {why}");
-                sleep(LOOK).await;
+                sleep(POLL_INTERVAL).await;
             }
         });
         Task {
@@ -242,9 +245,10 @@ impl Dispatcher {
 /// The result of a test of a target that works.
 #[derive(Debug, Default)]
 pub struct Findings {
-    /// The features that a SCIM target lacks.
+    /// The features that a SCIM target does not support.
     pub lacks: Features,
-    /// Usernames of local users who have an active user there that is not managed from here.
+    /// Usernames of local users who have an active account at the target that Quorid does not
+    /// manage.
     pub namesakes: Vec<String>,
     /// Whether the test has read all users, so that there are no further namesakes.
     pub is_whole: bool,
@@ -284,7 +288,7 @@ mod tests {
         let mut after = async |intervals, changes| {
             let mut waits = false;
             for _ in 0..intervals {
-                advance(LOOK).await;
+                advance(POLL_INTERVAL).await;
                 waits = load.add(changes);
             }
             waits

@@ -46,10 +46,10 @@ pub fn read_ca_key(data_dir: &Path) -> io::Result<Vec<Vec<u8>>> {
 }
 
 /// Writes the files of one server, if their content differs.
-pub(crate) fn save(data_dir: &Path, server: &str, all: &Certificates) -> Result<(), CertError> {
-    let renewals = all.renewals_of(server).into_iter();
+pub(crate) fn save(data_dir: &Path, server: &str, certificates: &Certificates) -> Result<(), CertError> {
+    let renewals = certificates.renewals_of(server).into_iter();
     let renewals = renewals.flat_map(|renewals| &renewals.certificates);
-    let ca_key = all.ca_key.iter();
+    let ca_key = certificates.ca_key.iter();
     for (name, content) in [
         (
             RENEWALS,
@@ -66,13 +66,13 @@ pub(crate) fn save(data_dir: &Path, server: &str, all: &Certificates) -> Result<
         if !content.is_empty() && fs::read(&path).ok().as_deref() != Some(content.as_bytes()) {
             write_file(&path, &content, 0o600, true)?;
             // A restore may run as root.
-            let given = fs::metadata(data_dir).and_then(|owner| {
+            let chowned = fs::metadata(data_dir).and_then(|owner| {
                 if rustix::process::geteuid().is_root() {
                     chown(&path, Some(owner.uid()), Some(owner.gid()))?;
                 }
                 Ok(())
             });
-            given.map_err(|error| CertError::Write { path, error })?;
+            chowned.map_err(|error| CertError::Write { path, error })?;
         }
     }
     Ok(())

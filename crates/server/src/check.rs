@@ -67,7 +67,7 @@ impl DataDirectoryProblem {
         }
     }
 
-    /// The problem with the words of a start that fails for this reason.
+    /// Reports the problem with the message and hint that a failed server start would show.
     fn at_start(error: impl Into<ServerStartError>) -> Self {
         let error = error.into();
         Self::new(&error, error.hint().unwrap_or_default())
@@ -85,12 +85,12 @@ pub fn check(path: &Path) -> Result<DataDirectoryCheckReport, DataDirError> {
     let is_alone = identity
         .as_ref()
         .is_some_and(|identity| identity.is_alone());
-    // The first problem has the advice. This one may say that the directory is the only copy of
-    // some changes.
-    let refusal = identity
+    // Report this problem first, because the advice is taken from the first problem, and this one
+    // may warn that the data directory is the only copy of some changes.
+    let identity_error = identity
         .iter()
         .find_map(|identity| StartRefusal::check_identity(identity).err());
-    let mut problems: Vec<_> = refusal
+    let mut problems: Vec<_> = identity_error
         .map(DataDirectoryProblem::at_start)
         .into_iter()
         .collect();
@@ -147,7 +147,7 @@ fn read_state(
     Ok((content, position))
 }
 
-/// Checks that identity, log, state and this program fit together, as a start does.
+/// Checks that identity, log, state and this binary are consistent, as a server does at startup.
 fn check_start(
     identity: Option<&ServerIdentity>,
     log: &RaftLogFilesSummary,

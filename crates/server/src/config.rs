@@ -72,7 +72,7 @@ pub enum LogMessageFormat {
     Json,
 }
 
-/// Settings for the scheduled backups in a directory. What they leave out is taken from the site's
+/// Settings for the scheduled backups in a directory. Unset values are taken from the site
 /// settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ScheduledBackupSettings {
@@ -84,7 +84,8 @@ pub struct ScheduledBackupSettings {
     pub keep: Option<u32>,
     /// Public keys for which backups are encrypted.
     pub recipients: Vec<BackupPublicKey>,
-    /// The keys if the site has none either. Without any, backups are not encrypted.
+    /// Keys to use if neither `recipients` nor the site settings have any. Without keys, backups
+    /// are not encrypted.
     pub fallback_recipients: Vec<BackupPublicKey>,
 }
 
@@ -117,16 +118,16 @@ pub struct ValidatedServerConfig {
     /// True if the server offers the web console.
     pub console: bool,
     pub url: Option<OidcIssuerUrl>,
-    /// Address at which browsers reach the web console: a host, and possibly a port and a path.
+    /// Where browsers reach the web console: a host, with an optional port and path.
     pub console_address: String,
     /// Whether `url` comes from the table `fallback`.
     pub has_fallback_url: bool,
-    /// Whether `console_address` does too.
+    /// Whether `console_address` is derived from the fallback URL.
     pub console_follows_issuer: bool,
-    /// The table as it was given. Its values are in the other fields, as far as they are in effect.
+    /// The `fallback` table as configured. The values in effect are also in the other fields.
     pub fallback: FallbackConfigSection,
     pub metrics_from: Option<Vec<IpNetwork>>,
-    /// Language for users who ask for none that has a catalogue.
+    /// Language to use if none of a user's languages is supported.
     pub language: Language,
     pub timing: Timing,
     pub shutdown_delay_ms: u64,

@@ -48,7 +48,7 @@ pub fn known_members(directory: &Path) -> Vec<String> {
     members.map(|member| member.client_address).collect()
 }
 
-/// Whether a data directory belongs to a cluster. One that cannot be read counts as such.
+/// Whether a data directory belongs to a cluster. Also true if its identity cannot be read.
 pub fn has_data(directory: &Path) -> bool {
     directory.exists() && !matches!(quorid_storage::read_identity(directory), Ok(None))
 }

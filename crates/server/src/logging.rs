@@ -36,14 +36,14 @@ pub fn start(format: LogMessageFormat, verbose: bool) -> anyhow::Result<()> {
     let layer = match format {
         LogMessageFormat::Human => {
             let colour = io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none();
-            let sentence = debug_fn(|writer, field, value| match field.name() {
+            let message_only = debug_fn(|writer, field, value| match field.name() {
                 "message" => write!(writer, "{value:?}"),
                 _ => Ok(()),
             });
             layer
                 .with_ansi(colour)
                 .with_target(verbose)
-                .fmt_fields(sentence)
+                .fmt_fields(message_only)
                 .boxed()
         }
         LogMessageFormat::Json => layer.json().flatten_event(true).boxed(),
@@ -66,8 +66,8 @@ fn filter(variable: impl Fn(&str) -> Option<String>, verbose: bool) -> anyhow::R
             return Ok(filter.add_directive(NO_PASSWORDS.parse()?));
         }
     }
-    let own = if verbose { "debug" } else { "info" };
-    Ok(EnvFilter::new(format!("{LIBRARIES},quorid={own}")))
+    let level = if verbose { "debug" } else { "info" };
+    Ok(EnvFilter::new(format!("{LIBRARIES},quorid={level}")))
 }
 
 #[cfg(test)]

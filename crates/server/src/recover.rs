@@ -39,8 +39,8 @@ pub struct SurvivingServerSummary {
     pub committed: Option<RaftLogPosition>,
     /// Description of the entries that damage has made unusable, if a recovery would lose any.
     pub loss: Option<String>,
-    /// Whether the log is gone or ends before the state. Nothing tells then whether it had later
-    /// entries.
+    /// Whether the log is gone or ends before the state. In that case it is unknown whether the log
+    /// had later entries.
     pub is_log_behind: bool,
     /// Whether the log is known to end where it should.
     pub is_end_proven: bool,
@@ -148,7 +148,7 @@ pub fn look(
 /// of them may have been acknowledged to clients. The old content of the data directory is replaced
 /// only when the new content is complete. With `accept_loss`, the log may end at a damaged entry.
 ///
-/// All logins and links end, because the server may have missed their revocation.
+/// All sessions and links are revoked, because the server may have missed their revocation.
 pub fn recover(
     path: &Path,
     accept_loss: bool,
@@ -211,14 +211,14 @@ fn survey(
     tail: &LogTail,
     accept_loss: bool,
 ) -> Result<SurvivingServerSummary, ClusterRecoveryError> {
-    let shown = || path.display().to_string();
+    let path_text = || path.display().to_string();
     let (cluster_id, server_id, server, others) = match identity {
         Ok(Some(identity)) if identity.formed => {
             let (own, others): (Vec<_>, Vec<_>) = (identity.members.into_iter())
                 .partition(|member| member.server_id == identity.server_id);
             let own = own
                 .first()
-                .ok_or_else(|| ClusterRecoveryError::NoAddress(shown()))?;
+                .ok_or_else(|| ClusterRecoveryError::NoAddress(path_text()))?;
             let others = others.into_iter().map(|member| member.name).collect();
             (
                 Some(identity.cluster_id),
@@ -227,21 +227,22 @@ fn survey(
                 others,
             )
         }
-        // The state tells whose it is only if the cluster has one member.
-        lost => match sole_member(state)? {
+        // Without an identity, the state identifies the server only if the cluster has one member.
+        unusable_identity => match sole_member(state)? {
             Some((id, server)) => (None, id, server, Vec::new()),
             None => {
-                lost.or_fault("reading the identity")?;
+                unusable_identity.or_fault("reading the identity")?;
                 return Err(if tail.last().is_some() {
-                    ClusterRecoveryError::NoAddress(shown())
+                    ClusterRecoveryError::NoAddress(path_text())
                 } else {
-                    ClusterRecoveryError::Nobody(shown())
+                    ClusterRecoveryError::Nobody(path_text())
                 });
             }
         },
     };
     let index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index);
-    let (log, checkpoint) = (tail.summary, state.durable());
+    let log = tail.summary;
+    let checkpoint = state.durable();
     let coverage = checkpoint.log_coverage(log.last, log.purged);
     if coverage == LogCoverage::StateBehind {
         let purged = index(log.purged);

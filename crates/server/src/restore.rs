@@ -38,10 +38,10 @@ pub use later::LaterRevocations;
 /// restore slower.
 const CACHE_BYTES: usize = 64 << 20;
 
-/// The choices for a restore.
+/// Options for a restore.
 #[derive(Debug, Clone, Default)]
 pub struct RestoreOptions {
-    /// The current time, at which the lost period ends.
+    /// The current time, which marks the end of the period whose changes are lost.
     pub now: Time,
     /// Whether the new cluster opens no outgoing connections.
     pub is_drill: bool,
@@ -49,11 +49,11 @@ pub struct RestoreOptions {
     pub revocations: Revocations,
 }
 
-/// What a restore revokes, besides all logins and links.
+/// What a restore revokes, in addition to all sessions and links.
 #[derive(Debug, Clone, Default)]
 pub struct Revocations {
-    /// The time of issue up to which the certificates of all servers are revoked. This covers
-    /// servers that joined after the backup.
+    /// Revokes all server certificates issued up to this time, including those of servers that
+    /// joined after the backup.
     pub servers: Option<Time>,
     /// Whether the CA key and the renewals are dropped, because the cluster gets another CA.
     pub drops_ca: bool,
@@ -230,7 +230,7 @@ fn restore_backup(
 
     let replacement = DataDirectoryReplacement::begin(directory)?;
     check_no_server(directory, &replacement)?;
-    check_room(directory, backup.bytes)?;
+    check_free_space(directory, backup.bytes)?;
     install(directory, replacement, server, options, &backup, |state| {
         let mut loader = state.loader()?;
         io::Seek::rewind(&mut &opened).or_fault("reading the backup again")?;
@@ -260,7 +260,7 @@ fn install(
     }
     let name = server.name.clone();
     let mut restored_certificates = Certificates::default();
-    let summary = make(directory, replacement, server, options, |state| {
+    let summary = create_cluster(directory, replacement, server, options, |state| {
         load(state)?;
         invitations::fail_queued(state)?;
         provisioning::pause_all(state)?;
@@ -283,15 +283,15 @@ fn install(
 
 /// Replaces the content of a data directory by that of a new cluster. `fill` copies the restored
 /// rows into the new cluster's state.
-fn make(
+fn create_cluster(
     directory: &Path,
     replacement: DataDirectoryReplacement,
     server: NamedServer,
     options: &RestoreOptions,
     fill: impl FnOnce(&DirectoryStore) -> Result<RestoredDirectorySummary, BackupRestoreError>,
 ) -> Result<BackupRestoreSummary, BackupRestoreError> {
-    let made = replacement.open()?;
-    let disk: Arc<dyn Disk> = Arc::<DataDirectory>::clone(&made);
+    let new_directory = replacement.open()?;
+    let disk: Arc<dyn Disk> = Arc::<DataDirectory>::clone(&new_directory);
     let state = open_state(Arc::clone(&disk))?;
     let content = fill(&state)?;
     let log = disk
@@ -310,8 +310,9 @@ fn make(
         })
     })?;
     state.checkpoint()?;
-    let (secret, level) = (*state.current_secret().borrow(), state.level()?);
-    drop((log, state, disk, made));
+    let secret = *state.current_secret().borrow();
+    let level = state.level()?;
+    drop((log, state, disk, new_directory));
     let replaced = replacement
         .put_in_place()
         .or_fault("putting the data directory in place")?;
@@ -345,20 +346,20 @@ fn open(path: &Path) -> io::Result<File> {
     File::open(path)
 }
 
-const LOOKING: &str = "checking the data directory";
+const CHECKING_DIRECTORY: &str = "checking the data directory";
 
 /// Returns an error if the data directory belongs to a server.
 fn check_no_server(
     directory: &Path,
     replacement: &DataDirectoryReplacement,
 ) -> Result<(), BackupRestoreError> {
-    match replacement.identity().or_fault(LOOKING)? {
+    match replacement.identity().or_fault(CHECKING_DIRECTORY)? {
         None => Ok(()),
-        Some(identity) => Err(taken(directory, identity)),
+        Some(identity) => Err(taken_error(directory, identity)),
     }
 }
 
-fn taken(directory: &Path, identity: ServerIdentity) -> BackupRestoreError {
+fn taken_error(directory: &Path, identity: ServerIdentity) -> BackupRestoreError {
     BackupRestoreError::Taken {
         path: directory.display().to_string(),
         server_id: identity.server_id,
@@ -368,9 +369,9 @@ fn taken(directory: &Path, identity: ServerIdentity) -> BackupRestoreError {
 }
 
 /// Returns an error if the disk has too little free space for restored rows of this size.
-fn check_room(directory: &Path, needed: u64) -> Result<(), BackupRestoreError> {
-    let disk = File::open(directory).or_fault(LOOKING)?;
-    let disk = fstatvfs(disk).or_fault(LOOKING)?;
+fn check_free_space(directory: &Path, needed: u64) -> Result<(), BackupRestoreError> {
+    let disk = File::open(directory).or_fault(CHECKING_DIRECTORY)?;
+    let disk = fstatvfs(disk).or_fault(CHECKING_DIRECTORY)?;
     let free = disk.f_bavail.saturating_mul(disk.f_frsize);
     if needed > free {
         let path = directory.display().to_string();

@@ -41,7 +41,7 @@ pub(crate) fn router(frontend: &Arc<Frontend>, web: &Arc<Web>) -> Router {
     let probes = probes().into_iter();
     let probes = probes.fold(Router::new(), |all, (path, answer)| all.route(path, answer));
     quorid_grpc::router(frontend)
-        .fallback(elsewhere)
+        .fallback(not_found)
         .merge(probes.with_state(Arc::clone(web)))
         .merge(quorid_scim::router(frontend))
         .merge(fail_fast::wrap(web.router(), frontend))
@@ -92,15 +92,14 @@ pub fn all() -> impl Iterator<Item = (&'static str, String)> {
         .chain(quorid_web::routes())
 }
 
-/// Time for which a request of single sign-on waits for a server that starts, as it would for a
-/// leader.
+/// How long an SSO request waits for a starting server, as it would wait for a leader.
 const START_WAIT: Duration = Duration::from_secs(5);
-/// Maximum number of such requests. The limits of the interfaces do not hold yet.
+/// Maximum number of requests that wait for startup. The interfaces' own limits do not apply yet.
 const WAITING_MAX: usize = 256;
 
 /// HTTP router of the client port, which opens before the server is ready. Until then, requests get
-/// a response that says why the server is not ready. Those of single sign-on wait first, because
-/// OAuth clients try no other server.
+/// a response that says why the server is not ready. SSO requests wait first, because OAuth clients
+/// do not fail over to another server.
 #[derive(Debug, Clone, Default)]
 pub struct LateRouter(Arc<SetOnce<Router>>);
 
@@ -113,11 +112,12 @@ impl LateRouter {
     /// Returns an HTTP router that answers "starting" until `open` was called. `is_empty` says
     /// whether the server started without data.
     pub fn router(&self, is_empty: bool) -> Router {
-        let (late, waiting) = (Arc::clone(&self.0), Arc::new(Semaphore::new(WAITING_MAX)));
+        let late = Arc::clone(&self.0);
+        let waiting = Arc::new(Semaphore::new(WAITING_MAX));
         Router::new().fallback(async move |request: Request| {
             if !late.initialized()
                 && quorid_web::is_sso_path(request.uri().path())
-                && let Ok(_place) = waiting.try_acquire()
+                && let Ok(_permit) = waiting.try_acquire()
             {
                 let _ = timeout(START_WAIT, late.wait()).await;
             }
@@ -153,8 +153,8 @@ fn probes() -> [(&'static str, MethodRouter<Arc<Web>>); 4] {
     ]
 }
 
-/// Handles `/readyz`, which succeeds if this server can process requests. Anybody may ask, so it
-/// reads nothing of the state.
+/// Handles `/readyz`, which succeeds if this server can process requests. The endpoint is
+/// unauthenticated, so it does not read the state.
 async fn ready(State(web): State<Arc<Web>>, request: Request) -> Response {
     let remote = request.extensions().get::<Remote>();
     if remote
@@ -191,7 +191,7 @@ fn readiness(web: &Web) -> Response {
     } else if let Err(reason) = web.service.cluster().check_ready() {
         format!("not ready: {reason}\n")
     } else {
-        return serves(&web.service).into_response();
+        return ready_body(&web.service).into_response();
     };
     (StatusCode::SERVICE_UNAVAILABLE, reason).into_response()
 }
@@ -214,7 +214,7 @@ async fn leads(State(web): State<Arc<Web>>) -> Response {
 
 /// Body of a successful response to `/readyz`, with a warning if disk space is low. The server
 /// stays ready then, because load balancers must still send it the requests that free space.
-fn serves(service: &DirectoryService) -> String {
+fn ready_body(service: &DirectoryService) -> String {
     let mut text = "ready\n".to_owned();
     if let Some(shortage) = service.cluster().shortage() {
         text += &format!(
@@ -238,8 +238,8 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
         )
             .into_response();
     }
-    let under_way = remote.map(Remote::begin);
-    if let Some(None) = under_way {
+    let in_flight = remote.map(Remote::begin);
+    if let Some(None) = in_flight {
         let text = "too many requests from your IP address are still being processed; try again in a moment\n";
         return (StatusCode::TOO_MANY_REQUESTS, text).into_response();
     }
@@ -270,12 +270,12 @@ async fn metrics(State(web): State<Arc<Web>>, request: Request) -> Response {
         service.history().watchers() + web.live_pages(),
         service.admission().refused(),
     );
-    let kind = [(
+    let content_type = [(
         header::CONTENT_TYPE,
         "text/plain; version=0.0.4; charset=utf-8",
     )];
-    let response = (kind, text).into_response();
-    response.map(|body| until_taken(body, under_way))
+    let response = (content_type, text).into_response();
+    response.map(|body| until_taken(body, in_flight))
 }
 
 fn may_read_metrics(remote: &Remote, networks: &[IpNetwork]) -> bool {
@@ -294,7 +294,7 @@ fn fault(error: &ServiceError) -> Response {
 
 /// Responds to a request with an unknown path: with a gRPC status for gRPC clients, else with HTTP
 /// status 404.
-async fn elsewhere(request: Request) -> Response {
+async fn not_found(request: Request) -> Response {
     if is_grpc(request.headers()) {
         let path = request.uri().path();
         return Status::unimplemented(format!("there is no method {path} here")).into_http();

@@ -101,7 +101,7 @@ pub fn run(args: ServeArgs) -> anyhow::Result<()> {
         // `--check-config` prints it here.
         let expiry = tls.expiry(Arc::new(SystemClock), config.certificate_warning_days);
         config.warnings.extend(expiry.warnings(&config.own));
-        return tell_valid(&config);
+        return print_valid_config(&config);
     }
     // Files that the storage libraries create must also be inaccessible to other users.
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
@@ -116,8 +116,8 @@ pub fn run(args: ServeArgs) -> anyhow::Result<()> {
         .enable_all()
         .build()
         .context("cannot start the server's threads")?;
-    let ended = runtime.block_on(serve(config, tls, args.exit_on_stdin_close));
-    if ended.is_err() {
+    let result = runtime.block_on(serve(config, tls, args.exit_on_stdin_close));
+    if result.is_err() {
         // The process ends now, and its threads with it. Shutting down the tokio runtime first
         // would remove its timers while a task may be writing to the disk, and the task would
         // panic.
@@ -127,7 +127,7 @@ pub fn run(args: ServeArgs) -> anyhow::Result<()> {
         // not needed any more.
         runtime.shutdown_timeout(Duration::from_millis(200));
     }
-    ended
+    result
 }
 
 /// Raises the process's limit of open files to the maximum that the administrator allows. Returns
@@ -150,14 +150,15 @@ pub fn allow_open_files() -> u64 {
 /// descriptors remain for the log and the state. The port for reverse proxies may have as many
 /// connections as all other ports for clients.
 fn limit_connections(config: &mut ValidatedServerConfig, open_files: u64) {
-    let files_of_one = 2 + 2 * u64::from(config.http.is_some());
-    let (asked, affordable) = (config.connections_max, (open_files / files_of_one).max(1));
-    if asked > affordable {
+    let files_per_connection: u64 = if config.http.is_some() { 4 } else { 2 };
+    let requested = config.connections_max;
+    let affordable = (open_files / files_per_connection).max(1);
+    if requested > affordable {
         config.connections_max = affordable;
         config.warnings.push(format!(
             "this process may open {open_files} files, which is enough for {affordable} client connections instead of \
-             {asked}; try: LimitNOFILE={} in the service's unit, or `ulimit -n`",
-            files_of_one * asked
+             {requested}; try: LimitNOFILE={} in the service's unit, or `ulimit -n`",
+            files_per_connection * requested
         ));
     }
 }
@@ -177,11 +178,11 @@ pub fn hint(error: &anyhow::Error) -> Option<String> {
     error.downcast_ref::<ServerStartError>()?.hint()
 }
 
-/// Whether another start may fix the error with which a server has ended: its state was damaged, a
-/// task has panicked, or an address to listen on was not available.
+/// Whether a restart may fix the error with which a server has ended: its state was damaged, a task
+/// has panicked, or an address to listen on was not available.
 #[must_use]
 pub fn may_restart(error: &anyhow::Error) -> bool {
-    let lacks_address = |error: &io::Error| {
+    let is_address_unavailable = |error: &io::Error| {
         matches!(
             error.kind(),
             ErrorKind::AddrInUse | ErrorKind::AddrNotAvailable
@@ -190,11 +191,11 @@ pub fn may_restart(error: &anyhow::Error) -> bool {
     match error.downcast_ref::<Fault>() {
         Some(_) if error.is::<DiskFullError>() => false,
         Some(fault) => fault.is_damage() || is_panic(fault),
-        None => error.downcast_ref().is_some_and(lacks_address),
+        None => error.downcast_ref().is_some_and(is_address_unavailable),
     }
 }
 
-fn tell_valid(config: &ValidatedServerConfig) -> anyhow::Result<()> {
+fn print_valid_config(config: &ValidatedServerConfig) -> anyhow::Result<()> {
     let mut out = io::stdout().lock();
     writeln!(out, "# configuration is valid")?;
     for warning in &config.warnings {
@@ -216,7 +217,7 @@ async fn serve(
         .context("cannot start the server's threads")?;
     let data_dir = config.data_dir.clone();
     let disk: Arc<dyn Disk> = Arc::new(DataDirectory::open(&data_dir)?);
-    let outside = Seams {
+    let seams = Seams {
         disk: Arc::clone(&disk),
         network: Arc::new(TcpNetwork),
         clock: Arc::new(SystemClock),
@@ -226,21 +227,21 @@ async fn serve(
     };
     let tls = Arc::new(tls);
     let certificates = CertificateReloader {
-        expiry: tls.expiry(Arc::clone(&outside.clock), config.certificate_warning_days),
+        expiry: tls.expiry(Arc::clone(&seams.clock), config.certificate_warning_days),
         tls: Arc::clone(&tls),
         own: config.own.clone(),
-        threads: Arc::clone(&outside.threads),
+        threads: Arc::clone(&seams.threads),
     };
     tokio::spawn(certificates.clone().follow(hangup));
     let starting = tokio::spawn(service_manager::keep_alive(|| false));
     let own_revoked = || RevokedError {
         remedy: tls.remedy(&certificates.own),
     };
-    let threads = Arc::clone(&outside.threads);
+    let threads = Arc::clone(&seams.threads);
     let saved = logins::LoginFile::read(&data_dir);
     let mut server = tokio::select! {
         () = certificates.until_revoked() => return Err(own_revoked().into()),
-        started = RunningServer::start(config, &tls, outside, service_manager::listening) => {
+        started = RunningServer::start(config, &tls, seams, service_manager::listening) => {
             started.map_err(|error| DiskFullError::explained(error, &*disk, &data_dir))?
         }
         signal = signals.next() => {
@@ -256,12 +257,12 @@ async fn serve(
     tokio::spawn(service_manager::keep_alive(move || {
         service.cluster().is_stalled()
     }));
-    tokio::spawn(tell_ready(
+    tokio::spawn(print_when_ready(
         server.config().clone(),
         Arc::clone(server.service()),
     ));
     tokio::spawn(service_manager::follow(server.cluster()));
-    let ended = tokio::select! {
+    let result = tokio::select! {
         signal = signals.next() => {
             info!(event = "stopping", "{signal}: shutting down");
             Ok(())
@@ -279,7 +280,8 @@ async fn serve(
     };
     service_manager::stopping();
     saving.abort();
-    // The leader hands over meanwhile, also if the disk is slow.
+    // Save concurrently with the shutdown, so that a slow disk does not delay the leader's
+    // handover.
     let save = async move { logins.save().await };
     let limit = SHUTDOWN_TIMEOUT + Duration::from_millis(server.config().shutdown_delay_ms);
     let stop = async { tokio::join!(biased; save, server.stop()).1 };
@@ -287,7 +289,7 @@ async fn serve(
         done = timeout(limit, stop) => {
             done.context("the shutdown took too long; acknowledged changes are safe in the log")?
                 .map_err(|error| DiskFullError::explained(error, &*disk, &data_dir))?;
-            ended
+            result
         }
         signal = signals.next() => {
             anyhow::bail!("received a second {signal} and stopped immediately; acknowledged \
@@ -298,7 +300,7 @@ async fn serve(
 
 /// Prints one line to standard output when the cluster has a leader and this server can answer
 /// requests.
-async fn tell_ready(config: ValidatedServerConfig, service: Arc<DirectoryService>) {
+async fn print_when_ready(config: ValidatedServerConfig, service: Arc<DirectoryService>) {
     service.cluster().wait_ready().await;
     let mut cluster = service.cluster().watch();
     let Ok(state) = cluster

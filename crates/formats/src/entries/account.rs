@@ -8,7 +8,7 @@ use quorid_passwords::{has_hash_scheme, is_hash};
 use super::{
     LdifImportConverter, ObjectNamedByDn, Origin, ParsedLdifEntry, PrimaryGroupMembership,
     active_directory::{hides_expiry, hides_status},
-    further,
+    extra_values_label,
     names::{self, ImportTarget, POSIX_NUMBER},
     private_group_key, tracking,
 };
@@ -22,7 +22,7 @@ use crate::{
 
 const DAY_MS: u64 = 24 * 3_600 * 1_000;
 /// LDAP names of the attributes of Quorid that decide whether an account may log in.
-const LOCKS: [&str; 4] = ["disabled", "valid-from", "expires", "locked-until"];
+const LOCK_ATTRIBUTES: [&str; 4] = ["disabled", "valid-from", "expires", "locked-until"];
 
 /// Account of an LDIF file of which some attributes have been read.
 #[derive(Default)]
@@ -30,19 +30,19 @@ struct AccountBuilder<'s> {
     line: ParsedAccount,
     /// Values of account fields that can have only one value, by field name.
     single: BTreeMap<&'s str, String>,
-    first_group: Option<String>,
+    primary_group: Option<String>,
     /// Whether an attribute of another LDAP server, such as `nsAccountLock`, disables the account.
     disabled: bool,
     expires: Option<String>,
-    /// Whether the entry has one of the `LOCKS`.
+    /// Whether the entry has one of the `LOCK_ATTRIBUTES`.
     has_own_lock: bool,
 }
 
 impl<'s> LdifImportConverter<'s> {
     /// Whether the LDIF entry has an attribute that provides the username.
-    pub(super) fn has_username(&self, said: &ParsedLdifEntry<'_>) -> bool {
-        let own = said.own.iter().map(|(name, _)| name);
-        let mut names = own.chain(said.values.iter().map(|(name, _)| name));
+    pub(super) fn has_username(&self, parsed: &ParsedLdifEntry<'_>) -> bool {
+        let own = parsed.rdn.iter().map(|(name, _)| name);
+        let mut names = own.chain(parsed.values.iter().map(|(name, _)| name));
         names.any(|name| {
             let fields = match self.names.meaning(name, ObjectKind::User) {
                 ImportTarget::Fields(fields) => fields,
@@ -55,23 +55,23 @@ impl<'s> LdifImportConverter<'s> {
                 | ImportTarget::OfAnotherKind
                 | ImportTarget::Unknown => Vec::new(),
             };
-            let is_it =
+            let is_username =
                 |field: &AccountField<'_>| matches!(field, AccountField::Attribute(row) if row.number == LOGIN_NAME);
-            fields.iter().any(is_it)
+            fields.iter().any(is_username)
         })
     }
 
     pub(super) fn read_account(
         &mut self,
         position: FilePosition,
-        said: &ParsedLdifEntry<'_>,
+        parsed: &ParsedLdifEntry<'_>,
         kind: ObjectKind,
     ) -> Result<ParsedAccount, InvalidImportLine> {
-        let mut reading = AccountBuilder::default();
-        reading.line.service = Some(kind == ObjectKind::Service);
-        let own = said.own.iter();
+        let mut builder = AccountBuilder::default();
+        builder.line.service = Some(kind == ObjectKind::Service);
+        let own = parsed.rdn.iter();
         let own = own.map(|(name, value)| (name.as_str(), vec![value.as_bytes()]));
-        let all = said.values.iter();
+        let all = parsed.values.iter();
         let all = all.map(|(name, values)| (name.as_str(), values.clone()));
         let mut attributes: Vec<_> = own.chain(all).collect();
         // In LDIF accounts, `displayName` is read first, because only the first value becomes the
@@ -82,34 +82,34 @@ impl<'s> LdifImportConverter<'s> {
             (!is_preferred, *name == "samaccountname")
         });
         for (name, values) in attributes {
-            let taken = self.add_attribute(&mut reading, name, &values, kind);
-            taken.map_err(|why| InvalidImportLine::invalid(&reading.line.login_name, why))?;
+            let added = self.add_attribute(&mut builder, name, &values, kind);
+            added.map_err(|why| InvalidImportLine::invalid(&builder.line.login_name, why))?;
         }
-        let first_group = reading.first_group.take();
-        let mut line = reading.finish();
-        if self.names.reads_windows_attribute("useraccountcontrol") && hides_status(said) {
+        let primary_group = builder.primary_group.take();
+        let mut line = builder.finish();
+        if self.names.reads_windows_attribute("useraccountcontrol") && hides_status(parsed) {
             let why = "its userAccountControl is not readable, so the account may be disabled; give the --bind user \
                 read access, or add --ignore userAccountControl";
             return Err(InvalidImportLine::invalid(&line.login_name, why));
         }
-        if self.names.reads_windows_attribute("accountexpires") && hides_expiry(said) {
+        if self.names.reads_windows_attribute("accountexpires") && hides_expiry(parsed) {
             let why = "its accountExpires is not readable, so the account may have expired; use port \
                 636 or 389 of a domain controller instead of the global catalog";
             return Err(InvalidImportLine::invalid(&line.login_name, why));
         }
         let named = ObjectNamedByDn::Account(line.login_name.clone());
-        let claimed = self.claim(position.line, said, named);
+        let claimed = self.claim(position.line, parsed, named);
         let handle = claimed.map_err(|why| InvalidImportLine::invalid(&line.login_name, why))?;
-        self.remember_numbers(position, &line, &handle, first_group);
+        self.remember_numbers(position, &line, &handle, primary_group);
         if self.names.reads_windows_attribute("primarygroupid") {
-            self.windows_groups.add_user(said, &handle);
+            self.windows_groups.add_user(parsed, &handle);
         }
         if let Some(maintained) = &mut self.maintained {
             maintained.add(self.names.schema, &line);
             line.attributes
-                .extend(tracking::key(said, self.names.schema));
+                .extend(tracking::key(parsed, self.names.schema));
             line.attributes
-                .push(tracking::password_time(said, self.names.schema));
+                .push(tracking::password_time(parsed, self.names.schema));
         }
         Ok(line)
     }
@@ -117,7 +117,7 @@ impl<'s> LdifImportConverter<'s> {
     /// Adds the values of an LDAP attribute to an imported account.
     fn add_attribute(
         &mut self,
-        reading: &mut AccountBuilder<'s>,
+        builder: &mut AccountBuilder<'s>,
         name: &str,
         values: &[&[u8]],
         kind: ObjectKind,
@@ -137,31 +137,31 @@ impl<'s> LdifImportConverter<'s> {
                         if self.names.origin != Origin::File && fields.iter().all(is_optional) =>
                     {
                         let message = left_out(name, "?", "it is not valid UTF-8");
-                        reading.line.left_out.push(message);
+                        builder.line.left_out.push(message);
                         let texts = values.iter().map(|value| str::from_utf8(value));
                         texts.flatten().collect()
                     }
                     texts => texts?,
                 };
-                reading.has_own_lock |=
-                    LOCKS.contains(&name) && texts.iter().any(|text| !text.is_empty());
+                builder.has_own_lock |=
+                    LOCK_ATTRIBUTES.contains(&name) && texts.iter().any(|text| !text.is_empty());
                 for field in fields {
-                    if !reading.put(field, &texts)? {
-                        self.passed_over.value(further(name));
+                    if !builder.put(field, &texts)? {
+                        self.passed_over.value(extra_values_label(name));
                     }
                 }
             }
             ImportTarget::GroupNumber => {
-                reading.first_group = texts()?.first().map(|text| (*text).to_owned());
+                builder.primary_group = texts()?.first().map(|text| (*text).to_owned());
             }
             ImportTarget::Password => {
                 let texts = texts()?;
-                reading.password(texts.first().copied().unwrap_or_default());
+                builder.password(texts.first().copied().unwrap_or_default());
                 if texts.len() > 1 {
-                    self.passed_over.value(further(name));
+                    self.passed_over.value(extra_values_label(name));
                 }
             }
-            ImportTarget::Lock => reading.lock(name, texts()?.first().copied().unwrap_or_default()),
+            ImportTarget::Lock => builder.lock(name, texts()?.first().copied().unwrap_or_default()),
             ImportTarget::ReadOnly => {
                 let what = format!("{name}, which only a backup restores");
                 self.passed_over.value(what);
@@ -184,7 +184,7 @@ impl<'s> LdifImportConverter<'s> {
         position: FilePosition,
         line: &ParsedAccount,
         handle: &str,
-        first_group: Option<String>,
+        primary_group: Option<String>,
     ) {
         let name = &line.login_name;
         let mut attributes = line.attributes.iter();
@@ -193,8 +193,8 @@ impl<'s> LdifImportConverter<'s> {
         if let Some(number) = number {
             self.private_groups.insert(private_group_key(name, number));
         }
-        if let Some(group) = first_group.filter(|group| Some(group) != number) {
-            self.first_groups.push(PrimaryGroupMembership {
+        if let Some(group) = primary_group.filter(|group| Some(group) != number) {
+            self.primary_groups.push(PrimaryGroupMembership {
                 position,
                 number: group,
                 login_name: handle.to_owned(),
@@ -208,7 +208,7 @@ fn is_optional(field: &AccountField<'_>) -> bool {
     let AccountField::Attribute(row) = field else {
         return false;
     };
-    row.number != LOGIN_NAME && !LOCKS.contains(&row.name.replace('_', "-").as_str())
+    row.number != LOGIN_NAME && !LOCK_ATTRIBUTES.contains(&row.name.replace('_', "-").as_str())
 }
 
 impl<'s> AccountBuilder<'s> {
@@ -232,8 +232,8 @@ impl<'s> AccountBuilder<'s> {
             self.single.insert(field.name(), value.clone());
             self.line.put(field, vec![value])?;
         }
-        let there = self.single.get(field.name());
-        Ok(values.all(|value| there.is_some_and(|there| there.eq_ignore_ascii_case(&value))))
+        let stored = self.single.get(field.name());
+        Ok(values.all(|value| stored.is_some_and(|stored| stored.eq_ignore_ascii_case(&value))))
     }
 
     /// Adds a value of the LDAP attribute `userPassword`: a clear-text password, or a hash with its

@@ -49,7 +49,7 @@ impl LdifDnIndex {
             None
         };
         match self.dn_of(&named) {
-            Some(owner) if compared(&owner) == compared(dn) => return Ok(()),
+            Some(owner) if normalize_dn(&owner) == normalize_dn(dn) => return Ok(()),
             Some(owner) => {
                 return Err(format!(
                     "`{dn}` has the same name as `{owner}`, and the directory has no organizational units to keep \
@@ -61,22 +61,22 @@ impl LdifDnIndex {
         let next = u32::try_from(self.dns.len()).map_err(|_| "the file has too many entries")?;
         let stored = unit.map_or(next, |unit| *self.units.entry(unit.into()).or_insert(next));
         if stored == next {
-            let whole = || StoredDn::Entry(dn.into());
-            let new = unit.map_or_else(whole, |unit| StoredDn::Unit(unit.into()));
+            let full_dn = || StoredDn::Entry(dn.into());
+            let new = unit.map_or_else(full_dn, |unit| StoredDn::Unit(unit.into()));
             self.dns.push(new);
         }
         self.owners.insert(named.key(), stored);
         if unit.is_none() {
-            self.by_dn.insert(digest(&compared(dn)), named);
+            self.by_dn.insert(digest(&normalize_dn(dn)), named);
         }
         Ok(())
     }
 
     /// Makes a DN refer to an object, unless it is the DN of another entry.
     pub(super) fn link(&mut self, dn: &str, named: ObjectNamedByDn) {
-        let normal = compared(dn);
+        let normal = normalize_dn(dn);
         let owner = named_by_uid(dn).and_then(|usual| self.dn_of(&usual));
-        if owner.is_none_or(|owner| compared(&owner) != normal) {
+        if owner.is_none_or(|owner| normalize_dn(&owner) != normal) {
             self.by_dn.entry(digest(&normal)).or_insert(named);
         }
     }
@@ -84,14 +84,14 @@ impl LdifDnIndex {
     /// Returns the account or group to which a DN in an LDIF file refers. The DN of an account can
     /// contain the username, so the account need not be in the file.
     pub(super) fn resolve(&self, dn: &str) -> Option<ObjectNamedByDn> {
-        let normal = compared(dn);
+        let normal = normalize_dn(dn);
         if let Some(named) = self.by_dn.get(&digest(&normal)) {
             return Some(named.clone());
         }
         let named = named_by_uid(dn)?;
         match self.dn_of(&named) {
             None => Some(named),
-            Some(owner) if compared(&owner) == normal => named_by_uid(&owner),
+            Some(owner) if normalize_dn(&owner) == normal => named_by_uid(&owner),
             // The file has this username in another unit, which is another user.
             Some(_) => None,
         }
@@ -132,7 +132,7 @@ fn named_by_uid(dn: &str) -> Option<ObjectNamedByDn> {
 }
 
 /// Converts a DN to a normal form that can be compared with other DNs.
-fn compared(dn: &str) -> String {
+fn normalize_dn(dn: &str) -> String {
     let dn = Dn::parse(dn).map_or_else(|_| dn.to_owned(), |dn| dn.to_string());
     dn.split_whitespace()
         .collect::<Vec<_>>()

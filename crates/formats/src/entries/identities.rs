@@ -19,7 +19,8 @@ pub struct Namesakes {
 }
 
 impl Namesakes {
-    /// The text by which others refer to the entry with this number and this name.
+    /// The handle for the entry with this number: its name, or a unique text if an earlier entry
+    /// has that name.
     #[must_use]
     pub fn handle(&self, entry: u64, name: &str) -> String {
         if self.entries.contains(&entry) {
@@ -48,10 +49,10 @@ struct Identity {
 }
 
 impl LdifImportConverter<'_> {
-    /// Notes the present DN of an entry, of which only the ID is needed. Returns false if no entry
-    /// with this ID was added.
+    /// Records the current DN of an entry, which only needs to contain its ID. Returns false if no
+    /// entry with this ID was added.
     pub fn locate(&mut self, entry: &LdifEntry) -> bool {
-        let Some(id) = self.id(&ParsedLdifEntry::by(entry)) else {
+        let Some(id) = self.id(&ParsedLdifEntry::new(entry)) else {
             return true;
         };
         let Some(known) = self.identities.0.get(&id) else {
@@ -80,8 +81,8 @@ impl LdifImportConverter<'_> {
         }
     }
 
-    /// Makes the DN of an entry refer to its user or group, and returns the name or the handle by
-    /// which it does. An entry without an ID cannot share its name.
+    /// Maps the DN of an entry to its user or group, and returns the name or handle that it maps
+    /// to. Fails if the name is taken and the entry has no ID.
     pub(super) fn claim(
         &mut self,
         number: u64,

@@ -13,7 +13,7 @@ pub(super) const POSIX_NUMBER: &str = "posix_number";
 
 /// Operational LDAP attributes, which servers maintain themselves, and attributes for password
 /// aging. An import ignores them.
-const OF_SERVERS: &[&str] = &[
+const SERVER_MANAGED: &[&str] = &[
     "objectclass",
     "structuralobjectclass",
     "subschemasubentry",
@@ -167,14 +167,14 @@ impl<'s> AttributeMapping<'s> {
         match name {
             "useraccountcontrol" => ImportTarget::Fields(vec![AccountField::UserAccountControl]),
             "accountexpires" => ImportTarget::Fields(vec![AccountField::AccountExpires]),
-            // An attribute of the site comes before the meaning that its name has in Active
-            // Directory.
+            // A custom attribute takes precedence over the Active Directory attribute of the same
+            // name.
             "samaccountname" | "userprincipalname" | "department"
                 if self.attribute(name, kind).is_ok() =>
             {
                 self.by_schema(name, kind)
             }
-            // Active Directory has no `uid` as a rule. If an entry has both, `uid` is read first.
+            // Active Directory usually has no `uid`. If an entry has both, `uid` is read first.
             "samaccountname" => self.by_schema("uid", kind),
             "userprincipalname" => ImportTarget::Dropped,
             "department" => self.by_schema("departmentnumber", kind),
@@ -215,7 +215,7 @@ impl<'s> AttributeMapping<'s> {
 
     /// Whether the import knows the LDAP attribute for accounts, by its name or by `--map`. It is
     /// then no error in a group either.
-    pub(super) fn is_of_accounts(&self, name: &str) -> bool {
+    pub(super) fn is_account_attribute(&self, name: &str) -> bool {
         self.meaning(name, ObjectKind::User) != ImportTarget::Unknown
     }
 
@@ -227,7 +227,7 @@ impl<'s> AttributeMapping<'s> {
     /// servers maintain it.
     pub(super) fn is_ignored(&self, name: &str) -> bool {
         self.columns.ignores(name)
-            || OF_SERVERS.contains(&name) && self.schema.by_ldap_name(name).next().is_none()
+            || (SERVER_MANAGED.contains(&name) && self.schema.by_ldap_name(name).next().is_none())
     }
 
     /// Returns the attribute of Quorid's schema with this LDAP name. The error is `OfAnotherKind`

@@ -58,7 +58,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Reads the value that begins with this event. Scalars stay texts, so that `007` and `no` do.
+    /// Reads the value that begins with this event. Scalars are kept as strings, so that `007` and
+    /// `no` are preserved.
     fn value(&mut self, first: Event<'a>, depth: usize) -> Result<Value, String> {
         if let Event::Scalar(text, style, ..) = &first {
             let is_null = *style == ScalarStyle::Plain && ["~", "null"].contains(&&**text);
@@ -69,7 +70,8 @@ impl<'a> Reader<'a> {
             });
         }
         let is_map = matches!(first, Event::MappingStart(..));
-        if depth == DEPTH_MAX || !is_map && !matches!(first, Event::SequenceStart(..)) {
+        let is_collection = is_map || matches!(first, Event::SequenceStart(..));
+        if depth == DEPTH_MAX || !is_collection {
             return Err(
                 "aliases and deep nesting are not supported; write the values out".to_owned(),
             );

@@ -5,7 +5,7 @@ use quorid_passwords::is_hash;
 use super::{Entry, member};
 use crate::{json::JsonObjectMembers, lines::InvalidImportLine};
 
-/// Whether a line has a name and a hash. One of DES has 13 characters, and names no scheme.
+/// Whether a line has a name and a hash. A DES hash has 13 characters and no scheme prefix.
 pub(super) fn is_entry(line: &str) -> bool {
     let is_des = |hash: &str| {
         hash.len() == 13

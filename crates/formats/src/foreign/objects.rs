@@ -8,7 +8,7 @@ use crate::{
     account::ParsedAccount, columns::ImportColumnRules, json::JsonObjectMembers, keycloak,
 };
 
-/// Beginning of each message about a file of Keycloak.
+/// Prefix of each message about a file of Keycloak.
 pub(crate) const KEYCLOAK: &str =
     "this is a Keycloak export, which `quorid migrate keycloak` imports in full; ";
 
@@ -23,8 +23,8 @@ pub(crate) fn is_realm(ahead: &[u8]) -> bool {
     text.contains("\"realm\"") && text.contains("\"accessTokenLifespan\"")
 }
 
-/// Gives the object of another server the usual keys, unless the options name them. Returns the
-/// beginning of a message about unknown keys.
+/// Renames the keys of another server's object to the usual ones, except those that `--map` or
+/// `--ignore` names. Returns a prefix for the error message about unknown keys.
 pub(crate) fn rewrite(
     JsonObjectMembers(members): &mut JsonObjectMembers,
     columns: &ImportColumnRules<'_>,
@@ -34,15 +34,16 @@ pub(crate) fn rewrite(
     let has_auth0_id = members
         .iter()
         .any(|(key, id)| key == "user_id" && id.as_str().is_some_and(|id| id.contains('|')));
+    let is_keycloak = has("username")
+        && (has("disableableCredentialTypes") || (has("createdTimestamp") && has("credentials")));
+    let is_auth0_user =
+        has("user_id") && (has("email_verified") || has("identities") || has_auth0_id);
+    let is_auth0_hash = (has("_id") || has("_ID")) && (has("tenant") || has("connection"));
     let convert = if has("login_name") {
         return Ok("");
-    } else if has("username")
-        && (has("disableableCredentialTypes") || has("createdTimestamp") && has("credentials"))
-    {
+    } else if is_keycloak {
         return from_keycloak(members, columns, &mut line.left_out).map(|()| KEYCLOAK);
-    } else if has("user_id") && (has("email_verified") || has("identities") || has_auth0_id)
-        || (has("_id") || has("_ID")) && (has("tenant") || has("connection"))
-    {
+    } else if is_auth0_user || is_auth0_hash {
         from_auth0
     } else if has("profile") && has("status") && has("id") {
         from_okta
@@ -104,9 +105,9 @@ fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(S
     for key in ["app_metadata", "user_metadata"] {
         let has_values =
             take(key).is_some_and(|data| data.as_object().is_none_or(|all| !all.is_empty()));
-        left_out.extend(
-            has_values.then(|| format!("{key} was left out; add --ignore {key} to accept this")),
-        );
+        if has_values {
+            left_out.push(format!("{key} was left out; add --ignore {key} to accept this"));
+        }
     }
     // The file of hashes has the id as `{"$oid": …}`, or as a text.
     let stored_id = take("_id").or(take("_ID"));
@@ -146,8 +147,8 @@ fn from_okta(user: &mut Map<String, Value>, _: &mut ParsedAccount) -> Vec<(Strin
     ]
 }
 
-/// Takes only the password. A user with a second factor gets none, because it would then work
-/// alone.
+/// Converts only the password. It is left out for a user with MFA, because it would then work
+/// without the second factor.
 fn from_keycloak(
     members: &mut Vec<(String, Value)>,
     columns: &ImportColumnRules<'_>,

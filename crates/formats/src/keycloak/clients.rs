@@ -36,20 +36,20 @@ const OWN: [&str; 7] = [
 /// The version since which Keycloak introspects only tokens for the caller's audience.
 const AUDIENCE_CHECK_SINCE: [u32; 3] = [26, 6, 2];
 const DAY_S: u64 = 24 * 60 * 60;
-/// Longest lifetime of refresh tokens, which stands for none.
+/// Maximum lifetime of refresh tokens, used to represent "unlimited".
 const UNLIMITED_S: u64 = 3_650 * DAY_S;
 
 /// A client of OpenID Connect or SAML.
 pub struct Client {
     /// Its service account. `source_name` is its client id.
     pub record: Record,
-    /// The client id, if requests can have it.
+    /// The client id, if it is also valid as a client id in Quorid.
     pub alias: Option<String>,
     /// Its secret.
     pub secret: Secret,
     /// Whether it is disabled in Keycloak.
     pub is_disabled: bool,
-    /// The restrictions that are not translated. Each new one disables it.
+    /// Restrictions that cannot be translated. Any new one disables the client.
     pub restrictions: Vec<String>,
     /// A digest of the flows and policies behind the restrictions. If it changes, they count as
     /// new.
@@ -62,7 +62,7 @@ pub struct Client {
 
 /// The secret of a client.
 pub enum Secret {
-    /// Keycloak accepts none, or one that cannot be stored.
+    /// The client has no secret, or has one that cannot be stored.
     None,
     /// The export does not have it.
     Hidden,
@@ -72,7 +72,7 @@ pub enum Secret {
 
 /// Whether a client is a part of Keycloak. The realm `master` has one for each realm.
 pub(super) fn is_own(realm: &Realm, client_id: &str) -> bool {
-    OWN.contains(&client_id) || realm.name == "master" && client_id.ends_with("-realm")
+    OWN.contains(&client_id) || (realm.name == "master" && client_id.ends_with("-realm"))
 }
 
 pub(super) fn translate(
@@ -193,8 +193,8 @@ impl Client {
                         .eq_ignore_ascii_case("false"),
             ),
             (Flow::ClientCredentials, self.is_machine),
-            // A client without a list has the default flows. This one needs an API and `calls_api`,
-            // which only an admin sets.
+            // An empty list would mean the default flows. Token exchange is a harmless placeholder:
+            // it needs an API and `calls_api`, which only an admin can set.
             (Flow::TokenExchange, !has_logins && !self.is_machine),
         ];
         let record = &mut self.record;
@@ -257,8 +257,9 @@ impl Client {
             && record.values(REDIRECT_PATTERN).is_empty()
             && self.is_machine
         {
-            // Nobody can log in, so the flow must not close the service account. An admin's
-            // redirect URI opens no login.
+            // Nobody can log in, so the login flow must not disable the service account. Remove the
+            // login grants instead, so that a redirect URI added later does not allow weaker
+            // logins.
             let logins = [
                 Flow::AuthorizationCode,
                 Flow::DeviceCode,
@@ -308,7 +309,7 @@ impl Client {
 }
 
 fn put_service_account(context: &Context<'_>, user: &User, record: &mut Record) {
-    // Older versions have made up an address. Another one may be a user's.
+    // Older Keycloak versions generate a placeholder address. Any other address may be a user's.
     let email = user.email.as_deref().unwrap_or_default();
     if email.ends_with("@placeholder.org") {
         record.put(MAIL, email);
@@ -326,7 +327,7 @@ fn put_service_account(context: &Context<'_>, user: &User, record: &mut Record) 
 
 /// One algorithm signs both kinds of tokens here.
 fn put_algorithm(realm: &Realm, source: &realm::Client, record: &mut Record) {
-    let [of_id, of_access] = [
+    let [id_algorithm, access_algorithm] = [
         "id.token.signed.response.alg",
         "access.token.signed.response.alg",
     ]
@@ -340,13 +341,13 @@ fn put_algorithm(realm: &Realm, source: &realm::Client, record: &mut Record) {
             .find(|name| !name.is_empty())
             .unwrap_or_else(|| "RS256".to_owned())
     });
-    if of_access != of_id {
+    if access_algorithm != id_algorithm {
         record.note(format!(
-            "gets access tokens that are signed with the same algorithm as its ID tokens, not with {of_access}"
+            "gets access tokens that are signed with the same algorithm as its ID tokens, not with {access_algorithm}"
         ));
     }
-    if of_id != "RS256" {
-        record.put(SIGNING_ALGORITHM, &of_id);
+    if id_algorithm != "RS256" {
+        record.put(SIGNING_ALGORITHM, &id_algorithm);
     }
 }
 
@@ -409,7 +410,7 @@ fn put_lifetimes(realm: &Realm, source: &realm::Client, has_logins: bool, record
     }
 }
 
-/// Translates the way in which a confidential client proves its identity.
+/// Translates the authentication method of a confidential client.
 fn credential(source: &realm::Client, record: &mut Record) -> Secret {
     match text(&source.rest, "clientAuthenticatorType") {
         "" | "client-secret" => {}

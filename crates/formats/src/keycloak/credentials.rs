@@ -71,7 +71,8 @@ impl Credential {
     }
 
     fn hash(&self) -> Result<String, String> {
-        let (mut hash, rounds) = (self.bytes("value"), self.number("hashIterations"));
+        let mut hash = self.bytes("value");
+        let rounds = self.number("hashIterations");
         let parameter = |name: &str| {
             self.0
                 .get("additionalParameters")
@@ -96,8 +97,8 @@ impl Credential {
                     "pbkdf2-sha512" => ("sha512", 64),
                     _ => return Err(format!("its algorithm `{name}` is not supported")),
                 };
-                // Keycloak has derived 64 bytes with every function. Each further block repeats the
-                // work, and proves nothing more.
+                // Keycloak derives 64 bytes with every function. Each block after the first only
+                // repeats the work and adds no security, so keep one block.
                 hash.truncate(bytes);
                 format!("$pbkdf2-{function}$i={rounds},l={}", hash.len())
             }

@@ -1,4 +1,4 @@
-//! Runs the browser flow of a client for imagined users, to learn what it demands of a login.
+//! Simulates the browser flow of a client, to find out what it requires for a login.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,8 @@ const PASSWORD_STEPS: [&str; 4] = [
     "allow-access-authenticator",
 ];
 const CODE_STEP: &str = "auth-otp-form";
-/// Steps that offer another way in, or a factor of another kind. They decide nothing else.
+/// Steps that offer another sign-in method or another kind of factor, and impose no other
+/// restriction.
 const OTHER_STEPS: [&str; 7] = [
     "auth-cookie",
     "auth-spnego",
@@ -32,7 +33,7 @@ const HAS_CONFIGURED: &str = "conditional-user-configured";
 const LEVEL: &str = "conditional-level-of-authentication";
 /// Skips the second factor after a passkey.
 const LACKS_PASSKEY: &str = "conditional-credential";
-/// Most steps of a flow with those within it. Only a damaged file has more.
+/// Maximum number of steps in a flow, including its subflows. Only a damaged file has more.
 const STEPS_MAX: usize = 256;
 
 /// The weakest login that a client accepts.
@@ -44,7 +45,7 @@ pub(super) struct Demand {
     pub(super) needs_fresh_login: bool,
     /// The levels that the client can request, as values of `acr_level`.
     pub(super) levels: Vec<String>,
-    /// Something that Quorid cannot ask for, or does not know.
+    /// A requirement that Quorid cannot enforce or does not recognize.
     pub(super) unknown: Option<String>,
     /// A digest of all steps, with their settings.
     pub(super) digest: String,
@@ -75,10 +76,10 @@ pub(super) fn demand(realm: &Realm, client: &realm::Client) -> Demand {
     };
     let alias = flow["alias"].as_str().unwrap_or_default();
     let mut all = Vec::new();
-    if let Err(inner) = flatten(realm, flow, &mut all) {
+    if let Err(subflow) = flatten(realm, flow, &mut all) {
         return Demand {
             unknown: Some(format!(
-                "the flow `{inner}` within `{alias}` is missing or repeated"
+                "the flow `{subflow}` within `{alias}` is missing or repeated"
             )),
             ..Demand::default()
         };
@@ -225,7 +226,7 @@ fn settings<'a>(realm: &'a Realm, step: &Value) -> Option<&'a Value> {
         .get("config")
 }
 
-/// The things that a user can show.
+/// The credentials that a simulated user presents.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Proof {
     /// Only the cookie of a session.
@@ -257,7 +258,8 @@ struct Login<'a> {
 }
 
 impl Login<'_> {
-    /// Required steps make the alternatives beside them void. A flow in which nothing runs fails.
+    /// Whether the login passes `flow`. If a flow has required steps, its alternative steps are
+    /// ignored. A flow in which no step runs fails.
     fn passes(&mut self, flow: &Value) -> bool {
         let steps: Vec<_> = steps(flow).filter(|step| !is_condition(step)).collect();
         let is_required = |step: &&&Value| {
@@ -282,20 +284,20 @@ impl Login<'_> {
     }
 
     fn passes_step(&mut self, step: &Value) -> bool {
-        match inner(self.realm, step) {
+        match subflow(self.realm, step) {
             Some(flow) => self.passes(flow),
             None => {
                 let name = authenticator(step);
-                // An unknown step closes the app. Here it must not hide what the other steps
-                // demand.
-                self.proof.passes(name) || !is_known(name) && step["requirement"] == "REQUIRED"
+                // An unknown step disables the app anyway. Let it pass here, so that it does not
+                // hide what the other steps require.
+                self.proof.passes(name) || (!is_known(name) && step["requirement"] == "REQUIRED")
             }
         }
     }
 
     /// Whether a conditional flow has conditions, and all of them hold.
     fn applies(&mut self, step: &Value) -> bool {
-        let all: Vec<_> = inner(self.realm, step)
+        let all: Vec<_> = subflow(self.realm, step)
             .into_iter()
             .flat_map(steps)
             .collect();
@@ -346,7 +348,7 @@ fn find<'a>(realm: &'a Realm, alias: &str) -> Option<&'a Value> {
         .find(|flow| flow["alias"] == alias)
 }
 
-fn inner<'a>(realm: &'a Realm, step: &Value) -> Option<&'a Value> {
+fn subflow<'a>(realm: &'a Realm, step: &Value) -> Option<&'a Value> {
     find(realm, step["flowAlias"].as_str()?)
 }
 

@@ -30,7 +30,7 @@ pub struct Group {
 
 #[derive(Default)]
 pub(super) struct Groups {
-    /// The last one is for those who must add a second factor.
+    /// The last group holds the users who must enroll in MFA.
     pub(super) all: Vec<Group>,
     /// Ids of Keycloak's own roles that need no group.
     pub(super) spare_roles: HashSet<String>,
@@ -78,7 +78,7 @@ impl Groups {
         groups
     }
 
-    /// Adds a group. It gets a number if another one has its name in any case.
+    /// Adds a group. Its name gets a number if another group has the same name, ignoring case.
     fn add(
         &mut self,
         source_id: String,
@@ -124,7 +124,7 @@ impl Groups {
             }
             let id = definition.and_then(|definition| definition.id.as_deref());
             let source_id = realm.source_id(id, "role", &role.text());
-            let leads_further = || {
+            let grants_custom_roles = || {
                 !roles
                     .expand([role.clone()].into_iter())
                     .iter()
@@ -132,7 +132,7 @@ impl Groups {
             };
             if roles::is_own(role)
                 && (roles.common.contains(role) || !held.contains(role))
-                && !leads_further()
+                && !grants_custom_roles()
             {
                 self.spare_roles.insert(source_id);
                 continue;
@@ -159,11 +159,11 @@ impl Groups {
             self.by_role.insert(role.clone(), index);
         }
         for (role, holder) in self.by_role.clone() {
-            self.give_roles(holder, roles.composites(&role).into_iter());
+            self.assign_roles(holder, roles.composites(&role).into_iter());
         }
     }
 
-    fn give_roles(&mut self, holder: usize, roles: impl Iterator<Item = Role>) {
+    fn assign_roles(&mut self, holder: usize, roles: impl Iterator<Item = Role>) {
         for role in roles {
             if self.administrators.contains(&role) {
                 self.all[holder]
@@ -185,11 +185,11 @@ impl Groups {
         counts: &HashMap<String, usize>,
     ) {
         for group in groups {
-            let above = parent.map_or("", |parent| &parent.path);
+            let parent_path = parent.map_or("", |parent| &parent.path);
             let path = group
                 .path
                 .clone()
-                .unwrap_or_else(|| format!("{above}/{}", group.name));
+                .unwrap_or_else(|| format!("{parent_path}/{}", group.name));
             let name = if counts[&group.name.to_ascii_lowercase()] == 1 {
                 &group.name
             } else {
@@ -211,7 +211,7 @@ impl Groups {
             if let Some(parent) = parent {
                 self.all[parent.index].member_groups.push(index);
             }
-            self.give_roles(
+            self.assign_roles(
                 index,
                 roles::listed(&group.realm_roles, &group.client_roles),
             );
@@ -246,7 +246,9 @@ impl Groups {
             administers |= self.administrators.contains(&role);
             groups.extend(self.by_role.get(&role));
         }
-        remarks.extend(administers.then(|| "the Keycloak admin roles were left out".to_owned()));
+        if administers {
+            remarks.push("the Keycloak admin roles were left out".to_owned());
+        }
         groups.sort_unstable();
         groups.dedup();
         groups
@@ -261,7 +263,7 @@ struct Parent {
     escaped: String,
 }
 
-/// A name of a group, and then the same with each number.
+/// Candidate names for a group: `name`, then `name (2)`, `name (3)` and so on.
 pub fn numbered(name: &str) -> impl Iterator<Item = String> {
     let short: String = name.chars().take(30).collect();
     [name.to_owned()]
@@ -283,15 +285,16 @@ fn collect_roles(groups: &[realm::Group], roles: &mut Vec<Role>) {
     }
 }
 
-/// The clients that see a role in their claim `roles`, as far as a value of `grants` can have its
-/// name.
+/// The clients that see a role in their claim `roles`, provided that its name is valid in a value
+/// of `grants`.
 fn grants(role: &Role, roles: &Roles<'_>, clients: &[Client]) -> Vec<(usize, String)> {
-    let learns = |client: &Client| {
+    let can_see_role = |client: &Client| {
         let id = &client.record.source_name;
         let filter = client.record.values(ROLE_FILTER);
         match &role.client {
             Some(owner) => owner == id,
-            // One claim has both kinds, so the realm's role would pass for the client's.
+            // Realm and client roles share one claim, so the realm role would be mistaken for the
+            // client role of the same name.
             None if roles.has(&roles::named(Some(id), &role.name)) => false,
             None => filter == [ALL_ROLES] || filter.contains(&role.text()),
         }
@@ -302,16 +305,16 @@ fn grants(role: &Role, roles: &Roles<'_>, clients: &[Client]) -> Vec<(usize, Str
         grant_value(&client.record.name, &role.name) == value
             && parsed.is_ok_and(|parsed| parsed.to_string() == value)
     };
-    let most = Schema::builtin()
+    let limit = Schema::builtin()
         .by_number(GRANTS)
         .expect("it is built in")
         .values_max;
-    let learning = clients
+    let matching_clients = clients
         .iter()
         .enumerate()
-        .filter(|(_, client)| learns(client) && is_valid(client));
-    learning
+        .filter(|(_, client)| can_see_role(client) && is_valid(client));
+    matching_clients
         .map(|(index, _)| (index, role.name.clone()))
-        .take(most)
+        .take(limit)
         .collect()
 }

@@ -1,11 +1,11 @@
 //! The keys of realms and clients that need no report, and those whose loss has advice.
 //!
-//! In the lists, `*` at the end of a key stands for any rest.
+//! In the lists, `*` at the end of a key matches any suffix.
 
 use serde_json::{Map, Value};
 
-/// Members of a realm that are translated, that are reported where they matter, or that decide
-/// nobody's access.
+/// Members of a realm that are translated, that are reported where they matter, or that do not
+/// affect access.
 pub(super) const REALM: &str = "id displayName displayNameHtml keycloakVersion enabled notBefore sslRequired attributes \
     accessTokenLifespan accessTokenLifespanForImplicitFlow accessCodeLifespan* actionTokenGeneratedBy* ssoSession* \
     offlineSession* clientSession* clientOfflineSession* oauth2Device* refreshTokenMaxReuse defaultSignatureAlgorithm \
@@ -94,7 +94,7 @@ pub(super) const CLIENT_ATTRIBUTES: &str = "pkce.code.challenge.method require.p
     saml_assertion_consumer_url_* saml_idp_initiated_sso_* \
     saml_single_logout_service_url_redirect saml_single_logout_service_url_post";
 
-/// Attributes of a client that give or change something, and that keep nobody out.
+/// Attributes of a client that give or change something, but do not restrict access.
 pub(super) const CLIENT_ATTRIBUTE_LOSSES: [(&str, &str); 18] = [
     ("oidc.ciba.grant.enabled", "CIBA logins"),
     (
@@ -155,12 +155,12 @@ pub(super) const CLIENT_ATTRIBUTE_LOSSES: [(&str, &str); 18] = [
 /// Whether a list, separated by spaces, has a key.
 pub(super) fn has(list: &str, key: &str) -> bool {
     list.split(' ').any(|known| match known.strip_suffix('*') {
-        Some(beginning) => key.starts_with(beginning),
+        Some(prefix) => key.starts_with(prefix),
         None => key == known,
     })
 }
 
-/// The keys that have a value which switches something on, and that a list lacks.
+/// The keys that are set to a value that enables something, and are not in `known`.
 pub(super) fn others<'a>(
     members: &'a Map<String, Value>,
     known: &'a str,

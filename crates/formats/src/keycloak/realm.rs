@@ -54,13 +54,13 @@ impl Realm {
         Ok(())
     }
 
-    /// Whether this is only the frame of a file with users.
+    /// Whether this is only the wrapper object of a file that contains nothing but users.
     pub fn is_frame(&self) -> bool {
         self.rest.is_empty() && self.clients.is_empty() && self.groups.is_empty()
     }
 
-    /// The RP ID of security keys or of passkeys; `None` if it was the host of Keycloak, which the
-    /// export lacks.
+    /// The RP ID of security keys or of passkeys; `None` if it was the host of Keycloak, which is
+    /// not in the export.
     pub fn relying_party(&self, is_passwordless: bool) -> Option<&str> {
         let key = if is_passwordless {
             "webAuthnPolicyPasswordlessRpId"
@@ -118,7 +118,7 @@ pub(super) fn text<'a>(map: &'a Map<String, Value>, key: &str) -> &'a str {
 /// Whether a text only stands for a secret: asterisks, or a variable that Keycloak replaces when it
 /// imports the file.
 pub(super) fn is_placeholder(secret: &str) -> bool {
-    secret == "**********" || secret.starts_with("${") && secret.ends_with('}')
+    secret == "**********" || (secret.starts_with("${") && secret.ends_with('}'))
 }
 
 /// A user of a realm.
@@ -148,7 +148,7 @@ pub struct User {
 }
 
 impl User {
-    /// Whether the user is no service account of a client.
+    /// Whether this is a regular user, not a client's service account.
     pub fn is_user(&self) -> bool {
         self.service_account_client_id.is_none()
     }
@@ -212,11 +212,11 @@ pub(super) struct Client {
 
 impl Client {
     /// A boolean member, which has this value if it is absent.
-    pub(super) fn flag(&self, key: &str, usual: bool) -> bool {
+    pub(super) fn flag(&self, key: &str, default: bool) -> bool {
         match self.rest.get(key) {
             Some(Value::Bool(flag)) => *flag,
             Some(Value::String(text)) if !text.is_empty() => text.eq_ignore_ascii_case("true"),
-            Some(_) | None => usual,
+            Some(_) | None => default,
         }
     }
 

@@ -10,27 +10,27 @@ use sha2::{Digest as _, Sha256};
 pub struct Record {
     /// Its id in Keycloak, by which a later run finds it.
     pub source_id: String,
-    /// Its own name in Keycloak. The name here follows only when this one changes.
+    /// Its own name in Keycloak. The object is renamed in Quorid only when this name changes.
     pub source_name: String,
     /// The name that it gets here, if that is free.
     pub name: String,
     /// Its attributes, with their values in normal form.
     pub attributes: BTreeMap<AttributeNumber, Vec<String>>,
-    /// All that it loses.
+    /// Everything that could not be migrated.
     pub notes: Vec<Note>,
 }
 
-/// Something that an object loses.
+/// A part of an object that could not be migrated.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Note {
     /// The rest of a sentence about the object.
     pub text: String,
-    /// The words of a command that helps, before and after the object's name.
+    /// A command that fixes it: the words before and after the object's name.
     pub command: Option<(&'static str, String)>,
 }
 
 impl Record {
-    /// Adds a value, or notes why it is left out. An empty text is none.
+    /// Adds a value, or notes why it is left out. An empty text is ignored.
     pub(super) fn put(&mut self, attribute: AttributeNumber, text: &str) {
         if let Err(why) = self.try_put(attribute, text) {
             let name = Schema::builtin().name(attribute).name;

@@ -71,7 +71,7 @@ impl<'a> Roles<'a> {
         )
     }
 
-    /// The roles that the holders of a role have by it.
+    /// The roles that a composite role directly includes.
     pub(super) fn composites(&self, role: &Role) -> Vec<Role> {
         if let Some(Some(definition)) = self.all.get(role) {
             return listed(&definition.composites.realm, &definition.composites.client).collect();
@@ -141,7 +141,7 @@ impl<'a> Roles<'a> {
     }
 }
 
-/// Whether Keycloak gives a role to its users by itself.
+/// Whether Keycloak assigns this role to its users by default.
 pub(super) fn is_own(role: &Role) -> bool {
     match role.client.as_deref() {
         Some(client) => ["account", "broker"].contains(&client),
@@ -165,7 +165,7 @@ pub(super) fn listed<'a>(
     of_realm: &'a [String],
     of_clients: &'a BTreeMap<String, Vec<String>>,
 ) -> impl Iterator<Item = Role> + 'a {
-    // A role of a client without an id must not pass for one of the realm.
+    // A role of a client without an id must not be mistaken for a realm role.
     let of_clients = of_clients.iter().filter(|(id, _)| !id.is_empty());
     let of_clients =
         of_clients.flat_map(|(id, names)| names.iter().map(|name| named(Some(id), name)));

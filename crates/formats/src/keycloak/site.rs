@@ -1,4 +1,4 @@
-//! All that a realm becomes besides its users, and a list of what it does not.
+//! The translation of a realm except its users, with notes on what is left out.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -30,13 +30,13 @@ pub struct Site {
     /// The attributes of users that claims need, each with the name of the attribute that is added
     /// for it.
     pub claimed_attributes: BTreeMap<String, String>,
-    /// Longest time of a session without a request, and longest time in all, in seconds.
+    /// Idle timeout and maximum lifetime of a session, in seconds.
     pub session_limits_s: [Option<u64>; 2],
     pub(super) verifies_email: bool,
     groups: Groups,
 }
 
-/// All that the translation of a client reads.
+/// The inputs for translating a client.
 pub(super) struct Context<'a> {
     pub(super) realm: &'a Realm,
     pub(super) survey: &'a Survey,
@@ -50,7 +50,8 @@ pub(super) struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// The attribute from which a claim gets an attribute of users; `None` if nobody has that.
+    /// The Quorid attribute that holds a Keycloak user attribute for use in claims; `None` if no
+    /// user has it.
     pub(super) fn claim_attribute(&mut self, name: &str) -> Result<Option<String>, String> {
         if !self.survey.attributes.contains(name) {
             return Ok(None);
@@ -78,7 +79,7 @@ impl Context<'_> {
     }
 }
 
-/// The usernames that clients and providers have got.
+/// Allocates usernames for clients and providers.
 pub(super) struct Names<'a> {
     survey: &'a Survey,
     given: BTreeSet<String>,
@@ -214,13 +215,12 @@ fn note_rest(realm: &Realm, notes: &mut Vec<String>) {
                 .filter(|key| !keys::has(keys::REALM, key)),
         );
     }
-    let mut name_all = |what: &str, names: Vec<&str>, advice: &str| {
-        notes.extend(
-            (!names.is_empty())
-                .then(|| format!("the {what} `{}` are left out: {advice}", names.join("`, `"))),
-        );
+    let mut note_left_out = |what: &str, names: Vec<&str>, advice: &str| {
+        if !names.is_empty() {
+            notes.push(format!("the {what} `{}` are left out: {advice}", names.join("`, `")));
+        }
     };
-    name_all(
+    note_left_out(
         "realm's settings",
         unknown,
         "Quorid does not recognize them",
@@ -230,7 +230,7 @@ fn note_rest(realm: &Realm, notes: &mut Vec<String>) {
         .get("components")
         .and_then(|all| all.get("org.keycloak.storage.UserStorageProvider"));
     let names = list(federations).filter_map(|federation| federation["name"].as_str());
-    name_all(
+    note_left_out(
         "user federations",
         names.collect(),
         "after this migration, copy users from the LDAP server with `quorid migrate ldap`",

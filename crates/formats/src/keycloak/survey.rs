@@ -14,7 +14,7 @@ use crate::entries::normal_name;
 #[derive(Default)]
 pub struct Survey {
     names: HashSet<u64>,
-    /// Whether anybody has a security key, and whether a passkey.
+    /// Whether any user has a security key, and whether any has a passkey.
     pub passkey_kinds: [bool; 2],
     /// The users that stand for clients, by their client ids.
     pub(super) service_accounts: BTreeMap<String, User>,

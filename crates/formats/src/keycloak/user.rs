@@ -19,10 +19,10 @@ use crate::{
     columns::{AccountField, ImportColumnRules},
 };
 
-/// Attributes that a user loses here when Keycloak no longer has them.
+/// Attributes that are removed in Quorid when the Keycloak user no longer has them.
 const MIRRORED: [&str; 3] = ["given_name", "family_name", "mail"];
 
-/// Required actions that decide how an account arrives.
+/// Required actions that affect how an account is migrated.
 const TRANSLATED_ACTIONS: [&str; 4] = [
     "VERIFY_EMAIL",
     "UPDATE_PASSWORD",
@@ -34,7 +34,7 @@ pub(super) const ADDED_PREFIX: &str = "keycloak_";
 /// Maximum number of values of such an attribute.
 pub const CLAIMED_VALUES_MAX: usize = 64;
 
-/// All that decides how users become accounts.
+/// The rules for converting users to accounts.
 pub struct UserRules {
     /// The translated realm.
     pub site: Arc<Site>,
@@ -42,12 +42,12 @@ pub struct UserRules {
     pub columns: ImportColumnRules<'static>,
     /// Value of `managed_by`.
     pub owner: String,
-    /// Whether addresses are taken that Keycloak has not verified.
+    /// Whether email addresses are imported even if Keycloak has not verified them.
     pub trusts_addresses: bool,
     /// The hosts of security keys and of passkeys without a password, unless they are the issuer's.
     pub other_passkey_hosts: [Option<String>; 2],
-    /// The attributes of users that claims need, with their names here. A dry run lacks those that
-    /// it would add.
+    /// The attributes of users that claims need, with their names here. In a dry run, those that
+    /// would be added are missing.
     pub claimed_attributes: BTreeMap<String, String>,
     /// Names of the providers that exist here, by their aliases.
     pub providers: BTreeMap<String, String>,
@@ -117,29 +117,30 @@ impl UserRules {
             Err(why) => account.left_out.push(why),
         }
         let credentials = self.credentials(user, &mut account.left_out);
-        let must = |action: &str| {
+        let requires_action = |action: &str| {
             user.required_actions
                 .iter()
                 .any(|required| required == action)
         };
         // Anybody may have registered such an account, and Keycloak has not let them in.
-        let is_held = user.enabled
+        let is_unverified = user.enabled
             && !user.email_verified
             && user
                 .email
                 .as_ref()
                 .is_some_and(|address| !address.is_empty())
-            && (self.site.verifies_email || must("VERIFY_EMAIL"));
-        account.left_out.extend(is_held.then(|| {
-            "the user is disabled: email verification was pending in Keycloak".to_owned()
-        }));
-        let wants_factor = user.has_factor() || must("CONFIGURE_TOTP") || must("webauthn-register");
+            && (self.site.verifies_email || requires_action("VERIFY_EMAIL"));
+        if is_unverified {
+            let note = "the user is disabled: email verification was pending in Keycloak";
+            account.left_out.push(note.to_owned());
+        }
+        let wants_factor = user.has_factor() || requires_action("CONFIGURE_TOTP") || requires_action("webauthn-register");
         TranslatedUser {
             subject: user.id.clone(),
             needs_factor: wants_factor
                 && credentials.totp_seed.is_empty()
                 && credentials.passkeys.is_empty(),
-            is_enabled: user.enabled && !is_held && !is_mapped_to_disabled(&account),
+            is_enabled: user.enabled && !is_unverified && !is_mapped_to_disabled(&account),
             account,
             groups,
             unread,
@@ -147,7 +148,7 @@ impl UserRules {
         }
     }
 
-    /// Returns the attributes that have no place here.
+    /// Adds the user's attributes to `account`. Returns those that cannot be imported.
     fn put_attributes(&self, user: &User, account: &mut ParsedAccount) -> Vec<String> {
         let schema = self.columns.schema;
         let mut put = |field, texts: Vec<String>| {
@@ -186,8 +187,8 @@ impl UserRules {
                 .map(str::to_owned)
                 .collect();
             let mut fields = self.columns.mapped(name);
-            // Users edit their attributes in Keycloak, so only `--map` lets one decide anything
-            // here.
+            // Users can edit their own attributes in Keycloak, so an attribute may only affect
+            // access in Quorid if `--map` says so.
             let row = schema
                 .by_name(if name == "phoneNumber" { "phone" } else { name })
                 .ok();
@@ -227,7 +228,7 @@ impl UserRules {
     }
 
     fn credentials(&self, user: &User, left_out: &mut Vec<String>) -> ImportedCredentials {
-        let mut taken = ImportedCredentials::default();
+        let mut imported = ImportedCredentials::default();
         let mut factors: Vec<_> = user
             .credentials
             .iter()
@@ -236,7 +237,7 @@ impl UserRules {
         factors.sort_by_key(|factor| std::cmp::Reverse(factor.number("createdDate")));
         for factor in factors {
             let (what, result) = match factor.kind() {
-                "otp" | "totp" if !taken.totp_seed.is_empty() => (
+                "otp" | "totp" if !imported.totp_seed.is_empty() => (
                     "an authenticator app",
                     Err("only the newest one is kept".to_owned()),
                 ),
@@ -244,7 +245,7 @@ impl UserRules {
                     "an authenticator app",
                     factor
                         .seed()
-                        .map(|seed| taken.totp_seed = seed.expose().to_vec())
+                        .map(|seed| imported.totp_seed = seed.expose().to_vec())
                         .map_err(str::to_owned),
                 ),
                 kind @ ("webauthn" | "webauthn-passwordless") => (
@@ -253,12 +254,12 @@ impl UserRules {
                         Err(format!(
                             "it is registered for {host}, but Quorid passkeys are bound to the issuer's host"
                         ))
-                    } else if taken.passkeys.len() == DirectoryLimit::Passkeys.max() {
+                    } else if imported.passkeys.len() == DirectoryLimit::Passkeys.max() {
                         Err("the user has too many passkeys".to_owned())
                     } else {
                         factor
                             .passkey(&user.id)
-                            .map(|passkey| taken.passkeys.push(passkey))
+                            .map(|passkey| imported.passkeys.push(passkey))
                     },
                 ),
                 other => (other, Err("it is not supported".to_owned())),
@@ -271,7 +272,7 @@ impl UserRules {
         }
         for link in &user.federated_identities {
             match self.providers.get(&link.identity_provider) {
-                Some(provider) => taken.links.push(ImportedLink {
+                Some(provider) => imported.links.push(ImportedLink {
                     provider: provider.clone(),
                     subject: link.user_id.clone(),
                     label: link.user_name.clone().unwrap_or_default(),
@@ -282,7 +283,7 @@ impl UserRules {
                 )),
             }
         }
-        taken
+        imported
     }
 }
 
@@ -336,8 +337,8 @@ fn put_claimed(name: &str, texts: Vec<String>, account: &mut ParsedAccount) {
         }));
 }
 
-/// The given and the family name, without the characters that join emojis. It is the username if
-/// they are no full name.
+/// The given and the family name, without the characters that join emojis. Falls back to the
+/// username if that is not a valid full name.
 fn full_name(account: &mut ParsedAccount) -> String {
     let stated = account.new_full_name();
     let plain = stated.replace(['\u{200d}', '\u{fe0f}'], "");
@@ -386,8 +387,8 @@ impl TranslatedUser {
 
     /// Value of `migrated_state`: short digests of the names and attributes, of `enabled`, of the
     /// password, and of the other credentials. A password in clear text is not in it, because the
-    /// digest would help to guess it. A fifth part has a letter for each of the names and the
-    /// address that the user lacks.
+    /// digest would help to guess it. A fifth part has the first letter of each `MIRRORED`
+    /// attribute that the user does not have.
     pub fn state(&self) -> String {
         let (account, credentials) = (&self.account, &self.credentials);
         let mut passkeys: Vec<_> = credentials
@@ -413,14 +414,14 @@ impl TranslatedUser {
             serde_json::to_vec(&(&account.password_hash, account.password.is_some())),
             serde_json::to_vec(&(&credentials.totp_seed, passkeys, links)),
         ];
-        let lacking = MIRRORED.iter().filter(|name| {
+        let missing_letters = MIRRORED.iter().filter(|name| {
             account
                 .attributes
                 .iter()
                 .all(|attribute| attribute.name != **name)
         });
-        let lacking: String = lacking.map(|name| &name[..1]).collect();
-        format!("{} {lacking}", parts.map(digest).join(" "))
+        let missing_letters: String = missing_letters.map(|name| &name[..1]).collect();
+        format!("{} {missing_letters}", parts.map(digest).join(" "))
             .trim_end()
             .to_owned()
     }
@@ -432,10 +433,10 @@ impl TranslatedUser {
         let state = self.state();
         let (mut line, mut credentials) = (self.account, self.credentials);
         let was_migrated = stored.is_some_and(|stored| !stored.is_empty());
-        let [profile, enabled, password, others] = [0, 1, 2, 3].map(|at| {
+        let [profile_changed, enabled_changed, password_changed, credentials_changed] = [0, 1, 2, 3].map(|at| {
             stored.and_then(|stored| stored.split(' ').nth(at)) != state.split(' ').nth(at)
         });
-        if !profile {
+        if !profile_changed {
             (line.login_name, line.real_name, line.attributes) = Default::default();
         } else if was_migrated {
             let is_gone = |name: &&str| {
@@ -443,13 +444,13 @@ impl TranslatedUser {
                     .iter()
                     .all(|attribute| attribute.name != *name)
             };
-            // A value that no run has set is somebody else's, such as an address from LDAP.
-            let lacked = stored
+            // Keep values that no migration run has set, such as an email address from LDAP.
+            let previously_missing = stored
                 .and_then(|state| state.split(' ').nth(4))
                 .unwrap_or_default();
             line.cleared = MIRRORED
                 .into_iter()
-                .filter(|name| !lacked.contains(&name[..1]))
+                .filter(|name| !previously_missing.contains(&name[..1]))
                 .chain(
                     rules
                         .columns
@@ -463,21 +464,22 @@ impl TranslatedUser {
                 .map(str::to_owned)
                 .collect();
         }
-        // An enabled user is always stated, because that lifts only the migration's own hold.
+        // Always send the state of an enabled user, because that only lifts the migration's own
+        // hold.
         line.attributes
             .retain(|attribute| attribute.name != "disabled");
-        if enabled || self.is_enabled {
+        if enabled_changed || self.is_enabled {
             line.limit_logins("disabled", (!self.is_enabled).to_string());
         }
         line.is_foreign = true;
         line.has_lost_factor = self.needs_factor;
-        line.replaces_password = password && was_migrated;
-        if !password {
+        line.replaces_password = password_changed && was_migrated;
+        if !password_changed {
             (line.password, line.password_hash) = (None, None);
         } else if was_migrated && line.password.is_none() && line.password_hash.is_none() {
             line.cleared.push("password".to_owned());
         }
-        if others && was_migrated {
+        if credentials_changed && was_migrated {
             let unlinked = rules
                 .providers
                 .values()
@@ -490,7 +492,7 @@ impl TranslatedUser {
                 .collect();
             credentials.links.extend(unlinked);
         }
-        let is_needed = others && (was_migrated || credentials != ImportedCredentials::default());
+        let is_needed = credentials_changed && (was_migrated || credentials != ImportedCredentials::default());
         line.credentials = is_needed.then_some(Credentials {
             values: credentials,
             replace: true,

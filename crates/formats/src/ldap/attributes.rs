@@ -2,8 +2,8 @@
 
 use std::{collections::HashMap, sync::LazyLock};
 
-/// Second names of standard attributes (RFC 4519, RFC 4524), each with the usual name.
-const SECOND_NAMES: [(&str, &str); 8] = [
+/// Aliases of standard attributes (RFC 4519, RFC 4524), each with the usual name.
+const ALIASES: [(&str, &str); 8] = [
     ("commonName", "cn"),
     ("domainComponent", "dc"),
     ("gn", "givenName"),
@@ -14,8 +14,8 @@ const SECOND_NAMES: [(&str, &str); 8] = [
     ("userid", "uid"),
 ];
 
-/// Returns the usual name of an LDAP attribute that is given by a second name or by its OID, or
-/// with options such as `;binary`. Other names keep their spelling.
+/// Returns the usual name of an LDAP attribute that is given by an alias or by its OID, or with
+/// options such as `;binary`. Other names keep their spelling.
 pub fn usual_attribute_name(name: &str) -> &str {
     static BY_OID: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
         ATTRIBUTES
@@ -27,9 +27,9 @@ pub fn usual_attribute_name(name: &str) -> &str {
     if name.starts_with(|c: char| c.is_ascii_digit()) {
         return BY_OID.get(name).copied().unwrap_or(name);
     }
-    let mut second = SECOND_NAMES.iter();
-    let second = second.find(|(second, _)| second.eq_ignore_ascii_case(name));
-    second.map_or(name, |(_, usual)| usual)
+    let mut alias = ALIASES.iter();
+    let alias = alias.find(|(alias, _)| alias.eq_ignore_ascii_case(name));
+    alias.map_or(name, |(_, usual)| usual)
 }
 
 /// Returns the OID and the name in the description of an attribute or a class.

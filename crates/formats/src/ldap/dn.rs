@@ -38,8 +38,8 @@ impl Dn {
         while let Some(text) = rest {
             let (attribute, after) = text.split_once('=').ok_or(InvalidDistinguishedName::Part)?;
             let attribute = attribute.trim().to_ascii_lowercase();
-            let named = |c: char| c.is_ascii_alphanumeric() || "-.".contains(c);
-            if attribute.is_empty() || !attribute.chars().all(named) {
+            let is_name_char = |c: char| c.is_ascii_alphanumeric() || "-.".contains(c);
+            if attribute.is_empty() || !attribute.chars().all(is_name_char) {
                 return Err(InvalidDistinguishedName::Part);
             }
             let (value, next) = value(after)?;
@@ -190,12 +190,12 @@ impl fmt::Display for EscapedDnValue<'_> {
         use fmt::Write as _;
         let last = self.0.chars().count().saturating_sub(1);
         for (index, c) in self.0.chars().enumerate() {
-            let at_an_end = (c == ' ' && (index == 0 || index == last)) || (c == '#' && index == 0);
-            if at_an_end || "\"+,;<>\\".contains(c) {
+            let is_special_at_edge = (c == ' ' && (index == 0 || index == last)) || (c == '#' && index == 0);
+            if is_special_at_edge || "\"+,;<>\\".contains(c) {
                 f.write_char('\\')?;
             }
             // Control characters, and white space other than the plain space, are escaped too,
-            // because some LDAP programs trim them.
+            // because some LDAP clients trim them.
             if c != ' ' && (c.is_control() || c.is_whitespace()) {
                 for byte in c.encode_utf8(&mut [0; 4]).bytes() {
                     write!(f, "\\{byte:02x}")?;

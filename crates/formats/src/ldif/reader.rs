@@ -84,19 +84,19 @@ impl<R: BufRead> LdifReader<R> {
             };
             match line {
                 // The empty line before this record is missing.
-                Some(line) if record.is_some() && begins(&line, "dn:").is_some() => {
+                Some(line) if record.is_some() && strip_prefix_ignore_case(&line, "dn:").is_some() => {
                     self.ahead = Some((number, line));
                     return Ok(record.map(PartialLdifRecord::finish));
                 }
                 Some(line) if line.is_empty() && record.is_none() => {}
                 Some(line) if !line.is_empty() => match &mut record {
-                    Some(record) => record.take(number, &line),
-                    None if says_nothing(&line) => {}
+                    Some(record) => record.add_line(number, &line),
+                    None if is_comment_or_version(&line) => {}
                     None => record = Some(PartialLdifRecord::new(number, &line)),
                 },
                 end => match record.take() {
-                    // The program `ldapsearch` ends its output with the search result, which is not
-                    // an LDIF entry.
+                    // `ldapsearch` ends its output with the search result, which is not an LDIF
+                    // entry.
                     Some(record) if record.is_result => {}
                     Some(record) => return Ok(Some(record.finish())),
                     None if end.is_none() => return Ok(None),
@@ -114,7 +114,7 @@ impl<R: BufRead> LdifReader<R> {
         // record also ends where the next `dn:` begins.
         while line.trim_ascii().is_empty() {
             line.clear();
-            if !self.read_on(&mut line)? {
+            if !self.append_line(&mut line)? {
                 return Ok(None);
             }
             if line.is_empty() {
@@ -126,7 +126,7 @@ impl<R: BufRead> LdifReader<R> {
         while self.is_continued()? {
             self.input.consume(1);
             let before = line.len();
-            self.read_on(&mut line)?;
+            self.append_line(&mut line)?;
             if !line[before..].trim_ascii().is_empty() {
                 end = line.len();
             }
@@ -142,11 +142,11 @@ impl<R: BufRead> LdifReader<R> {
 
     /// Appends the rest of the current LDIF line to `line`, without the line end. Returns false at
     /// the end of the file.
-    fn read_on(&mut self, line: &mut Vec<u8>) -> Result<bool, LdifReadError> {
+    fn append_line(&mut self, line: &mut Vec<u8>) -> Result<bool, LdifReadError> {
         let number = self.line + 1;
         let before = line.len();
-        let room = LINE_BYTES_MAX.saturating_sub(before) as u64 + 1;
-        let read = (&mut self.input).take(room).read_until(b'\n', line);
+        let bytes_left = LINE_BYTES_MAX.saturating_sub(before) as u64 + 1;
+        let read = (&mut self.input).take(bytes_left).read_until(b'\n', line);
         let read = read.map_err(|error| self.failed(error))?;
         if read == 0 && before == 0 {
             return Ok(false);
@@ -191,7 +191,7 @@ impl<R: BufRead> LdifReader<R> {
 
 /// Whether a file that ends with this line, without a line end, is evidently cut off.
 fn is_incomplete(line: &[u8]) -> bool {
-    let line = begins(line, HAS).unwrap_or(line);
+    let line = strip_prefix_ignore_case(line, HAS).unwrap_or(line);
     if line.starts_with(b"#") || line == b"-" {
         return false;
     }
@@ -200,7 +200,7 @@ fn is_incomplete(line: &[u8]) -> bool {
     };
     // `nsAccountLock: tr` would not disable the account. A lone `0` is a whole value of other
     // attributes.
-    let is_part_of = |whole: &&str| {
+    let is_truncated_from = |whole: &&str| {
         let part = whole.as_bytes().get(..value.len());
         value.len() < whole.len() && part.is_some_and(|part| part.eq_ignore_ascii_case(&value))
     };
@@ -209,19 +209,19 @@ fn is_incomplete(line: &[u8]) -> bool {
     value.is_empty()
         || name.eq_ignore_ascii_case("dn")
         || str::from_utf8(line).is_err_and(|error| error.error_len().is_none())
-        || is_lock && ["true", LOCKED_FOR_GOOD].iter().any(is_part_of)
+        || (is_lock && ["true", LOCKED_FOR_GOOD].iter().any(is_truncated_from))
 }
 
 /// Whether the LDIF line is a comment or the LDIF version.
-fn says_nothing(line: &[u8]) -> bool {
-    line.starts_with(b"#") || begins(line, "version:").is_some()
+fn is_comment_or_version(line: &[u8]) -> bool {
+    line.starts_with(b"#") || strip_prefix_ignore_case(line, "version:").is_some()
 }
 
 /// Returns the rest of an LDIF line after a prefix, ignoring case. `None` if the line does not
 /// begin with the prefix.
-fn begins<'l>(line: &'l [u8], begin: &str) -> Option<&'l [u8]> {
-    let (first, rest) = line.split_at_checked(begin.len())?;
-    first.eq_ignore_ascii_case(begin.as_bytes()).then_some(rest)
+fn strip_prefix_ignore_case<'l>(line: &'l [u8], prefix: &str) -> Option<&'l [u8]> {
+    let (first, rest) = line.split_at_checked(prefix.len())?;
+    first.eq_ignore_ascii_case(prefix.as_bytes()).then_some(rest)
 }
 
 /// LDIF record of which a part has been read.
@@ -230,7 +230,7 @@ struct PartialLdifRecord {
     entry: LdifEntry,
     lacks: Vec<String>,
     /// First syntax error in the LDIF record.
-    wrong: Option<String>,
+    first_error: Option<String>,
     is_result: bool,
 }
 
@@ -240,36 +240,36 @@ impl PartialLdifRecord {
             line: number,
             entry: LdifEntry::default(),
             lacks: Vec::new(),
-            wrong: None,
-            is_result: begins(first, "search:").is_some(),
+            first_error: None,
+            is_result: strip_prefix_ignore_case(first, "search:").is_some(),
         };
         match attribute(first) {
             Ok((name, dn)) if name.eq_ignore_ascii_case("dn") => match String::from_utf8(dn) {
                 Ok(dn) => record.entry.dn = dn,
-                Err(_) => record.wrong = Some("its name is not valid UTF-8".to_owned()),
+                Err(_) => record.first_error = Some("its name is not valid UTF-8".to_owned()),
             },
             Ok(_) => {
-                record.wrong = Some("an entry must begin with its name, as in `dn: `".to_owned())
+                record.first_error = Some("an entry must begin with its name, as in `dn: `".to_owned())
             }
-            Err(why) => record.wrong = Some(why),
+            Err(why) => record.first_error = Some(why),
         }
         record
     }
 
-    fn take(&mut self, number: u64, line: &[u8]) {
-        if let Some(name) = begins(line, LACKS) {
+    fn add_line(&mut self, number: u64, line: &[u8]) {
+        if let Some(name) = strip_prefix_ignore_case(line, LACKS) {
             self.lacks.push(String::from_utf8_lossy(name).into_owned());
             return;
         }
-        let line = match begins(line, HAS) {
+        let line = match strip_prefix_ignore_case(line, HAS) {
             Some(line) => line,
             None if line.starts_with(b"#") => return,
             None => line,
         };
-        let taken = attribute(line).and_then(|(name, value)| self.add(&name, value));
-        if let Err(why) = taken {
+        let added = attribute(line).and_then(|(name, value)| self.add(&name, value));
+        if let Err(why) = added {
             let why = format!("line {number}: {why}");
-            self.wrong.get_or_insert(why);
+            self.first_error.get_or_insert(why);
         }
     }
 
@@ -304,7 +304,7 @@ impl PartialLdifRecord {
         self.entry.attributes.retain(|(name, _)| !lacks(name));
         LdifRecord {
             line: self.line,
-            content: match self.wrong {
+            content: match self.first_error {
                 Some(why) => Err(why),
                 None => Ok(self.entry),
             },
@@ -319,7 +319,7 @@ fn attribute(line: &[u8]) -> Result<(String, Vec<u8>), String> {
     let (name, rest) = colon
         .and_then(|at| line.split_at_checked(at))
         .ok_or("it has no `:` between a name and a value")?;
-    let named = |byte: &u8| byte.is_ascii_alphanumeric() || b"-.;_".contains(byte);
+    let is_name_byte = |byte: &u8| byte.is_ascii_alphanumeric() || b"-.;_".contains(byte);
     let name = String::from_utf8_lossy(name).into_owned();
     if name.contains(";range=") {
         return Err(format!(
@@ -328,7 +328,7 @@ fn attribute(line: &[u8]) -> Result<(String, Vec<u8>), String> {
             name.escape_debug()
         ));
     }
-    if name.is_empty() || !name.as_bytes().iter().all(named) {
+    if name.is_empty() || !name.as_bytes().iter().all(is_name_byte) {
         return Err(format!(
             "`{}` is not a valid attribute name",
             name.escape_debug()
@@ -438,7 +438,7 @@ mod tests {
 
     #[test]
     fn entry_after_an_invalid_one_is_read() {
-        for (wrong, part) in [
+        for (first_error, part) in [
             ("cn: Ana\n", "must begin with its name"),
             ("dn: dc=a\ncn\n", "line 2: it has no `:`"),
             ("dn: dc=a\ncn:: x\n", "not valid base64"),
@@ -454,7 +454,7 @@ mod tests {
             (" dn: dc=a\n", "is not a valid attribute name"),
             ("dn:: /w==\n", "UTF-8"),
         ] {
-            let text = format!("{wrong}\ndn: dc=b\n");
+            let text = format!("{first_error}\ndn: dc=b\n");
             let (records, error) = read(text.as_bytes());
             assert_eq!(error, None);
             let [(1, Err(why)), (_, Ok(next))] = records.as_slice() else {

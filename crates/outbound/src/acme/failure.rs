@@ -56,7 +56,7 @@ impl From<TlsSetupError> for Failure {
 impl Failure {
     /// Converts an error of replacing the account's key.
     pub(super) fn of_account(error: Error) -> Self {
-        lasting(error).map_or_else(Self::from, Self::Account)
+        permanent_problem(error).map_or_else(Self::from, Self::Account)
     }
 
     /// Converts an error of asking the CA to validate a challenge.
@@ -66,7 +66,7 @@ impl Failure {
         {
             return Self::Unvalidated { port };
         }
-        lasting(error).map_or_else(Self::from, |problem| Self::Validation { port, problem })
+        permanent_problem(error).map_or_else(Self::from, |problem| Self::Validation { port, problem })
     }
 
     /// Returns one line with the cause.
@@ -146,7 +146,7 @@ impl Failure {
 
 /// Returns the CA's problem, unless a retry may succeed.
 #[allow(clippy::wildcard_enum_match_arm, reason = "the enum is not exhaustive")]
-fn lasting(error: Error) -> Result<Problem, Error> {
+fn permanent_problem(error: Error) -> Result<Problem, Error> {
     match error {
         Error::Api(problem) if !is_transient(&problem) => Ok(problem),
         error => Err(error),

@@ -47,15 +47,15 @@ impl Transport {
             head = head.header(name, value);
         }
         let body = body.collect().await?.to_bytes();
-        let answer = self.client.session().send(head, body).await?;
-        *self.retry_after.lock() = retry_after(&answer.headers).unwrap_or_default();
-        let body = answer.body?;
-        if answer.status.is_server_error() && (is_directory || !body.starts_with(b"{")) {
-            return Err(format!("it returned {}", answer.status).into());
+        let received = self.client.session().send(head, body).await?;
+        *self.retry_after.lock() = retry_after(&received.headers).unwrap_or_default();
+        let body = received.body?;
+        if received.status.is_server_error() && (is_directory || !body.starts_with(b"{")) {
+            return Err(format!("it returned {}", received.status).into());
         }
         let mut response = Response::new(Full::new(Bytes::from(body)));
-        *response.status_mut() = answer.status;
-        *response.headers_mut() = answer.headers;
+        *response.status_mut() = received.status;
+        *response.headers_mut() = received.headers;
         Ok(response.into())
     }
 }

@@ -7,12 +7,12 @@ use url::Url;
 pub(super) fn parse(settings: &quorid_directory::Bucket) -> Option<(rusty_s3::Bucket, String)> {
     let mut endpoint = Url::parse(&settings.url).ok()?;
     let path = endpoint.path().trim_matches('/').to_owned();
-    // The keys in a listing are encoded, and these characters stay as they are.
+    // Listings percent-encode keys. Allow only characters that this encoding leaves unchanged.
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._/".contains(&byte);
-    let has_more = endpoint.query().is_some()
+    let has_extra_parts = endpoint.query().is_some()
         || endpoint.fragment().is_some()
         || endpoint.authority().contains('@');
-    if !path.bytes().all(is_plain) || has_more {
+    if !path.bytes().all(is_plain) || has_extra_parts {
         return None;
     }
     endpoint.set_path("/");

@@ -9,7 +9,7 @@ use quorid_runtime::http_client::Client;
 use rusty_s3::Credentials;
 use serde::Deserialize;
 
-use super::{Error, child_text, successful, text};
+use super::{Error, child_text, error_for_status, text};
 
 const METADATA_SERVICE: &str = "http://169.254.169.254";
 const METADATA_TOKEN: &str = "x-aws-ec2-metadata-token";
@@ -67,15 +67,15 @@ async fn from_instance(http: &Client) -> Result<Issued, Error> {
     let request = Request::put(format!("{endpoint}/latest/api/token"))
         .header(header::CONTENT_LENGTH, 0)
         .header("x-aws-ec2-metadata-token-ttl-seconds", 300);
-    let token = text(successful(session.send(request, Bytes::new()).await?)?)?;
+    let token = text(error_for_status(session.send(request, Bytes::new()).await?)?)?;
     let get = |name: &str| {
         Request::get(format!(
             "{endpoint}/latest/meta-data/iam/security-credentials/{name}"
         ))
         .header(METADATA_TOKEN, token.trim())
     };
-    let name = text(successful(session.send(get(""), Bytes::new()).await?)?)?;
-    let issued = successful(session.send(get(name.trim()), Bytes::new()).await?)?;
+    let name = text(error_for_status(session.send(get(""), Bytes::new()).await?)?)?;
+    let issued = error_for_status(session.send(get(name.trim()), Bytes::new()).await?)?;
     serde_json::from_slice(&issued.body?).map_err(|_| Error::Foreign)
 }
 
@@ -113,10 +113,10 @@ async fn from_web_identity(region: &str, http: &Client) -> Result<Issued, Error>
     };
     let request =
         Request::post(endpoint).header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
-    let answer = text(successful(
+    let response = text(error_for_status(
         http.session().send(request, form.into()).await?,
     )?)?;
-    let document = roxmltree::Document::parse(&answer).map_err(|_| Error::Foreign)?;
+    let document = roxmltree::Document::parse(&response).map_err(|_| Error::Foreign)?;
     let field = |name| {
         child_text(document.root(), name)
             .map(str::to_owned)

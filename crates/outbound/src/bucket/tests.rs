@@ -150,7 +150,7 @@ fn a_listing_is_read_in_any_namespace_and_never_ends_early() {
 #[test]
 fn a_refusal_has_the_code_and_the_message_on_one_line() {
     let body = "<Error><Code>QuotaExceeded</Code><Message>It is\nfull</Message><StringToSign>x</StringToSign></Error>";
-    let error = refusal(StatusCode::FORBIDDEN, body);
+    let error = error_from_response(StatusCode::FORBIDDEN, body);
     assert_eq!(
         error.to_string(),
         "it returned 403 Forbidden: QuotaExceeded: It is full"

@@ -15,15 +15,15 @@ pub struct Upload<'a> {
 }
 
 impl Client {
-    /// Begins an object that is larger than a part.
+    /// Starts a multipart upload, for an object that is larger than one part.
     pub async fn upload(&self, name: &str) -> Result<Upload<'_>, Error> {
         let key = self.key(name);
-        let answer = self
+        let response = self
             .send(Call::new(Method::Post, &key).query(&[("uploads", "")]))
             .await?;
-        let answer = text(answer)?;
-        let begun = roxmltree::Document::parse(&answer).map_err(|_| Error::Foreign)?;
-        let id = child_text(begun.root(), "UploadId").ok_or(Error::Foreign)?;
+        let response = text(response)?;
+        let document = roxmltree::Document::parse(&response).map_err(|_| Error::Foreign)?;
+        let id = child_text(document.root(), "UploadId").ok_or(Error::Foreign)?;
         Ok(Upload {
             client: self,
             key,
@@ -32,9 +32,9 @@ impl Client {
         })
     }
 
-    /// Aborts the incomplete uploads whose names have this beginning, up to a thousand.
-    pub async fn abort_uploads(&self, beginning: &str) -> Result<(), Error> {
-        let prefix = self.key(beginning);
+    /// Aborts the incomplete uploads whose names start with `name_prefix`, up to a thousand.
+    pub async fn abort_uploads(&self, name_prefix: &str) -> Result<(), Error> {
+        let prefix = self.key(name_prefix);
         let query = [("prefix", prefix.as_str()), ("uploads", "")];
         let listing = text(self.send(Call::new(Method::Get, "").query(&query)).await?)?;
         let document = roxmltree::Document::parse(&listing).map_err(|_| Error::Foreign)?;
@@ -66,8 +66,8 @@ impl Upload<'_> {
         let number = (self.etags.len() + 1).to_string();
         let query = [("partNumber", number.as_str()), ("uploadId", &self.id)];
         let call = Call::new(Method::Put, &self.key).query(&query).body(part);
-        let answer = self.client.send(call).await?;
-        let etag = answer
+        let response = self.client.send(call).await?;
+        let etag = response
             .headers
             .get(header::ETAG)
             .and_then(|etag| etag.to_str().ok());
@@ -75,7 +75,7 @@ impl Upload<'_> {
         Ok(())
     }
 
-    /// Makes the object of the parts.
+    /// Completes the upload, which creates the object from its parts.
     pub async fn complete(&self) -> Result<(), Error> {
         let etags = self.etags.iter().map(String::as_str);
         let bucket = &self.client.bucket;
@@ -90,7 +90,7 @@ impl Upload<'_> {
         self.client.send(call).await.map(drop)
     }
 
-    /// Frees the parts.
+    /// Aborts the upload and discards its parts.
     pub async fn abort(&self) -> Result<(), Error> {
         let query = [("uploadId", self.id.as_str())];
         let call = Call::new(Method::Delete, &self.key).query(&query);

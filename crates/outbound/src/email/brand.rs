@@ -40,12 +40,12 @@ impl Brand {
         }
     }
 
-    /// Gives a sender without a name that of the site.
+    /// Returns the sender, with the site's name as display name if it has none.
     pub(super) fn sender(&self, from: &Mailbox) -> Mailbox {
         let name = from.name.as_ref().unwrap_or(&self.name);
         let named = Mailbox::new(Some(name.clone()), from.email.clone());
-        // The email library parses the header again, and would send nothing if it failed at the
-        // name.
+        // The email library parses the header again, and would send nothing if it could not parse
+        // the name.
         if named.to_string().parse::<Mailbox>().is_ok() {
             named
         } else {

@@ -12,7 +12,8 @@ const DAY_MS: u64 = 24 * HOUR_MS;
 
 /// An email, whose parts appear in the order of the fields.
 ///
-/// All texts are plain. Their line breaks are removed, so that no name can pose as a line of ours.
+/// All texts are plain. Their line breaks are removed, so that a user-chosen name cannot inject a
+/// line.
 #[derive(Debug, Clone)]
 pub struct Email {
     pub(super) language: Language,
@@ -105,8 +106,8 @@ impl Email {
     }
 }
 
-/// Makes one line of sentences. One that ends with a name such as `Acme Inc.` gets no second
-/// period.
+/// Joins text into one line, and removes the doubled period of a sentence that ends with a name
+/// such as `Acme Inc.`.
 pub(super) fn prose(text: &str) -> String {
     let line = one_line(text) + " ";
     line.replace(".. ", ". ").trim_end().to_owned()
@@ -114,10 +115,12 @@ pub(super) fn prose(text: &str) -> String {
 
 /// Rounds to a readable unit, because a link is a moment older than its email.
 fn round(ms: u64) -> u64 {
-    let unit = match ms {
-        _ if ms >= 2 * DAY_MS => DAY_MS,
-        _ if ms >= 2 * HOUR_MS => HOUR_MS,
-        _ => MINUTE_MS,
+    let unit = if ms >= 2 * DAY_MS {
+        DAY_MS
+    } else if ms >= 2 * HOUR_MS {
+        HOUR_MS
+    } else {
+        MINUTE_MS
     };
     (ms + unit / 2) / unit * unit
 }

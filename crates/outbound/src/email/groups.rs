@@ -1,8 +1,8 @@
-//! Emails about delegated groups: requests and reviews to the owners, and answers to those who have
-//! asked.
+//! Emails about delegated groups: requests and reviews go to the owners, decisions to the
+//! requesters.
 //!
-//! The queue is part of the replicated state. A notice leaves it after its emails, so a new leader
-//! may repeat them.
+//! The queue is part of the replicated state. A notice is removed only after its emails are sent,
+//! so a new leader may send them again.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -22,7 +22,7 @@ use tracing::{debug, info, warn};
 use super::{Email, Mailer, invitations::LinkFormat, time};
 
 /// Interval at which the leader looks at the queue.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Minimum time between two emails.
 const PACE: Duration = Duration::from_millis(100);
 /// After a failure, the pause of that notice doubles up to this.
@@ -42,7 +42,7 @@ pub struct GroupEmailSender {
 struct Progress {
     /// The last notice that was tried. One that fails does not block those behind it.
     cursor: Option<Notice>,
-    /// Addresses that are done with, of notices that are not.
+    /// Recipients that need no further attempt, for notices that are still unfinished.
     served: BTreeSet<(Notice, String)>,
     /// The last failure of each deferred notice, and the pause after it.
     deferred: BTreeMap<Notice, (Instant, Duration)>,
@@ -56,7 +56,7 @@ impl Progress {
     }
 
     fn defer(&mut self, notice: Notice) {
-        let last = self.deferred.get(&notice).map_or(LOOK, |(_, pause)| *pause);
+        let last = self.deferred.get(&notice).map_or(POLL_INTERVAL, |(_, pause)| *pause);
         self.deferred
             .insert(notice, (Instant::now(), (last * 2).min(LONGEST_PAUSE)));
     }
@@ -72,7 +72,7 @@ impl GroupEmailSender {
                 .await
                 .unwrap_or_else(|error| {
                     debug!("notices about groups are mailed later: {error}");
-                    LOOK
+                    POLL_INTERVAL
                 });
             sleep(pause).await;
         }
@@ -81,17 +81,17 @@ impl GroupEmailSender {
     /// Returns the time until the next notice.
     async fn email_next(&self, progress: &mut Progress) -> Result<Duration, ServiceError> {
         let Some(service) = self.service.upgrade() else {
-            return Ok(LOOK);
+            return Ok(POLL_INTERVAL);
         };
         let Some(client) = self.mailer.client(&service) else {
-            return Ok(LOOK);
+            return Ok(POLL_INTERVAL);
         };
         let after = progress.cursor.take();
         let Some(notice) = service.delegation().next_group_notice(after.as_ref())? else {
             if after.is_none() {
                 *progress = Progress::default();
             }
-            return Ok(LOOK);
+            return Ok(POLL_INTERVAL);
         };
         progress.cursor = Some(notice);
         if !progress.is_due(&notice) {
@@ -103,7 +103,7 @@ impl GroupEmailSender {
         let mut is_deferred = false;
         if let Some(queued) = queued {
             let Some(link) = (self.url)(&path(&queued)) else {
-                return Ok(LOOK);
+                return Ok(POLL_INTERVAL);
             };
             for recipient in &queued.recipients {
                 let delivery = (notice, recipient.address.clone());
@@ -155,16 +155,16 @@ fn path(queued: &GroupEmail) -> String {
     }
 }
 
-/// The reason of a request stays on the page: anybody could email a link that way, in the site's
-/// name.
+/// The reason for a request is shown only in the console. Otherwise anybody could use it to email a
+/// link in the site's name.
 fn compose(language: Language, queued: &GroupEmail, site: &str, link: &str) -> Email {
     let values = [
         ("site", site),
         ("group", &queued.group_name),
         ("access", &queued.access),
     ];
-    let begin = |subject, lead, more: &[(&str, &str)]| {
-        let values = [&values, more].concat();
+    let new_email = |subject, lead, extra_values: &[(&str, &str)]| {
+        let values = [&values, extra_values].concat();
         Email::new(language, &language.format(subject, &values))
             .paragraph(&language.format(lead, &values))
     };
@@ -172,7 +172,7 @@ fn compose(language: Language, queued: &GroupEmail, site: &str, link: &str) -> E
     match &queued.topic {
         Topic::Asked { shown, duration_ms } => {
             let duration = duration_ms.map_or_else(no_expiry, |ms| language.duration(ms));
-            begin(
+            new_email(
                 "owners-asked-subject",
                 "owners-asked-lead",
                 &[("user", requester(shown))],
@@ -186,7 +186,7 @@ fn compose(language: Language, queued: &GroupEmail, site: &str, link: &str) -> E
             .button(language.text("owners-asked-button"), link)
         }
         Topic::Approved { end } => {
-            let email = begin("owners-approved-subject", "owners-approved-lead", &[])
+            let email = new_email("owners-approved-subject", "owners-approved-lead", &[])
                 .button(language.text("owners-answered-button"), link);
             match end {
                 Some(end) => email.fact(
@@ -196,10 +196,10 @@ fn compose(language: Language, queued: &GroupEmail, site: &str, link: &str) -> E
                 None => email,
             }
         }
-        Topic::Refused => begin("owners-refused-subject", "owners-refused-lead", &[])
+        Topic::Refused => new_email("owners-refused-subject", "owners-refused-lead", &[])
             .button(language.text("owners-answered-button"), link),
         Topic::Review { count, first_end } => {
-            begin("owners-review-subject", "owners-review-email-lead", &[])
+            new_email("owners-review-subject", "owners-review-email-lead", &[])
                 .fact(language.text("owners-review-count"), &count.to_string())
                 .fact(
                     language.text("owners-review-first"),
@@ -237,7 +237,7 @@ mod tests {
     async fn a_deferred_notice_waits_longer_each_time_and_holds_up_no_other() {
         let [failing, other] = [1, 2].map(|id| Notice::Review(ObjectId::from_bytes([id; 16])));
         let mut progress = Progress::default();
-        for half_pause in [LOOK, 2 * LOOK, 4 * LOOK] {
+        for half_pause in [POLL_INTERVAL, 2 * POLL_INTERVAL, 4 * POLL_INTERVAL] {
             progress.defer(failing);
             sleep(half_pause).await;
             assert!(!progress.is_due(&failing) && progress.is_due(&other));

@@ -4,11 +4,12 @@
 //! them, and stores the results. After a failover, the next leader emails those without a result
 //! again, so nobody is left out.
 //!
-//! An email that the SMTP server does not take is deferred, and tried again after a pause. While
-//! the SMTP server takes none at all, the rest of the queue waits too, and one email after each
-//! pause finds out whether it works again.
+//! An email that the SMTP server does not accept is deferred and retried after a pause. While it
+//! accepts none at all, the rest of the queue waits too, and a single probe email is sent after
+//! each pause.
 //!
-//! `smtp.rs` sends each SMTP command itself, because only the failed one tells who is at fault.
+//! `smtp.rs` sends each SMTP command itself, because only the failed command shows whether the
+//! recipient or the server is at fault.
 
 mod outcome;
 mod text;
@@ -33,12 +34,12 @@ pub const NO_SMTP_SERVER: &str = "invitations need a mail server: an admin can c
     `quorid email set`, or with the `mail.server` setting";
 
 /// Interval at which the leader looks at an empty queue.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Maximum number of emails in a round, and so of duplicates after a failover. A round takes about
 /// a second.
 const ROUND_MAX: u32 = 16;
 /// Maximum number of connections to the SMTP server.
-const AT_ONCE: usize = 3;
+const CONNECTIONS_MAX: usize = 3;
 /// Pause before deferred emails are tried again. It doubles with each further failure.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
@@ -77,7 +78,8 @@ enum Mode {
     Probing {
         /// Queue of the next probe. The two alternate, because a deferred email may be at fault.
         next: Queue,
-        /// Whether waiting emails wait for the pause too. A new one in an empty queue does not.
+        /// Whether the pause also applies to waiting emails. It does not apply to a new email in an
+        /// empty queue.
         holds_waiting: bool,
     },
 }
@@ -99,7 +101,7 @@ struct Tally {
 /// The attempt to send one email.
 enum Attempt {
     Made(Result<(), EmailError>),
-    /// It was left out for this reason.
+    /// No attempt was made, for this reason.
     Skipped(String),
 }
 
@@ -171,7 +173,7 @@ impl Retries {
             self.due = now;
             self.pause = FIRST_PAUSE;
         }
-        let is_failing = tally.is_login_refused || tally.has_deferred && !tally.has_accepted;
+        let is_failing = tally.is_login_refused || (tally.has_deferred && !tally.has_accepted);
         self.mode = match self.mode {
             _ if !is_failing => Mode::Sending,
             Mode::Sending => Mode::Probing {
@@ -199,7 +201,8 @@ impl Retries {
 impl InvitationSender {
     /// Emails invitations whenever this server is the leader. Returns when the server stops.
     pub async fn run(self) {
-        let (mut retries, mut next) = (Retries::new(), Instant::now());
+        let mut retries = Retries::new();
+        let mut next_send_at = Instant::now();
         let mut outcomes = Outcomes::default();
         let mut client = None;
         while let Some(service) = self.service.upgrade() {
@@ -221,7 +224,7 @@ impl InvitationSender {
                 }
                 let emails = invitations.issue(&accounts).await?;
                 let (deliveries, tally) = self
-                    .send_all(client, &emails, pace, &mut next, &mut outcomes)
+                    .send_all(client, &emails, pace, &mut next_send_at, &mut outcomes)
                     .await;
                 retries.end_round(tally);
                 invitations.report(deliveries).await?;
@@ -236,34 +239,34 @@ impl InvitationSender {
                 Err(ServiceError::Unavailable(_)) => retries = Retries::new(),
                 Err(error) => debug!("invitations are sent later: {error}"),
             }
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Sends emails with `pace` between their beginnings. `next` is the earliest time for the next
-    /// one.
+    /// Sends emails, starting them `pace` apart. `next_send_at` is the earliest time for the next
+    /// email.
     async fn send_all(
         &self,
         client: Option<&EmailClient>,
         emails: &[InvitationEmail],
         pace: Duration,
-        next: &mut Instant,
+        next_send_at: &mut Instant,
         outcomes: &mut Outcomes,
     ) -> (Vec<InvitationDelivery>, Tally) {
         let login_refusal = OnceLock::new();
         let mut sending = Vec::new();
         for queued in emails {
-            let at = Instant::now().max(*next);
-            *next = at + pace;
+            let at = Instant::now().max(*next_send_at);
+            *next_send_at = at + pace;
             sending.push(self.send(client, queued, at, &login_refusal));
         }
-        let mut attempts = stream::iter(sending).buffered(AT_ONCE);
+        let mut attempts = stream::iter(sending).buffered(CONNECTIONS_MAX);
         let mut deliveries = Vec::new();
         let mut tally = Tally::default();
         while let Some(attempt) = attempts.next().await {
             let queued = &emails[deliveries.len()];
             let outcome = match attempt {
-                Attempt::Made(sent) => outcomes.judge(&sent, &queued.code),
+                Attempt::Made(sent) => outcomes.classify(&sent, &queued.code),
                 Attempt::Skipped(why) => DeliveryOutcome::Deferred(why),
             };
             log(&queued.recipient.login_name, &outcome);
@@ -279,7 +282,7 @@ impl InvitationSender {
         (deliveries, tally)
     }
 
-    /// Sends an email at a time, unless an earlier one of its round has set `login_refusal`.
+    /// Sends an email at time `at`, unless an earlier one in the round has set `login_refusal`.
     async fn send(
         &self,
         client: Option<&EmailClient>,

@@ -10,9 +10,9 @@ use super::{Brand, Email, content::prose};
 /// Content id of the logo.
 const LOGO_ID: &str = "logo@quorid.invalid";
 /// Darkest background behind links in the light theme, as in the template.
-const LIGHT_GROUND: RgbColor = RgbColor([0xf5, 0xf6, 0xf8]);
+const LIGHT_BACKGROUND: RgbColor = RgbColor([0xf5, 0xf6, 0xf8]);
 /// Lightest background behind links in the dark theme.
-const DARK_GROUND: RgbColor = RgbColor([0x1b, 0x20, 0x29]);
+const DARK_BACKGROUND: RgbColor = RgbColor([0x1b, 0x20, 0x29]);
 
 #[derive(Template)]
 #[template(path = "email.html")]
@@ -42,8 +42,8 @@ fn html(brand: &Brand, email: &Email) -> askama::Result<String> {
     let html = Html {
         brand,
         email,
-        light_link: brand.color.readable_on(LIGHT_GROUND, RgbColor::BLACK),
-        dark_link: brand.color.readable_on(DARK_GROUND, RgbColor::WHITE),
+        light_link: brand.color.readable_on(LIGHT_BACKGROUND, RgbColor::BLACK),
+        dark_link: brand.color.readable_on(DARK_BACKGROUND, RgbColor::WHITE),
         link_hint: email.language.text("email-link-hint"),
         help: help(brand, email),
         sent_by: sent_by(brand, email),
@@ -51,7 +51,7 @@ fn html(brand: &Brand, email: &Email) -> askama::Result<String> {
     html.render()
 }
 
-/// Each link has a line of its own, for programs that read the email.
+/// Renders the plain text part. Each link is on its own line, for software that parses the email.
 pub(super) fn text(brand: &Brand, email: &Email) -> String {
     let labeled = |label, value| {
         let values = [("label", label), ("value", value)];

@@ -18,8 +18,8 @@ use super::{EmailClient, EmailError, EmailSettings};
 pub struct Mailer {
     /// The client for the settings in the configuration file.
     own: Option<Arc<EmailClient>>,
-    /// The client for the last seen settings of the site. It keeps its connections and tokens while
-    /// they stay.
+    /// The client for the last seen settings of the site. It is reused, with its connections and
+    /// tokens, until the settings change.
     shared: Mutex<Option<(SiteEmail, Arc<EmailClient>)>>,
     language: Language,
     http: Client,

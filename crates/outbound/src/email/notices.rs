@@ -21,14 +21,14 @@ use tracing::{info, warn};
 
 use super::{Brand, Email, EmailClient, Mailer, PAUSES, invitations::LinkFormat, time};
 
-/// Time between two looks at the history.
+/// Interval at which the history is polled.
 const INTERVAL: Duration = Duration::from_millis(250);
 /// Minimum time between the beginnings of two emails.
 const PACE: Duration = Duration::from_millis(100);
 /// Maximum number of emails that are being sent or wait for their next attempt.
 const SENDING_MAX: usize = 8;
-/// Maximum number of equal notices to one address in a [`WINDOW`]. More would flood the mailbox and
-/// delay other users's.
+/// Maximum number of identical notices to one address in a [`WINDOW`]. More would flood the mailbox
+/// and delay other users' notices.
 const REPEATS_MAX: u32 = 3;
 const WINDOW: Duration = Duration::from_secs(600);
 
@@ -41,25 +41,25 @@ pub async fn run(
     mut seen: Revision,
 ) {
     let mut sending = JoinSet::new();
-    let (mut counts, mut since) = (HashMap::new(), Instant::now());
-    while let Some(present) = service.upgrade() {
-        let Some(email_client) = mailer.client(&present) else {
-            seen = seen.max(present.revision());
-            drop(present);
+    let (mut counts, mut window_start) = (HashMap::new(), Instant::now());
+    while let Some(strong_service) = service.upgrade() {
+        let Some(email_client) = mailer.client(&strong_service) else {
+            seen = seen.max(strong_service.revision());
+            drop(strong_service);
             sleep(INTERVAL).await;
             continue;
         };
-        let found = present.accounts().owner_notices(seen);
-        drop(present);
-        let (notices, next) = found.unwrap_or_else(|why| {
+        let result = strong_service.accounts().owner_notices(seen);
+        drop(strong_service);
+        let (notices, next) = result.unwrap_or_else(|why| {
             warn!(event = "mail_failed", %why, "cannot determine which changes need an email \
                 notification: {why}");
             (Vec::new(), seen)
         });
         seen = next;
         for notice in notices {
-            if since.elapsed() >= WINDOW {
-                (counts, since) = (HashMap::new(), Instant::now());
+            if window_start.elapsed() >= WINDOW {
+                (counts, window_start) = (HashMap::new(), Instant::now());
             }
             let count = counts
                 .entry((notice.recipient.address.clone(), notice.change))
@@ -125,8 +125,8 @@ fn subject_id(change: CredentialChange) -> &'static str {
     }
 }
 
-/// A notice names no new address, because the former mailbox may be somebody else's. Security
-/// alerts have no button, so that users do not learn to follow links in them.
+/// A notice never includes the new address, because the old mailbox may belong to somebody else.
+/// Security alerts have no button, so that users do not learn to follow links in them.
 fn compose(language: Language, brand: &Brand, notice: &OwnerNotice, login_url: &str) -> Email {
     let site = [("site", brand.name.as_str())];
     let email = Email::new(language, language.text(subject_id(notice.change)))

@@ -54,7 +54,7 @@ pub struct EmailSettings {
     pub host: String,
     /// Port of the SMTP server.
     pub port: u16,
-    /// Start of TLS on a connection to the SMTP server. Email leaves this machine only with TLS.
+    /// Start of TLS on a connection to the SMTP server. Email leaves this host only with TLS.
     pub tls: MailTlsMode,
     /// Sender address of the emails that the server sends.
     pub from: Mailbox,
@@ -70,7 +70,7 @@ pub struct EmailSettings {
     pub authorities: Option<PathBuf>,
     /// Maximum number of invitations that are emailed in a minute.
     pub invitations_per_minute: u32,
-    /// Language of emails to accounts that have none with a catalogue.
+    /// Language of emails to accounts without a supported language.
     pub language: Language,
 }
 
@@ -170,7 +170,7 @@ impl EmailSettings {
         format!("{}:{}", self.host, self.port)
     }
 
-    /// Whether the SMTP server is on this machine.
+    /// Whether the SMTP server is on this host.
     #[must_use]
     pub fn is_local(&self) -> bool {
         let host = self.bare_host();

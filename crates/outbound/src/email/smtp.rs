@@ -33,13 +33,13 @@ use crate::oauth::{self, TokenSource};
 /// Usual timeout for a whole email. The email library would wait forever for a reply.
 const EMAIL_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time-out for connecting, and for finding out whether a kept connection still works.
-const PATIENCE: Duration = Duration::from_secs(20);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 /// Head start of one of the server's addresses. It is long, because the email library connects,
 /// negotiates TLS and waits for the greeting in one step.
 const ATTEMPT_DELAY: Duration = Duration::from_secs(2);
 /// Time for which a connection is kept for the next email.
-const IDLE: Duration = Duration::from_secs(10);
-const KEPT_MAX: usize = 3;
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
+const IDLE_CONNECTIONS_MAX: usize = 3;
 /// Maximum length of a command (RFC 5321, section 4.5.3.1.4).
 const COMMAND_BYTES_MAX: usize = 512;
 
@@ -83,8 +83,8 @@ pub(super) struct Transport {
     login: Option<Login>,
     http: Client,
     timeout: parking_lot::Mutex<AdaptiveTimeout>,
-    /// The oldest is first.
-    kept: Arc<Mutex<VecDeque<Kept>>>,
+    /// Idle connections, the oldest first.
+    idle: Arc<Mutex<VecDeque<IdleConnection>>>,
 }
 
 enum Login {
@@ -95,7 +95,7 @@ enum Login {
     },
 }
 
-struct Kept {
+struct IdleConnection {
     connection: Connection,
     since: Instant,
     /// Whether the last email was refused, so that its transaction may still be open.
@@ -124,7 +124,7 @@ impl Transport {
             login: Login::new(settings, secret, http.clone()),
             http,
             timeout: parking_lot::Mutex::default(),
-            kept: Arc::default(),
+            idle: Arc::default(),
         })
     }
 
@@ -133,7 +133,7 @@ impl Transport {
         let mut step = Step::Connection;
         let mut open = None;
         let conversation = async {
-            let connection = match self.begin_on_kept(email).await {
+            let connection = match self.begin_on_idle(email).await {
                 Some(connection) => open.insert(connection),
                 None => {
                     let connection = open.insert(self.connect().await?);
@@ -176,7 +176,7 @@ impl Transport {
             && is_answered
         {
             if matches!(step, Step::Recipient | Step::Data | Step::Text) {
-                self.keep(connection, sent.is_err()).await;
+                self.release(connection, sent.is_err()).await;
             } else {
                 close(connection);
             }
@@ -184,11 +184,11 @@ impl Transport {
         sent
     }
 
-    /// Goes as far as the sender of an email, and closes the connection.
+    /// Runs the conversation up to `MAIL FROM`, then closes the connection.
     pub(super) async fn test(&self, from: &Address) -> Result<(), EmailError> {
         let mut connection = self.connect().await?;
         self.log_in(&mut connection).await?;
-        let begun = begin(
+        let result = begin(
             &mut connection,
             &OutgoingEmail {
                 from,
@@ -198,22 +198,22 @@ impl Transport {
         )
         .await;
         close(connection);
-        begun
+        result
     }
 
-    /// Begins an email on a kept connection. Any failure there is left for a new connection to
-    /// confirm, because email servers end sessions that are idle, have sent too many emails, or
-    /// whose token has expired.
-    async fn begin_on_kept(&self, email: &OutgoingEmail<'_>) -> Option<Connection> {
-        let mut kept = self.kept.lock().await.pop_back()?;
-        let begun = async {
-            if kept.needs_reset {
-                kept.connection.command(Rset).await.ok()?;
+    /// Starts an email on an idle connection. On any failure, returns `None` so that the caller
+    /// retries on a new connection: SMTP servers close sessions that are idle, have sent too many
+    /// emails, or whose token has expired.
+    async fn begin_on_idle(&self, email: &OutgoingEmail<'_>) -> Option<Connection> {
+        let mut idle = self.idle.lock().await.pop_back()?;
+        let result = async {
+            if idle.needs_reset {
+                idle.connection.command(Rset).await.ok()?;
             }
-            begin(&mut kept.connection, email).await.ok()
+            begin(&mut idle.connection, email).await.ok()
         };
-        timeout(PATIENCE, begun).await.ok()??;
-        Some(kept.connection)
+        timeout(CONNECT_TIMEOUT, result).await.ok()??;
+        Some(idle.connection)
     }
 
     async fn connect(&self) -> Result<Connection, EmailError> {
@@ -226,7 +226,7 @@ impl Transport {
         let failed = |error| failure(Step::Connection, &error);
         let connect = |address| {
             let tls = self.implicit_tls.clone();
-            Connection::connect_tokio1(address, Some(PATIENCE), &self.hello, tls, None)
+            Connection::connect_tokio1(address, Some(CONNECT_TIMEOUT), &self.hello, tls, None)
         };
         let raced = race_addresses((self.host.as_str(), self.port), ATTEMPT_DELAY, connect);
         let mut connection = raced.await.map_err(unreachable)?.map_err(failed)?;
@@ -268,17 +268,17 @@ impl Transport {
         }
     }
 
-    async fn keep(&self, connection: Connection, needs_reset: bool) {
-        let mut kept = self.kept.lock().await;
-        if kept.len() == KEPT_MAX {
+    async fn release(&self, connection: Connection, needs_reset: bool) {
+        let mut idle = self.idle.lock().await;
+        if idle.len() == IDLE_CONNECTIONS_MAX {
             return close(connection);
         }
-        kept.push_back(Kept {
+        idle.push_back(IdleConnection {
             connection,
             since: Instant::now(),
             needs_reset,
         });
-        tokio::spawn(close_when_idle(Arc::downgrade(&self.kept)));
+        tokio::spawn(close_when_idle(Arc::downgrade(&self.idle)));
     }
 }
 
@@ -326,8 +326,9 @@ async fn begin(connection: &mut Connection, email: &OutgoingEmail<'_>) -> Result
     check(Step::Sender, reply, Severity::PositiveCompletion)
 }
 
-/// Logs in by a token. The email library would take the challenge that explains a refusal for an
-/// error of its own, and would put a token of any length into the command (RFC 4954, section 4).
+/// Authenticates with XOAUTH2. The email library would mistake the challenge that explains a
+/// rejection for a protocol error, and would put a token of any length into the command (RFC 4954,
+/// section 4).
 async fn xoauth2(connection: &mut Connection, user: &str, token: &str) -> Result<(), EmailError> {
     let plain = Zeroizing::new(format!("user={user}\x01auth=Bearer {token}\x01\x01"));
     let response = Zeroizing::new(STANDARD.encode(&*plain));
@@ -374,20 +375,20 @@ fn failure(step: Step, error: &smtp::Error) -> EmailError {
     }
 }
 
-async fn close_when_idle(kept: Weak<Mutex<VecDeque<Kept>>>) {
-    sleep(IDLE).await;
-    let Some(kept) = kept.upgrade() else {
+async fn close_when_idle(idle: Weak<Mutex<VecDeque<IdleConnection>>>) {
+    sleep(IDLE_TIMEOUT).await;
+    let Some(idle) = idle.upgrade() else {
         return;
     };
-    let mut kept = kept.lock().await;
-    while let Some(idle) = kept.pop_front_if(|oldest| oldest.since.elapsed() >= IDLE) {
-        close(idle.connection);
+    let mut idle = idle.lock().await;
+    while let Some(expired) = idle.pop_front_if(|oldest| oldest.since.elapsed() >= IDLE_TIMEOUT) {
+        close(expired.connection);
     }
 }
 
-/// Says `QUIT`. No email waits for the reply.
+/// Sends `QUIT` in the background, so that no email waits for the reply.
 fn close(mut connection: Connection) {
-    tokio::spawn(async move { timeout(PATIENCE, connection.abort()).await });
+    tokio::spawn(async move { timeout(CONNECT_TIMEOUT, connection.abort()).await });
 }
 
 #[cfg(test)]

@@ -1,4 +1,4 @@
-//! Failed requests: their cause in one line, and what is known about whom it concerns.
+//! Failed requests: a one-line reason, and whether the object or the target is at fault.
 
 use std::time::Duration;
 
@@ -24,16 +24,16 @@ pub(super) struct Failure {
     retry_after: Option<String>,
 }
 
-/// The subject of a failure, as far as the answer tells.
+/// What is at fault for a failure, as far as the response shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Blame {
     /// The target works, but refuses this object.
     Object,
     /// No request can succeed now.
     Target,
-    /// Either. Only other requests can tell.
+    /// Either the object or the target. Only further requests can show which.
     Unclear,
-    /// The sender has not waited for the answer.
+    /// The sender abandoned the request before the response arrived.
     Interrupted,
 }
 
@@ -99,7 +99,7 @@ impl Failure {
         })
     }
 
-    /// Whether the target has answered that it has not executed the request.
+    /// Whether the response shows that the target did not execute the request.
     pub(super) fn is_refusal(&self) -> bool {
         self.blame == Blame::Object || self.status.is_some_and(|status| status.is_client_error())
     }

@@ -41,14 +41,14 @@ const PAGE: usize = 64;
 /// Maximum number of failed items that a new task tries at once, so that `resume` need not wait for
 /// their pauses.
 const RETRIED_MAX: usize = 1_000;
-/// Longest time without a look for due work.
-const IDLE: Duration = Duration::from_secs(60);
+/// Maximum time between two checks for due work.
+const IDLE_MAX: Duration = Duration::from_secs(60);
 
 /// An object to compare with its copies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Task {
     id: ObjectId,
-    /// Whether a user may be deactivated or created although the threshold would hold that.
+    /// Whether a user may be deactivated or created even if the threshold would hold that back.
     /// Otherwise a comparison decides.
     is_exempt: bool,
 }
@@ -79,7 +79,7 @@ struct Schedule<'a> {
     /// Objects of the changes after the cursor, up to the revision `read_until`.
     changes: Queue,
     read_until: Revision,
-    /// Whether those changes may alter the number of users whom the threshold holds.
+    /// Whether those changes may alter the number of users held back by the threshold.
     has_members: bool,
 }
 
@@ -87,7 +87,7 @@ pub(super) async fn run(
     worker: Worker,
     client: &Client,
     target: Target,
-    overtaking: &mut mpsc::Receiver<Arc<ChangeRecord>>,
+    urgent_changes: &mut mpsc::Receiver<Arc<ChangeRecord>>,
     repeat_after: Duration,
 ) -> Result<Infallible, Stop> {
     let failed = worker.view()?.failed_items(RETRIED_MAX)?;
@@ -99,7 +99,7 @@ pub(super) async fn run(
         changes: Queue::new(),
         read_until: worker.progress.cursor,
         has_members: false,
-        sender: Sender::new(worker, remote, overtaking, repeat_after),
+        sender: Sender::new(worker, remote, urgent_changes, repeat_after),
     };
     loop {
         schedule.step().await?;
@@ -128,8 +128,8 @@ impl Schedule<'_> {
 
     /// Puts new urgent changes before the older ones, which may be thousands.
     fn read_urgent(&mut self) -> Result<(), Stop> {
-        let overtaking = &mut *self.sender.overtaking;
-        let records: Vec<_> = std::iter::from_fn(|| overtaking.try_recv().ok()).collect();
+        let urgent_changes = &mut *self.sender.urgent_changes;
+        let records: Vec<_> = std::iter::from_fn(|| urgent_changes.try_recv().ok()).collect();
         if records.is_empty() {
             return Ok(());
         }
@@ -140,8 +140,8 @@ impl Schedule<'_> {
         Ok(())
     }
 
-    /// The objects that changes concern. `after` is the revision before changes from the history,
-    /// and `None` for urgent ones.
+    /// Returns a task for each object that `records` affect. For changes from the history, `after`
+    /// is the revision before them; for urgent changes it is `None`.
     fn tasks<'r>(
         &mut self,
         view: &TargetView,
@@ -155,12 +155,12 @@ impl Schedule<'_> {
                 tasks.extend(view.users_in(group)?.into_iter().map(Task::exempt));
             }
             // An urgent change may also add thousands of members, which wait for their turn.
-            let most = after.map_or(1, |_| usize::MAX);
+            let limit = after.map_or(1, |_| usize::MAX);
             tasks.extend(
                 consequences
                     .changed
                     .into_iter()
-                    .take(most)
+                    .take(limit)
                     .map(Task::changed),
             );
             self.has_members |= consequences.has_members && after.is_some();
@@ -216,8 +216,8 @@ impl Schedule<'_> {
             self.retries
                 .extend(now.map(|(_, item)| Task::exempt(item.object)));
             if self.retries.is_empty() {
-                return Ok(due.first().map_or(IDLE, |(time, _)| {
-                    IDLE.min(Duration::from_millis(time.0 - view.now.0))
+                return Ok(due.first().map_or(IDLE_MAX, |(time, _)| {
+                    IDLE_MAX.min(Duration::from_millis(time.0 - view.now.0))
                 }));
             }
         }

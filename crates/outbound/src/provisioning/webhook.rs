@@ -62,7 +62,8 @@ pub(super) async fn run(
 }
 
 fn next_messages(worker: &Worker) -> Result<Vec<Message>, Stop> {
-    let (view, mut previous) = (worker.view()?, worker.progress.cursor);
+    let view = worker.view()?;
+    let mut previous = worker.progress.cursor;
     let changes = match view.backlog(previous, PAGE)? {
         Backlog::Lost(floor) => return Ok(vec![Message::gap(previous, floor, view.now)]),
         Backlog::Changes(changes) => changes,
@@ -93,7 +94,8 @@ async fn confirm(worker: &mut Worker, message: &Message) -> Result<(), Stop> {
         );
     }
     worker.progress.cursor = until;
-    // Somebody may wait for the receipt of an urgent change. Of many, the last one is enough.
+    // Somebody may be waiting for the deprovisioning status after an urgent change. If there are
+    // several, reporting the last one is enough.
     if message.kind == Kind::Urgent && until >= worker.news().last_urgent {
         return worker.report(Vec::new()).await;
     }
@@ -115,10 +117,8 @@ async fn send(
     message: &Message,
     now: Time,
 ) -> Result<(), Failure> {
-    let (id, seconds) = (
-        format!("msg_{}_{}", target.cluster, message.id),
-        now.0 / 1_000,
-    );
+    let id = format!("msg_{}_{}", target.cluster, message.id);
+    let seconds = now.0 / 1_000;
     let secrets = target.secrets.iter().filter(|(_, until)| now < *until);
     let signatures: Vec<_> = secrets
         .filter_map(|(secret, _)| sign(secret, &id, seconds, &message.body))

@@ -31,7 +31,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 /// Pause before each piece of work during a burst.
 const BURST_PAUSE: Duration = Duration::from_millis(200);
 
-/// Reason why a task must begin anew from the replicated state.
+/// Reason why a task must restart from the replicated state.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Stop {
     #[error("the SCIM target or webhook was changed")]
@@ -59,14 +59,15 @@ pub(super) struct Worker {
     news: watch::Receiver<News>,
     failures: u32,
     paused_until: Instant,
-    /// End of the part of the pause that the target has asked for.
-    asked_until: Instant,
-    /// The urgent changes and questions that had come when the present piece of work began.
+    /// End of the pause that the target requested with `Retry-After`.
+    retry_after_until: Instant,
+    /// Revisions of the last urgent change and status request when the current work started.
     seen: (Revision, Revision),
 }
 
 impl Worker {
-    /// Reads the target. While its secret cannot be decrypted, that is its error.
+    /// Reads the target. While its secret cannot be decrypted, reports that as the target's error
+    /// and retries.
     pub(super) async fn start(
         service: Arc<DirectoryService>,
         id: TargetId,
@@ -83,7 +84,7 @@ impl Worker {
                 stored: (view.target.revision, view.target.progress, Instant::now()),
                 failures: 0,
                 paused_until: Instant::now(),
-                asked_until: Instant::now(),
+                retry_after_until: Instant::now(),
                 seen: Default::default(),
                 service,
                 id,
@@ -100,7 +101,7 @@ impl Worker {
         }
     }
 
-    /// Reads the present state. Fails if an admin has changed the target since the last report.
+    /// Reads the current state. Fails if an admin has changed the target since the last report.
     pub(super) fn view(&self) -> Result<TargetView, Stop> {
         let view = self.service.deliveries().view(self.id)?;
         view.filter(|view| view.target.revision == self.stored.0 && view.target.pause.is_none())
@@ -169,17 +170,19 @@ impl Worker {
             );
         }
         self.progress.failing_since.get_or_insert(now);
-        (self.progress.error, self.progress.error_time) = (failure.text.clone(), now);
+        self.progress.error.clone_from(&failure.text);
+        self.progress.error_time = now;
         self.failures += 1;
-        self.asked_until = Instant::now() + failure.asked_pause(now);
+        self.retry_after_until = Instant::now() + failure.asked_pause(now);
         self.paused_until = self
-            .asked_until
+            .retry_after_until
             .max(Instant::now() + backoff(FIRST_PAUSE, self.failures, LONGEST_PAUSE));
     }
 
-    /// Completes when a further urgent change or question has come.
+    /// Completes when a new urgent change or status request arrives.
     pub(super) fn next_urgent(&self) -> impl Future<Output = ()> + use<> {
-        let (mut news, seen) = (self.news.clone(), self.seen);
+        let mut news = self.news.clone();
+        let seen = self.seen;
         async move {
             if news.wait_for(|news| news.pressing() != seen).await.is_err() {
                 // The dispatcher has ended the term, and is about to stop this task.
@@ -192,14 +195,14 @@ impl Worker {
         Instant::now() < self.paused_until
     }
 
-    /// Stores the last failure, and waits for the end of its pause. An urgent change ends the part
-    /// that the target has not asked for.
+    /// Stores the last failure, and waits for the end of its pause. An urgent change cuts the
+    /// backoff short, but not a pause that the target requested.
     pub(super) async fn wait_after_failure(&mut self) -> Result<(), Stop> {
         if self.is_paused() {
             if self.progress != self.stored.1 {
                 self.report(Vec::new()).await?;
             }
-            sleep_until(self.asked_until).await;
+            sleep_until(self.retry_after_until).await;
             drop(timeout_at(self.paused_until, self.next_urgent()).await);
             self.paused_until = Instant::now();
         }
@@ -211,9 +214,9 @@ impl Worker {
     pub(super) async fn yield_to_burst(&self) {
         let (mut news, known) = (self.news.clone(), self.news());
         if known.is_burst {
-            let is_over =
+            let burst_end =
                 news.wait_for(|news| !news.is_burst || news.pressing() != known.pressing());
-            drop(timeout_at(Instant::now() + BURST_PAUSE, is_over).await);
+            drop(timeout_at(Instant::now() + BURST_PAUSE, burst_end).await);
         }
     }
 

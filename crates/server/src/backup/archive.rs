@@ -14,7 +14,7 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::names::{LOG_FOLDER, MARK, Made, Origin, PREFIX, Point, SegmentName, reach};
+use super::names::{LOG_FOLDER, VERIFIED_SUFFIX, Backup, Origin, PREFIX, Point, SegmentName, reach};
 
 /// Time for which a download waits for a bucket that is unavailable.
 const OUTAGE_MAX: Duration = Duration::from_secs(10 * 60);
@@ -28,8 +28,8 @@ enum Location {
     Bucket(Box<Client>, Runtime),
 }
 
-/// The backups and segments of one history. A restore begins a new cluster, and a rollback a new
-/// timeline. Each has its own lineage.
+/// The backups and segments of one history. A restore starts a new cluster and a rollback starts a
+/// new timeline; each gets its own lineage.
 #[derive(Debug, Default)]
 pub struct Lineage {
     /// The first characters of the cluster ID.
@@ -39,7 +39,7 @@ pub struct Lineage {
     /// Whether the cluster has a later timeline.
     pub is_abandoned: bool,
     /// Sorted by revision, and never empty.
-    pub backups: Vec<Made>,
+    pub backups: Vec<Backup>,
     /// Sorted by their first revision.
     pub(crate) segments: Vec<SegmentName>,
 }
@@ -60,18 +60,18 @@ impl Archive {
     /// Returns the lineages that have a backup, the oldest first. Reads only names.
     pub fn lineages(&self) -> io::Result<Vec<Lineage>> {
         let files = self.files()?;
-        let marked: BTreeSet<_> = files
+        let verified: BTreeSet<_> = files
             .iter()
-            .filter_map(|(name, _)| name.strip_suffix(MARK))
+            .filter_map(|(name, _)| name.strip_suffix(VERIFIED_SUFFIX))
             .collect();
-        let needs_mark = matches!(self.0, Location::Bucket(..));
+        let needs_marker = matches!(self.0, Location::Bucket(..));
         let mut lineages = BTreeMap::<(String, u32), Lineage>::new();
         for (name, bytes) in &files {
-            if let Some((origin, made)) = Made::named(name, *bytes)
-                && (!needs_mark || marked.contains(name.as_str()))
+            if let Some((origin, backup)) = Backup::named(name, *bytes)
+                && (!needs_marker || verified.contains(name.as_str()))
             {
                 let key = (origin.cluster.to_owned(), origin.timeline);
-                lineages.entry(key).or_default().backups.push(made);
+                lineages.entry(key).or_default().backups.push(backup);
             }
         }
         if lineages.is_empty() {
@@ -83,7 +83,7 @@ impl Archive {
                 && let Some(lineage) =
                     lineages.get_mut(&(origin.cluster.to_owned(), origin.timeline))
             {
-                let segment = SegmentName::parse(name, origin.beginning, bytes);
+                let segment = SegmentName::parse(name, origin.name_prefix, bytes);
                 lineage
                     .segments
                     .extend(segment.map(|segment| SegmentName { path, ..segment }));
@@ -106,19 +106,20 @@ impl Archive {
         Ok(sorted)
     }
 
-    /// Opens a file or object of this size. `waiting` is told why a bucket is unavailable.
+    /// Opens a file or object of size `bytes`. Calls `on_retry` with the error each time the bucket
+    /// is unavailable.
     pub(crate) fn open<'a>(
         &'a self,
         name: &str,
         bytes: u64,
-        waiting: &'a dyn Fn(&bucket::Error),
+        on_retry: &'a dyn Fn(&bucket::Error),
     ) -> io::Result<Box<dyn Read + 'a>> {
         Ok(match &self.0 {
             Location::Directory(path) => Box::new(File::open(path.join(name))?),
             Location::Bucket(client, runtime) => Box::new(Download {
                 client,
                 runtime,
-                waiting,
+                on_retry,
                 name: name.to_owned(),
                 bytes,
                 offset: 0,
@@ -150,7 +151,8 @@ impl Archive {
     }
 }
 
-/// Lists a folder, which is empty or ends with a slash, and `depth` levels below it.
+/// Lists the files in `folder` and up to `depth` levels below it. `folder` is either an empty
+/// string or ends with a slash.
 fn list_files(root: &Path, folder: &str, depth: usize) -> io::Result<Vec<(String, u64)>> {
     let mut files = Vec::new();
     for entry in fs::read_dir(root.join(folder))? {
@@ -171,8 +173,8 @@ fn list_files(root: &Path, folder: &str, depth: usize) -> io::Result<Vec<(String
 }
 
 impl Lineage {
-    /// The name by which an admin chooses it: the cluster, with the number of an abandoned
-    /// timeline.
+    /// The name by which an admin selects this lineage: the cluster ID, followed by the timeline
+    /// number if the timeline is abandoned.
     #[must_use]
     pub fn label(&self) -> String {
         if self.is_abandoned {
@@ -185,7 +187,7 @@ impl Lineage {
     /// The point of the oldest backup.
     #[must_use]
     pub fn start(&self) -> Point {
-        self.backups.first().map(Made::point).unwrap_or_default()
+        self.backups.first().map(Backup::point).unwrap_or_default()
     }
 
     /// Whether there is any segment.
@@ -194,23 +196,23 @@ impl Lineage {
         !self.segments.is_empty()
     }
 
-    /// The latest point that any name mentions. A gap may lie before it.
+    /// The latest point according to the file names. There may be a gap before it.
     #[must_use]
     pub fn end(&self) -> Point {
         self.points().max().unwrap_or_default()
     }
 
-    /// The points that the names of the backups and segments mention.
+    /// The points of all backups and segments, according to their file names.
     pub(crate) fn points(&self) -> impl Iterator<Item = Point> {
         let segments = self.segments.iter().map(SegmentName::point);
-        self.backups.iter().map(Made::point).chain(segments)
+        self.backups.iter().map(Backup::point).chain(segments)
     }
 
     /// The first and last point of each period that has no gap, judged by names.
     #[must_use]
     pub fn windows(&self) -> Vec<(Point, Point)> {
         let mut windows: Vec<(Point, Point)> = Vec::new();
-        for point in self.backups.iter().map(Made::point) {
+        for point in self.backups.iter().map(Backup::point) {
             match windows.last_mut() {
                 Some((_, end)) if point.revision <= end.revision => {
                     end.time = end.time.max(point.time)
@@ -226,7 +228,7 @@ impl Lineage {
 struct Download<'a> {
     client: &'a Client,
     runtime: &'a Runtime,
-    waiting: &'a dyn Fn(&bucket::Error),
+    on_retry: &'a dyn Fn(&bucket::Error),
     name: String,
     bytes: u64,
     offset: u64,
@@ -235,7 +237,7 @@ struct Download<'a> {
 
 impl Download<'_> {
     async fn next_range(&self) -> io::Result<Vec<u8>> {
-        let end = Instant::now() + OUTAGE_MAX;
+        let deadline = Instant::now() + OUTAGE_MAX;
         loop {
             let error = match self.client.range(&self.name, self.offset).await {
                 Ok(range) => return Ok(range),
@@ -244,11 +246,11 @@ impl Download<'_> {
             if error.is_missing() {
                 return Err(io::Error::new(io::ErrorKind::NotFound, error));
             }
-            if !error.is_transient() || Instant::now() >= end {
-                // The reader of backups takes the kind `Other` for damage.
+            if !error.is_transient() || Instant::now() >= deadline {
+                // Avoid `ErrorKind::Other`, which `BackupReader` interprets as corruption.
                 return Err(io::Error::new(io::ErrorKind::ConnectionAborted, error));
             }
-            (self.waiting)(&error);
+            (self.on_retry)(&error);
             sleep(RETRY_AFTER).await;
         }
     }

@@ -1,4 +1,4 @@
-//! Keys for encrypting and decrypting backup files, in the format of the program `age`.
+//! Keys for encrypting and decrypting backup files, in the format of the `age` tool.
 
 // The age library deprecates its X25519 keys in favour of newer ones, but users still have such
 // keys.
@@ -60,14 +60,14 @@ impl BackupDecryptionKeys {
         let decryptor = Decryptor::new(ciphertext).ok()?;
         let mut plaintext = Zeroizing::new(Vec::new());
         decryptor
-            .decrypt(self.each())
+            .decrypt(self.identities())
             .ok()?
             .read_to_end(&mut plaintext)
             .ok()?;
         Some(plaintext)
     }
 
-    pub(super) fn each(&self) -> impl Iterator<Item = &dyn age::Identity> {
+    pub(super) fn identities(&self) -> impl Iterator<Item = &dyn age::Identity> {
         self.private.iter().map(|key| &**key as &dyn age::Identity)
     }
 }
@@ -90,19 +90,19 @@ pub(super) fn encrypt(
 ) -> io::Result<(Encryptor, BackupDecryptionKeys)> {
     // One age file cannot be encrypted for X25519 and post-quantum keys at once, so the temporary
     // key has the kind of the first recipient's key.
-    let (own, key): (BackupPublicKey, Box<dyn age::Identity + Send + Sync>) =
+    let (temporary_recipient, key): (BackupPublicKey, Box<dyn age::Identity + Send + Sync>) =
         match recipients.first() {
             Some(BackupPublicKey::PostQuantum(_)) => {
                 let key = age::pq::Identity::generate();
-                let own = BackupPublicKey::PostQuantum(Box::new(key.to_public()));
-                (own, Box::new(key))
+                let temporary_recipient = BackupPublicKey::PostQuantum(Box::new(key.to_public()));
+                (temporary_recipient, Box::new(key))
             }
             Some(BackupPublicKey::Classic(_)) | None => {
                 let key = age::x25519::Identity::generate();
                 (BackupPublicKey::Classic(key.to_public()), Box::new(key))
             }
         };
-    let encryptor = encryptor(recipients.iter().chain([&own]), history)?;
+    let encryptor = encryptor(recipients.iter().chain([&temporary_recipient]), history)?;
     let keys = BackupDecryptionKeys {
         private: vec![key],
         public: Vec::new(),

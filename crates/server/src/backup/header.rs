@@ -16,13 +16,13 @@ use super::{BackupFileError, BackupPublicKey};
 /// First bytes of a file that age has encrypted.
 pub(crate) const AGE: &[u8; 22] = b"age-encryption.org/v1\n";
 const HISTORY_TAG: &str = "quorid-history";
-/// Limits of a header, which suffice for 150 recipients of any kind. The time that age needs to
-/// parse a header grows with the product of the two.
+/// Size limits of a header, enough for 150 recipients of any kind. The time that age needs to parse
+/// a header grows with bytes times lines.
 pub(crate) const BYTES_MAX: usize = 256 << 10;
 const LINES_MAX: usize = 1024;
 
-/// Adds the history to the stanza of a recipient. It cannot be a recipient of its own, because
-/// age requires all of them to have the same labels.
+/// Wraps a recipient and appends the history stanza to its stanzas. The history cannot be a
+/// separate recipient, because age requires all recipients to have the same labels.
 struct WithHistory<'a>(&'a dyn Recipient, Option<HistoryChecksum>);
 
 impl Recipient for WithHistory<'_> {
@@ -50,29 +50,29 @@ pub(super) fn encryptor<'a>(
         .map_err(io::Error::other)
 }
 
-/// Returns the history that the beginning of a file names.
-pub(crate) fn history_in(beginning: &[u8]) -> Option<HistoryChecksum> {
+/// Extracts the history checksum from the first bytes of a file.
+pub(crate) fn history_in(first_bytes: &[u8]) -> Option<HistoryChecksum> {
     let stanza = format!("-> {HISTORY_TAG} ");
-    let hex = beginning
+    let hex = first_bytes
         .strip_prefix(AGE)?
         .split(|byte| *byte == b'\n')
-        .take_while(|line| !is_last(line))
+        .take_while(|line| !is_mac_line(line))
         .find_map(|line| line.strip_prefix(stanza.as_bytes()))?;
     HEXLOWER.decode(hex).ok()?.try_into().ok()
 }
 
 /// Reads the rest of a header into `header`, unless it exceeds the limits.
-pub(super) fn read_rest(from: impl BufRead, header: &mut Vec<u8>) -> Result<(), BackupFileError> {
-    let mut from = from.take(BYTES_MAX as u64);
+pub(super) fn read_rest(reader: impl BufRead, header: &mut Vec<u8>) -> Result<(), BackupFileError> {
+    let mut reader = reader.take(BYTES_MAX as u64);
     for _ in 0..LINES_MAX {
         let start = header.len();
-        let read = from
+        let read = reader
             .read_until(b'\n', header)
             .map_err(BackupFileError::Io)?;
-        if from.limit() == 0 {
+        if reader.limit() == 0 {
             break;
         }
-        if read == 0 || is_last(&header[start..]) {
+        if read == 0 || is_mac_line(&header[start..]) {
             return Ok(());
         }
     }
@@ -81,7 +81,7 @@ pub(super) fn read_rest(from: impl BufRead, header: &mut Vec<u8>) -> Result<(), 
     ))
 }
 
-fn is_last(line: &[u8]) -> bool {
+fn is_mac_line(line: &[u8]) -> bool {
     line.starts_with(b"---")
 }
 

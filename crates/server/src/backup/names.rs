@@ -4,14 +4,15 @@ use std::{fmt, time::Duration};
 
 use quorid_directory::Time;
 
-const ENDING: &str = ".backup";
-const SEGMENT_ENDING: &str = ".log";
-/// Ending of the empty object that marks a backup in a bucket as read back.
-pub(crate) const MARK: &str = ".checked";
-/// The folder of the log segments, beside the backups. Each writer has a subfolder, so that new
-/// segments leave its modification time alone, and the newest entry of a directory is a backup.
+const BACKUP_SUFFIX: &str = ".backup";
+const SEGMENT_SUFFIX: &str = ".log";
+/// Suffix of the empty object that marks a backup in a bucket as verified.
+pub(crate) const VERIFIED_SUFFIX: &str = ".checked";
+/// The folder for log segments, next to the backups. Each writer has a subfolder, so that new
+/// segments do not update this folder's modification time and the newest entry in the backup
+/// directory is always a backup.
 pub(crate) const LOG_FOLDER: &str = "log";
-/// The beginning of all names. The cluster ID follows it.
+/// Prefix of all file names. The cluster ID follows it.
 pub(crate) const PREFIX: &str = "quorid-";
 /// Number of characters of the cluster ID in a name.
 pub(crate) const ID_CHARS: usize = 8;
@@ -19,48 +20,49 @@ pub(crate) const ID_CHARS: usize = 8;
 /// The timeline of a cluster whose data was never rolled back. Names leave it out.
 pub const FIRST_TIMELINE: u32 = 1;
 
-/// The source of a backup or a segment, as the beginning of its name says.
+/// Where a backup or segment comes from, according to the prefix of its name.
 pub(crate) struct Origin<'a> {
     /// The first characters of the cluster ID.
     pub(crate) cluster: &'a str,
     /// A rollback reuses revisions, so the files after it belong to the next timeline.
     pub(crate) timeline: u32,
-    /// All of the name that the files of one writer share.
-    pub(crate) beginning: &'a str,
+    /// The name prefix shared by all files of one writer.
+    pub(crate) name_prefix: &'a str,
 }
 
 impl<'a> Origin<'a> {
     pub(crate) fn of_backup(name: &'a str) -> Option<Self> {
-        Self::before_fields(name, 2)
+        Self::from_name(name, 2)
     }
 
     pub(crate) fn of_segment(name: &'a str) -> Option<Self> {
-        Self::before_fields(name, 3)
+        Self::from_name(name, 3)
     }
 
-    /// Whether a cluster gives such names in a bucket. A copy from a directory has a server in it.
+    /// Whether the name has the form used in buckets. Names in a directory also include the server.
     pub(crate) fn is_bucket(&self) -> bool {
-        self.beginning == beginning(self.cluster, self.timeline, None)
+        self.name_prefix == name_prefix(self.cluster, self.timeline, None)
     }
 
-    fn before_fields(name: &'a str, fields: usize) -> Option<Self> {
+    /// `trailing_fields` is the number of dash-separated fields after the writer's prefix.
+    fn from_name(name: &'a str, trailing_fields: usize) -> Option<Self> {
         let (label, _) = name.strip_prefix(PREFIX)?.split_once('-')?;
         let (cluster, timeline) = match label.split_once('.') {
             Some((cluster, timeline)) => (cluster, timeline.parse().ok()?),
             None => (label, FIRST_TIMELINE),
         };
         let is_id = cluster.len() == ID_CHARS && cluster.bytes().all(|c| c.is_ascii_hexdigit());
-        let (dash, _) = name.rmatch_indices('-').nth(fields - 1)?;
+        let (dash, _) = name.rmatch_indices('-').nth(trailing_fields - 1)?;
         (is_id && timeline >= FIRST_TIMELINE).then_some(Self {
             cluster,
             timeline,
-            beginning: &name[..=dash],
+            name_prefix: &name[..=dash],
         })
     }
 }
 
-/// The beginning of the names that a writer gives. Only names in a directory have a server.
-pub(crate) fn beginning(cluster: &str, timeline: u32, server: Option<&str>) -> String {
+/// Returns the prefix of a writer's file names. Only names in a directory include a server.
+pub(crate) fn name_prefix(cluster: &str, timeline: u32, server: Option<&str>) -> String {
     let server = server.map_or_else(String::new, |server| format!("{server}-"));
     match timeline {
         FIRST_TIMELINE => format!("{PREFIX}{cluster}-{server}"),
@@ -68,10 +70,10 @@ pub(crate) fn beginning(cluster: &str, timeline: u32, server: Option<&str>) -> S
     }
 }
 
-/// A scheduled backup that was read back. Backups sort by their place in the cluster's history,
-/// because a wrong clock can give them any time.
+/// A verified scheduled backup. Backups sort by their position in the cluster's history rather than
+/// by time, because the clock may have been wrong.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Made {
+pub struct Backup {
     /// Grows with each rollback.
     pub timeline: u32,
     /// Its last revision.
@@ -84,10 +86,10 @@ pub struct Made {
     pub bytes: u64,
 }
 
-impl Made {
+impl Backup {
     /// Names a new backup.
-    pub(crate) fn at(time: Time, revision: u64, beginning: &str) -> Self {
-        let name = format!("{beginning}{}-{revision}{ENDING}", compact(time));
+    pub(crate) fn at(time: Time, revision: u64, name_prefix: &str) -> Self {
+        let name = format!("{name_prefix}{}-{revision}{BACKUP_SUFFIX}", compact(time));
         Self {
             timeline: Origin::of_backup(&name).map_or(FIRST_TIMELINE, |origin| origin.timeline),
             revision,
@@ -100,15 +102,15 @@ impl Made {
     /// Recognizes a scheduled backup by its name. Other files are never removed.
     pub(crate) fn named(name: &str, bytes: u64) -> Option<(Origin<'_>, Self)> {
         let origin = Origin::of_backup(name)?;
-        let (time, revision) = parse(name, origin.beginning)?;
-        let made = Self {
+        let (time, revision) = parse(name, origin.name_prefix)?;
+        let backup = Self {
             timeline: origin.timeline,
             revision,
             time,
             name: name.to_owned(),
             bytes,
         };
-        Some((origin, made))
+        Some((origin, backup))
     }
 }
 
@@ -117,18 +119,18 @@ impl Made {
 pub struct SegmentName {
     pub(crate) first: u64,
     pub(crate) last: u64,
-    /// The log up to its end has every change that was acknowledged before this time.
+    /// Every change acknowledged before this time is in this segment or an earlier one.
     pub(crate) time: Time,
-    /// The path from the folder of the backups.
+    /// Path relative to the backup folder.
     pub(crate) path: String,
     pub(crate) bytes: u64,
 }
 
 impl SegmentName {
     /// Names a new segment. Names sort by their last revision, so that a listing can skip old ones.
-    pub(crate) fn format(beginning: &str, first: u64, last: u64, time: Time) -> String {
-        let start = Self::start(beginning, last);
-        format!("{start}-{first}-{}{SEGMENT_ENDING}", compact(time))
+    pub(crate) fn format(name_prefix: &str, first: u64, last: u64, time: Time) -> String {
+        let start = Self::start(name_prefix, last);
+        format!("{start}-{first}-{}{SEGMENT_SUFFIX}", compact(time))
     }
 
     pub(crate) fn point(&self) -> Point {
@@ -142,30 +144,30 @@ impl SegmentName {
         self.path.rsplit('/').next().unwrap_or_default()
     }
 
-    /// The folder of the segments whose names have this beginning.
-    pub(crate) fn folder(beginning: &str) -> String {
-        format!("{LOG_FOLDER}/{}", beginning.trim_end_matches('-'))
+    /// The folder of the segments whose names have this prefix.
+    pub(crate) fn folder(name_prefix: &str) -> String {
+        format!("{LOG_FOLDER}/{}", name_prefix.trim_end_matches('-'))
     }
 
-    /// The text after which the segments sort that end at this revision or later.
-    pub(crate) fn start(beginning: &str, last: u64) -> String {
-        format!("{beginning}{last:019}")
+    /// Start-after key for listing the segments that end at revision `last` or later.
+    pub(crate) fn start(name_prefix: &str, last: u64) -> String {
+        format!("{name_prefix}{last:019}")
     }
 
-    /// Recognizes a segment whose name has this beginning.
-    pub(crate) fn parse(name: &str, beginning: &str, bytes: u64) -> Option<Self> {
-        let rest = name.strip_prefix(beginning)?.strip_suffix(SEGMENT_ENDING)?;
+    /// Recognizes a segment whose name has this prefix.
+    pub(crate) fn parse(name: &str, name_prefix: &str, bytes: u64) -> Option<Self> {
+        let rest = name.strip_prefix(name_prefix)?.strip_suffix(SEGMENT_SUFFIX)?;
         let (last, rest) = rest.split_once('-')?;
         let (first, time) = rest.split_once('-')?;
         let segment = Self {
             first: first.parse().ok()?,
             last: last.parse().ok()?,
             time: parse_compact(time)?,
-            path: format!("{}/{name}", Self::folder(beginning)),
+            path: format!("{}/{name}", Self::folder(name_prefix)),
             bytes,
         };
-        let is_exact = Self::format(beginning, segment.first, segment.last, segment.time) == name;
-        (is_exact && (1..=segment.last).contains(&segment.first)).then_some(segment)
+        let is_canonical = Self::format(name_prefix, segment.first, segment.last, segment.time) == name;
+        (is_canonical && (1..=segment.last).contains(&segment.first)).then_some(segment)
     }
 }
 
@@ -184,7 +186,7 @@ impl fmt::Display for Point {
     }
 }
 
-impl Made {
+impl Backup {
     /// The state in this backup.
     #[must_use]
     pub fn point(&self) -> Point {
@@ -195,7 +197,8 @@ impl Made {
     }
 }
 
-/// Follows segments from a point until the first gap. They must be sorted by their first revision.
+/// Returns the latest point reachable from `point` without a gap. `segments` must be sorted by
+/// their first revision.
 pub(crate) fn reach(mut point: Point, segments: &[SegmentName]) -> Point {
     for segment in segments {
         if segment.first - 1 > point.revision {
@@ -208,25 +211,30 @@ pub(crate) fn reach(mut point: Point, segments: &[SegmentName]) -> Point {
 
 /// Chooses the backups to remove from a list that has the oldest first.
 ///
-/// One of two that are close together goes first, so that a few requested ones do not displace the
-/// last week. The newest stays. The first backup after a rollback displaces none, because the older
-/// ones are the only copy of the changes that were rolled back.
-pub(crate) fn surplus(mut made: Vec<Made>, keep: usize, every: Duration) -> Vec<Made> {
-    if matches!(&made[..], [.., before, last] if before.timeline != last.timeline) {
+/// If two backups are close together, one of them is pruned first, so that a few on-demand backups
+/// do not displace last week's. The newest is always kept. Nothing is pruned for the first backup
+/// after a rollback, because the older backups are the only copy of the rolled-back changes.
+pub(crate) fn backups_to_prune(mut backups: Vec<Backup>, keep: usize, every: Duration) -> Vec<Backup> {
+    if matches!(&backups[..], [.., before, last] if before.timeline != last.timeline) {
         return Vec::new();
     }
-    let is_early = |before: &Made, after: &Made| {
+    let are_close = |before: &Backup, after: &Backup| {
         before.timeline == after.timeline
             && Duration::from_millis(after.time.0.abs_diff(before.time.0)) < every / 2
     };
-    let mut surplus = Vec::new();
-    while made.len() > keep.max(1) {
-        let early = (1..made.len() - 1).find(|at| is_early(&made[at - 1], &made[*at]));
-        // The early one may bridge a gap in the log, so it stays if a long period follows it.
-        let lesser = early.map(|at| at - usize::from(!is_early(&made[at], &made[at + 1])));
-        surplus.push(made.remove(lesser.unwrap_or(0)));
+    let mut to_prune = Vec::new();
+    while backups.len() > keep.max(1) {
+        let early = (1..backups.len() - 1).find(|&i| are_close(&backups[i - 1], &backups[i]));
+        // An early backup may bridge a gap in the log. If a long interval follows it, keep it and
+        // prune its predecessor instead.
+        let index = match early {
+            Some(i) if are_close(&backups[i], &backups[i + 1]) => i,
+            Some(i) => i - 1,
+            None => 0,
+        };
+        to_prune.push(backups.remove(index));
     }
-    surplus
+    to_prune
 }
 
 /// Formats a time for the names of backup files, without `-` and `:`, as in `20261218T150000Z`.
@@ -238,21 +246,19 @@ fn compact(time: Time) -> String {
 
 /// Returns time and revision in the name of a backup file, or none if the name is not that of a
 /// scheduled backup.
-fn parse(name: &str, beginning: &str) -> Option<(Time, u64)> {
-    let rest = name.strip_prefix(beginning)?.strip_suffix(ENDING)?;
+fn parse(name: &str, name_prefix: &str) -> Option<(Time, u64)> {
+    let rest = name.strip_prefix(name_prefix)?.strip_suffix(BACKUP_SUFFIX)?;
     let (time, revision) = rest.split_once('-')?;
     is_number(revision).then_some((parse_compact(time)?, revision.parse().ok()?))
 }
 
 fn parse_compact(text: &str) -> Option<Time> {
-    let (date, hour) = text.strip_suffix('Z')?.split_once('T')?;
-    if !is_number(date) || !is_number(hour) {
+    let (date, clock) = text.strip_suffix('Z')?.split_once('T')?;
+    if !is_number(date) || !is_number(clock) {
         return None;
     }
-    let ([year, month, day], [hour, minute, second]) = (
-        [date.get(..4)?, date.get(4..6)?, date.get(6..)?],
-        [hour.get(..2)?, hour.get(2..4)?, hour.get(4..)?],
-    );
+    let [year, month, day] = [date.get(..4)?, date.get(4..6)?, date.get(6..)?];
+    let [hour, minute, second] = [clock.get(..2)?, clock.get(2..4)?, clock.get(4..)?];
     let time = format!("{year}-{month}-{day}T{hour}:{minute}:{second}Z");
     let time: prost_types::Timestamp = time.parse().ok()?;
     let time = Time(u64::try_from(time.seconds).ok()? * 1000);
@@ -271,11 +277,11 @@ mod tests {
 
     #[test]
     fn only_names_that_a_server_gives_are_its_backups() {
-        let beginning = "quorid-0199e0f2-s1-";
+        let name_prefix = "quorid-0199e0f2-s1-";
         let time = Time(1_797_606_000_000);
         assert_eq!(compact(time), "20261218T150000Z");
-        let own = format!("{beginning}{}-4711.backup", compact(time));
-        assert_eq!(parse(&own, beginning), Some((time, 4711)));
+        let own = format!("{name_prefix}{}-4711.backup", compact(time));
+        assert_eq!(parse(&own, name_prefix), Some((time, 4711)));
         for other in [
             "quorid-0199e0f2-s2-20261218T150000Z-4711.backup",
             "quorid-0299e0f2-s1-20261218T150000Z-4711.backup",
@@ -288,7 +294,7 @@ mod tests {
             "quorid-0199e0f2-s1-.backup",
             "monday.backup",
         ] {
-            assert_eq!(parse(other, beginning), None, "{other}");
+            assert_eq!(parse(other, name_prefix), None, "{other}");
         }
     }
 
@@ -299,22 +305,22 @@ mod tests {
             (2, Some("s.1"), "quorid-0199e0f2.2-s.1-"),
             (12, None, "quorid-0199e0f2.12-"),
         ] {
-            assert_eq!(beginning("0199e0f2", timeline, server), expected);
-            let name = Made::at(Time(0), 7, expected).name;
-            let (origin, made) = Made::named(&name, 0).unwrap();
-            assert_eq!((origin.cluster, origin.beginning), ("0199e0f2", expected));
-            assert_eq!((made.timeline, made.revision), (timeline, 7));
+            assert_eq!(name_prefix("0199e0f2", timeline, server), expected);
+            let name = Backup::at(Time(0), 7, expected).name;
+            let (origin, backup) = Backup::named(&name, 0).unwrap();
+            assert_eq!((origin.cluster, origin.name_prefix), ("0199e0f2", expected));
+            assert_eq!((backup.timeline, backup.revision), (timeline, 7));
             assert_eq!(origin.is_bucket(), server.is_none());
         }
     }
 
     #[test]
     fn the_first_backup_after_a_rollback_displaces_none() {
-        let old = Made::at(Time(0), 90, "quorid-0199e0f2-");
-        let [first, second] = [5, 6].map(|at| Made::at(Time(at), at, "quorid-0199e0f2.2-"));
+        let old = Backup::at(Time(0), 90, "quorid-0199e0f2-");
+        let [first, second] = [5, 6].map(|at| Backup::at(Time(at), at, "quorid-0199e0f2.2-"));
         let every = Duration::from_secs(3600);
-        assert_eq!(surplus(vec![old.clone(), first.clone()], 1, every), []);
-        assert_eq!(surplus(vec![old.clone(), first, second], 2, every), [old]);
+        assert_eq!(backups_to_prune(vec![old.clone(), first.clone()], 1, every), []);
+        assert_eq!(backups_to_prune(vec![old.clone(), first, second], 2, every), [old]);
     }
 
     #[test]
@@ -333,7 +339,7 @@ mod tests {
                     SegmentName::parse(&name, "q-", 0).unwrap()
                 })
                 .collect();
-            let base = Made::at(Time(10_000), 10, "").point();
+            let base = Backup::at(Time(10_000), 10, "").point();
             let end = reach(base, &segments);
             assert_eq!(
                 (end.revision, end.time),
@@ -352,13 +358,13 @@ mod tests {
             (&[0, 24, 48, 49], &[0]),
             (&[0, 24, 25, 49], &[24]),
         ] {
-            let made = hours.iter().map(|hour| Made {
+            let backup = hours.iter().map(|hour| Backup {
                 time: Time(hour * 3_600_000),
-                ..Made::at(Time(0), 1, "")
+                ..Backup::at(Time(0), 1, "")
             });
-            let surplus = surplus(made.collect(), 3, Duration::from_secs(24 * 3600));
-            let surplus: Vec<_> = surplus.iter().map(|made| made.time.0 / 3_600_000).collect();
-            assert_eq!(surplus, expected, "{hours:?}");
+            let backups_to_prune = backups_to_prune(backup.collect(), 3, Duration::from_secs(24 * 3600));
+            let backups_to_prune: Vec<_> = backups_to_prune.iter().map(|backup| backup.time.0 / 3_600_000).collect();
+            assert_eq!(backups_to_prune, expected, "{hours:?}");
         }
     }
 }

@@ -136,7 +136,7 @@ impl<'r> BackupReader<'r> {
     ) -> Result<Self, BackupFileError> {
         let (mut from, is_encrypted) = open_content(from, keys, MAGIC)?;
         let Part::Head(head) = next_part(&mut from)? else {
-            return Err(out_of_place());
+            return Err(out_of_order());
         };
         if !ROW_FORMATS.read(head.format_version) {
             let found = head.format_version;
@@ -169,7 +169,7 @@ impl<'r> BackupReader<'r> {
                 });
                 Ok(None)
             }
-            Part::Head(_) => Err(out_of_place()),
+            Part::Head(_) => Err(out_of_order()),
         }
     }
 
@@ -184,31 +184,31 @@ impl<'r> BackupReader<'r> {
     }
 }
 
-/// Opens the layers of a file and reads `magic`. Also returns whether the file is encrypted.
+/// Decrypts and decompresses a file, and checks that it starts with `magic`. Also returns whether
+/// the file is encrypted.
 pub(super) fn open_content<'r>(
     from: impl Read + 'r,
     keys: &BackupDecryptionKeys,
     magic: &[u8; 16],
 ) -> Result<(Content<'r>, bool), BackupFileError> {
     let mut from = BufReader::new(from);
-    let mut begin = Vec::new();
-    let first = from.by_ref().take(AGE.len() as u64);
-    { first }
-        .read_to_end(&mut begin)
+    let mut first_bytes = Vec::new();
+    from.by_ref().take(AGE.len() as u64)
+        .read_to_end(&mut first_bytes)
         .map_err(BackupFileError::Io)?;
-    let is_encrypted = begin == AGE;
+    let is_encrypted = first_bytes == AGE;
     if is_encrypted {
-        header::read_rest(&mut from, &mut begin)?;
+        header::read_rest(&mut from, &mut first_bytes)?;
     }
-    let whole = io::Cursor::new(begin).chain(from);
+    let file = io::Cursor::new(first_bytes).chain(from);
     let compressed: Box<dyn Read> = if is_encrypted {
-        let decryptor = Decryptor::new_buffered(whole)?;
-        if keys.each().next().is_none() {
+        let decryptor = Decryptor::new_buffered(file)?;
+        if keys.identities().next().is_none() {
             return Err(BackupFileError::Encrypted);
         }
-        Box::new(decryptor.decrypt(keys.each())?)
+        Box::new(decryptor.decrypt(keys.identities())?)
     } else {
-        Box::new(whole)
+        Box::new(file)
     };
     let mut compressed = BufReader::new(compressed);
     // A single `fill_buf` returns at least the four bytes of the zstd signature, unless the
@@ -222,10 +222,10 @@ pub(super) fn open_content<'r>(
         .window_log_max(WINDOW_LOG_MAX)
         .map_err(BackupFileError::Io)?;
     let mut from = BufReader::new(decoder.single_frame());
-    let mut found = [0; MAGIC.len()];
-    from.read_exact(&mut found)
+    let mut actual_magic = [0; MAGIC.len()];
+    from.read_exact(&mut actual_magic)
         .map_err(BackupFileError::from_io)?;
-    if found != *magic {
+    if actual_magic != *magic {
         return Err(BackupFileError::Foreign);
     }
     Ok((from, is_encrypted))
@@ -234,18 +234,18 @@ pub(super) fn open_content<'r>(
 pub(super) fn expect_end(content: &mut Content<'_>) -> Result<(), BackupFileError> {
     // The decompressed and the decrypted stream must both be read to the end: only
     // there, zstd checks its checksum and age its end marker.
-    let behind = |from: &mut dyn Read| match from.read(&mut [0]) {
+    let expect_eof = |from: &mut dyn Read| match from.read(&mut [0]) {
         Ok(0) => Ok(()),
         Ok(_) => Err(BackupFileError::Damaged(
             "it has unexpected data at the end".to_owned(),
         )),
         Err(error) => Err(BackupFileError::from_io(error)),
     };
-    behind(content)?;
-    behind(content.get_mut().get_mut())
+    expect_eof(content)?;
+    expect_eof(content.get_mut().get_mut())
 }
 
-fn out_of_place() -> BackupFileError {
+fn out_of_order() -> BackupFileError {
     BackupFileError::Damaged("its parts are out of order".to_owned())
 }
 
@@ -269,7 +269,7 @@ fn next_part(from: &mut impl Read) -> Result<Part, BackupFileError> {
     }
     let part = BackupPart::decode(Bytes::from(bytes))
         .map_err(|error| BackupFileError::Damaged(error.to_string()))?;
-    part.part.ok_or_else(out_of_place)
+    part.part.ok_or_else(out_of_order)
 }
 
 /// Summary of a verified backup.
@@ -291,9 +291,10 @@ pub struct VerifiedBackupSummary {
     pub lacks_secret: bool,
     /// The domain; `None` without single sign-on.
     pub issuer: Option<String>,
-    /// Whether email is a setting of the site. No backup has the settings of a configuration file.
+    /// Whether email is configured in the site settings. Backups never include the configuration
+    /// file.
     pub has_mail: bool,
-    /// The keys for scheduled backups, if they are a setting of the site.
+    /// Public keys for scheduled backups, if they are configured in the site settings.
     pub recipients: Vec<String>,
     /// The cluster's certificates.
     pub certificates: Certificates,
@@ -357,17 +358,17 @@ pub fn check(
         certificates = certificates.or(quorid_state::certificates_in(&chunk)?);
     }
     let totals = reader.totals();
-    let found = check.finish(totals)?;
-    if found.applied.map_or(0, |at| at.index) != reader.head.revision {
+    let content = check.finish(totals)?;
+    if content.applied.map_or(0, |at| at.index) != reader.head.revision {
         return Err(BackupFileError::Damaged(
             "its rows do not match its stated revision".to_owned(),
         ));
     }
-    let digest = HEXLOWER.encode(&found.digest);
+    let digest = HEXLOWER.encode(&content.digest);
     Ok(VerifiedBackupSummary {
         is_encrypted: reader.is_encrypted,
         totals,
-        bytes: found.bytes,
+        bytes: content.bytes,
         ..VerifiedBackupSummary::new(reader.head, sso, certificates.unwrap_or_default(), digest)
     })
 }

@@ -1,4 +1,4 @@
-//! The file format of a log segment: one protobuf message, in the layers of an encrypted backup.
+//! The file format of a log segment: one protobuf message, compressed and encrypted like a backup.
 
 use std::io::{self, Read, Write as _};
 
@@ -34,13 +34,13 @@ pub(crate) struct Segment {
     pub(crate) first: u64,
     #[prost(message, repeated, tag = "3")]
     entries: Vec<Entry>,
-    /// The log up to its end has every change that was acknowledged before this time.
+    /// Every change acknowledged before this time is in this segment or an earlier one.
     #[prost(uint64, tag = "4")]
     pub(crate) time_ms: u64,
     /// The row sum of the state after the last entry; empty if the server no longer knew it.
     #[prost(bytes = "vec", tag = "5")]
     pub(crate) sum: Vec<u8>,
-    /// The cluster secrets, so that a replay can pass a rekey.
+    /// The cluster secrets, so that a replay can continue past a key rotation.
     #[prost(message, repeated, tag = "6")]
     pub(crate) secrets: Vec<BackupSecret>,
 }

@@ -21,22 +21,22 @@ pub struct BackupWriter<W: Write> {
 
 /// Output file of a backup, with or without encryption.
 enum Sink<W: Write> {
-    Not(W),
-    For(Box<StreamWriter<W>>),
+    Plain(W),
+    Encrypted(Box<StreamWriter<W>>),
 }
 
 impl<W: Write> Write for Sink<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self {
-            Self::Not(to) => to.write(bytes),
-            Self::For(to) => to.write(bytes),
+            Self::Plain(output) => output.write(bytes),
+            Self::Encrypted(output) => output.write(bytes),
         }
     }
 
     fn flush(&mut self) -> io::Result<()> {
         match self {
-            Self::Not(to) => to.flush(),
-            Self::For(to) => to.flush(),
+            Self::Plain(output) => output.flush(),
+            Self::Encrypted(output) => output.flush(),
         }
     }
 }
@@ -44,24 +44,24 @@ impl<W: Write> Write for Sink<W> {
 impl<W: Write> BackupWriter<W> {
     /// Starts a backup file that the owners of these public keys can decrypt. Without keys, the
     /// file is not encrypted. The returned private keys are for [verifying](super::check) the file.
-    pub fn new(to: W, recipients: &[BackupPublicKey]) -> io::Result<(Self, BackupDecryptionKeys)> {
-        Self::with_history(to, recipients, None)
+    pub fn new(output: W, recipients: &[BackupPublicKey]) -> io::Result<(Self, BackupDecryptionKeys)> {
+        Self::with_history(output, recipients, None)
     }
 
-    /// Like [`new`](Self::new). An encrypted file also names its history.
+    /// Like [`new`](Self::new). If the file is encrypted, also stores `history` in its header.
     pub(crate) fn with_history(
-        to: W,
+        output: W,
         recipients: &[BackupPublicKey],
         history: Option<HistoryChecksum>,
     ) -> io::Result<(Self, BackupDecryptionKeys)> {
-        let (sealed, keys) = match recipients {
-            [] => (Sink::Not(to), BackupDecryptionKeys::default()),
+        let (sink, keys) = match recipients {
+            [] => (Sink::Plain(output), BackupDecryptionKeys::default()),
             recipients => {
                 let (encryptor, keys) = encrypt(recipients, history)?;
-                (Sink::For(Box::new(encryptor.wrap_output(to)?)), keys)
+                (Sink::Encrypted(Box::new(encryptor.wrap_output(output)?)), keys)
             }
         };
-        let mut encoder = Encoder::new(sealed, COMPRESSION_LEVEL)?;
+        let mut encoder = Encoder::new(sink, COMPRESSION_LEVEL)?;
         encoder.include_checksum(true)?;
         encoder.write_all(MAGIC)?;
         Ok((Self { encoder }, keys))
@@ -71,7 +71,7 @@ impl<W: Write> BackupWriter<W> {
     /// encrypted.
     pub fn write(&mut self, part: &BackupPart) -> io::Result<()> {
         let bytes = match (&part.part, self.encoder.get_ref()) {
-            (Some(Part::Head(head)), Sink::Not(_)) => {
+            (Some(Part::Head(head)), Sink::Plain(_)) => {
                 let head = BackupHead {
                     cluster_secret: None,
                     ..head.clone()
@@ -79,7 +79,7 @@ impl<W: Write> BackupWriter<W> {
                 let part = Some(Part::Head(head));
                 BackupPart { part }.encode_to_vec()
             }
-            (_, Sink::Not(_) | Sink::For(_)) => part.encode_to_vec(),
+            (_, Sink::Plain(_) | Sink::Encrypted(_)) => part.encode_to_vec(),
         };
         let length = u32::try_from(bytes.len()).ok();
         let length = length
@@ -92,8 +92,8 @@ impl<W: Write> BackupWriter<W> {
     /// Completes the backup file. Call it after the last part was written.
     pub fn finish(self) -> io::Result<W> {
         match self.encoder.finish()? {
-            Sink::Not(to) => Ok(to),
-            Sink::For(to) => to.finish(),
+            Sink::Plain(output) => Ok(output),
+            Sink::Encrypted(output) => output.finish(),
         }
     }
 }

@@ -7,22 +7,22 @@ use quorid_storage::{Disk, remedy, secret_candidates};
 
 use super::DataDirectoryProblem;
 
-const START: &str =
+const START_ADVICE: &str =
     "start the server: it finds the secret, rewrites the file and keeps any damaged copy";
-const RENAME: &str = "rename the file to cluster-secrets.old: the server will still look there when it needs a \
+const RENAME_ADVICE: &str = "rename the file to cluster-secrets.old: the server will still look there when it needs a \
      secret";
 
-/// Reports a file that is unreadable, or lacks the secret with the fingerprint that the state
-/// names.
+/// Reports a problem if the file is unreadable or is missing the secret with `fingerprint`, which
+/// the state refers to.
 pub(super) fn check(
     path: &Path,
     disk: &dyn Disk,
-    named: Option<[u8; 16]>,
+    fingerprint: Option<[u8; 16]>,
 ) -> Option<DataDirectoryProblem> {
     let problem = |what: String, remedy: &str| Some(DataDirectoryProblem::new(what, remedy));
     let what = match disk.cluster_secrets() {
         Ok(stored) => {
-            if find(stored, named?).is_some() {
+            if find(stored, fingerprint?).is_some() {
                 return None;
             }
             "the cluster-secrets file is missing, or does not contain the secret that single sign-on and \
@@ -31,10 +31,10 @@ pub(super) fn check(
         Err(error) if error.kind() == ErrorKind::InvalidData => error.to_string(),
         Err(error) => return problem(error.to_string(), remedy(&error, false)),
     };
-    match named {
-        Some(named) if find(secret_candidates(path), named).is_some() => problem(what, START),
+    match fingerprint {
+        Some(fingerprint) if find(secret_candidates(path), fingerprint).is_some() => problem(what, START_ADVICE),
         Some(_) => problem(what, ADVICE),
-        None => problem(what, RENAME),
+        None => problem(what, RENAME_ADVICE),
     }
 }
 
@@ -51,8 +51,8 @@ mod tests {
     fn every_flipped_bit_is_reported_and_a_start_is_advised_only_if_it_helps() {
         let folder = tempfile::tempdir().expect("a folder");
         let disk = DataDirectory::open(folder.path()).expect("opened");
-        let advice = |named| {
-            check(folder.path(), &disk, named).map_or_else(String::new, |problem| problem.remedy)
+        let advice = |fingerprint| {
+            check(folder.path(), &disk, fingerprint).map_or_else(String::new, |problem| problem.remedy)
         };
         let [own, other] = [7, 9].map(|byte| Some(ClusterSecret::new([byte; 32]).fingerprint()));
         assert_eq!([None, own].map(advice), ["", ADVICE]);
@@ -65,8 +65,8 @@ mod tests {
             let mut damaged = whole.clone();
             damaged[bit / 8] ^= 1 << (bit % 8);
             fs::write(&file, damaged).expect("written");
-            assert_eq!(advice(own), START, "{bit}");
+            assert_eq!(advice(own), START_ADVICE, "{bit}");
         }
-        assert_eq!([None, other].map(advice), [RENAME, ADVICE]);
+        assert_eq!([None, other].map(advice), [RENAME_ADVICE, ADVICE]);
     }
 }

@@ -1,4 +1,4 @@
-//! Validation of a server's settings, each for itself and in combination with others.
+//! Validation of a server's settings, individually and in combination with others.
 
 use std::{
     collections::BTreeSet, fmt::Display, ops::RangeInclusive, path::PathBuf, str::FromStr,
@@ -23,11 +23,11 @@ use super::{
     TlsConfigSection, settings::variable_of,
 };
 
-/// Reverse proxies that are trusted by default: those on the server's own machine.
+/// Reverse proxies that are trusted by default: those on the same host.
 const LOOPBACK: [&str; 2] = ["127.0.0.0/8", "::1"];
 
 /// Maximum default number of server threads. A configured number may be higher.
-const THREADS_PRESET_MAX: u64 = 8;
+const DEFAULT_THREADS_MAX: u64 = 8;
 /// Maximum value of the setting `server_threads`.
 const THREADS_MAX: u64 = 64;
 
@@ -62,17 +62,17 @@ pub(super) fn invalid_setting<E: Display>(key: &'static str) -> impl Fn(E) -> Se
 /// from the list of initial servers.
 pub(super) fn advertised(
     key: &'static str,
-    given: Option<String>,
+    configured: Option<String>,
     listed: Option<&String>,
 ) -> Result<String, ServerConfigError> {
-    let address = match (given, listed) {
-        (Some(given), Some(listed)) if given != *listed => {
+    let address = match (configured, listed) {
+        (Some(configured), Some(listed)) if configured != *listed => {
             return Err(invalid(
                 key,
-                format!("`{given}` contradicts `{listed}` in initial_servers; keep one of them"),
+                format!("`{configured}` contradicts `{listed}` in initial_servers; keep one of them"),
             ));
         }
-        (Some(given), _) => given,
+        (Some(configured), _) => configured,
         (None, Some(listed)) => listed.clone(),
         (None, None) => return Err(missing(key)),
     };
@@ -82,10 +82,10 @@ pub(super) fn advertised(
 
 /// Validates the address at which browsers reach the web console. Its port may be left out.
 pub(super) fn console_address(
-    given: Option<String>,
+    configured: Option<String>,
     default: &str,
 ) -> Result<String, ServerConfigError> {
-    let address = given.unwrap_or_else(|| default.to_owned());
+    let address = configured.unwrap_or_else(|| default.to_owned());
     if address.contains("://") {
         let why = format!("`{address}` is a URL; use the `url` setting instead");
         return Err(invalid("console_address", why));
@@ -218,17 +218,17 @@ pub(super) fn cores() -> usize {
 }
 
 /// Returns the number of server threads: from its setting, or one for each processor up to a limit.
-pub(super) fn server_threads(given: Option<u64>) -> Result<usize, ServerConfigError> {
-    let preset = u64::try_from(cores()).unwrap_or(THREADS_PRESET_MAX);
-    let threads = given.unwrap_or(preset.min(THREADS_PRESET_MAX));
+pub(super) fn server_threads(configured: Option<u64>) -> Result<usize, ServerConfigError> {
+    let preset = u64::try_from(cores()).unwrap_or(DEFAULT_THREADS_MAX);
+    let threads = configured.unwrap_or(preset.min(DEFAULT_THREADS_MAX));
     let threads = within("server_threads", threads, 1..=THREADS_MAX)?;
     Ok(usize::try_from(threads).unwrap_or(1))
 }
 
 /// Returns how long a server runs before the feature level may rise automatically.
-pub(super) fn raise_level_after(given: Option<&str>) -> Result<Duration, ServerConfigError> {
+pub(super) fn raise_level_after(configured: Option<&str>) -> Result<Duration, ServerConfigError> {
     const KEY: &str = "raise_level_after";
-    let Some(text) = given else {
+    let Some(text) = configured else {
         return Ok(RAISE_LEVEL_AFTER);
     };
     let Ok(duration) = humantime::parse_duration(text) else {
@@ -244,10 +244,10 @@ pub(super) fn raise_level_after(given: Option<&str>) -> Result<Duration, ServerC
 /// Parses each value of a setting that is a list. A missing setting is an empty list.
 pub(super) fn parse_all<T: FromStr<Err: Display>>(
     key: &'static str,
-    given: &Option<Vec<String>>,
+    configured: &Option<Vec<String>>,
 ) -> Result<Vec<T>, ServerConfigError> {
-    let given = given.iter().flatten();
-    given
+    let configured = configured.iter().flatten();
+    configured
         .map(|text| text.parse().map_err(invalid_setting(key)))
         .collect()
 }
@@ -357,7 +357,7 @@ pub(super) fn email(
     }))
 }
 
-/// Returns the file with the password, or that with the client secret for a login by XOAUTH2.
+/// Returns the password file, or the client secret file if XOAUTH2 is used.
 fn email_secret_file(flags: &MailConfigSection) -> Result<Option<PathBuf>, ServerConfigError> {
     if flags.token_address.is_none() {
         if flags.client_id.is_some() || flags.client_secret_file.is_some() || flags.scope.is_some()

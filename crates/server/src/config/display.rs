@@ -11,15 +11,15 @@ use super::{
 /// Prints the listed settings as TOML lines, with each field's name as the key. `as` names the
 /// function that formats a value.
 macro_rules! lines {
-    ($f:ident, $of:expr => $($key:ident $(as $format:ident)?),+) => {
-        $(writeln!($f, "{} = {}", stringify!($key), $($format)?(&$of.$key))?;)+
+    ($f:ident, $section:expr => $($key:ident $(as $format:ident)?),+) => {
+        $(writeln!($f, "{} = {}", stringify!($key), $($format)?(&$section.$key))?;)+
     };
 }
 
 /// Like `lines!`, for optional settings. Prints only those that have a value.
 macro_rules! optional_lines {
-    ($f:ident, $of:expr => $($key:ident $(as $format:ident)?),+) => {
-        $(if let Some(value) = &$of.$key {
+    ($f:ident, $section:expr => $($key:ident $(as $format:ident)?),+) => {
+        $(if let Some(value) = &$section.$key {
             writeln!($f, "{} = {}", stringify!($key), $($format)?(value))?;
         })+
     };
@@ -67,9 +67,10 @@ impl fmt::Display for ValidatedServerConfig {
         lines!(f, self => cache_bytes, log_cache_bytes);
         match &self.outgoing_proxy {
             Some(proxy) => {
-                // Without its password, the line must not be loaded again.
-                let sign = if proxy.address.has_login() { "# " } else { "" };
-                writeln!(f, "{sign}outgoing_proxy = {}", quoted(&proxy.address))?;
+                // The password is not printed, so comment the line out to keep it from being
+                // loaded.
+                let comment_prefix = if proxy.address.has_login() { "# " } else { "" };
+                writeln!(f, "{comment_prefix}outgoing_proxy = {}", quoted(&proxy.address))?;
                 writeln!(f, "outgoing_proxy_exceptions = {}", list(&proxy.exceptions))?;
                 writeln!(f, "outgoing_proxy_all = {}", proxy.takes_all)?;
             }

@@ -33,7 +33,7 @@ pub(super) fn read(path: &Path) -> Result<ServerSettings, ServerConfigError> {
             reason: error.to_string(),
         })?;
     let mut settings = parse(path, &text)?;
-    let from = path.parent().unwrap_or_else(|| Path::new(""));
+    let config_dir = path.parent().unwrap_or_else(|| Path::new(""));
     let tls = &mut settings.tls;
     for entry in [
         &mut settings.data_dir,
@@ -49,10 +49,10 @@ pub(super) fn read(path: &Path) -> Result<ServerSettings, ServerConfigError> {
         &mut settings.fallback.backup_directory,
         &mut settings.fallback.audit_log,
     ] {
-        *entry = entry.take().map(|relative: PathBuf| from.join(relative));
+        *entry = entry.take().map(|relative: PathBuf| config_dir.join(relative));
     }
     let audit_log = settings.audit_log.take();
-    settings.audit_log = audit_log.map(|relative| relative.from_directory(from));
+    settings.audit_log = audit_log.map(|relative| relative.from_directory(config_dir));
     Ok(settings)
 }
 
@@ -64,10 +64,10 @@ pub fn parse(path: &Path, text: &str) -> Result<ServerSettings, ServerConfigErro
         reason: describe_toml_error(&error),
     };
     let table: toml::Table = toml::from_str(text).map_err(malformed)?;
-    refuse_unknown(path, "", &table, ServerSettings::KEYS)?;
+    reject_unknown_keys(path, "", &table, ServerSettings::KEYS)?;
     for (name, known) in TABLES {
         if let Some(inner) = table.get(name).and_then(toml::Value::as_table) {
-            refuse_unknown(path, &format!("{name}."), inner, known)?;
+            reject_unknown_keys(path, &format!("{name}."), inner, known)?;
         }
     }
     toml::from_str(text).map_err(malformed)
@@ -98,9 +98,9 @@ fn without_proxy_login(line: &str) -> String {
     }
 }
 
-fn refuse_unknown(
+fn reject_unknown_keys(
     path: &Path,
-    within: &str,
+    table_prefix: &str,
     table: &toml::Table,
     known: &[&str],
 ) -> Result<(), ServerConfigError> {
@@ -109,18 +109,18 @@ fn refuse_unknown(
     };
     Err(ServerConfigError::UnknownKey {
         file: path.to_owned(),
-        key: format!("{within}{key}"),
-        hint: match (misplaced(key), nearest(key, known)) {
+        key: format!("{table_prefix}{key}"),
+        hint: match (misplaced_key_hint(key), most_similar_key(key, known)) {
             (Some(hint), _) => hint,
-            (None, Some(near)) => format!("did you mean `{within}{near}`?"),
+            (None, Some(near)) => format!("did you mean `{table_prefix}{near}`?"),
             (None, None) => format!("valid keys here: {}", known.join(", ")),
         },
     })
 }
 
-/// Says where a key belongs that exists in another part of the file. TOML adds an appended line to
-/// the last table.
-fn misplaced(key: &str) -> Option<String> {
+/// Returns a hint if the key is valid in another part of the file. This is a common mistake,
+/// because a line appended to a TOML file belongs to the last table.
+fn misplaced_key_hint(key: &str) -> Option<String> {
     let is_table = TABLES.iter().any(|(name, _)| *name == key);
     if ServerSettings::KEYS.contains(&key) && !is_table {
         return Some("move its line up, above `[tls]` and all other tables".to_owned());
@@ -137,7 +137,7 @@ fn misplaced(key: &str) -> Option<String> {
 }
 
 /// Returns the valid key that is most similar to an unknown one, if the user probably meant it.
-fn nearest<'a>(key: &str, known: &[&'a str]) -> Option<&'a str> {
+fn most_similar_key<'a>(key: &str, known: &[&'a str]) -> Option<&'a str> {
     known
         .iter()
         .map(|candidate| (strsim::levenshtein(key, candidate), *candidate))

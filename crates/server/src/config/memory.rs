@@ -3,24 +3,24 @@
 
 use std::{fs, path::Path};
 
-/// Returns the machine's memory in bytes, or the limit of the process's control group if that is
+/// Returns the host's memory in bytes, or the limit of the process's control group if that is
 /// lower.
 pub(super) fn available_bytes() -> u64 {
     let groups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let limit = cgroup_limit(&groups, Path::new("/sys/fs/cgroup"));
-    machine_bytes().min(limit.unwrap_or(u64::MAX))
+    host_bytes().min(limit.unwrap_or(u64::MAX))
 }
 
 /// Uses a system call, because the unit for systemd hides `/proc/meminfo`.
 #[cfg(target_os = "linux")]
-fn machine_bytes() -> u64 {
-    let machine = rustix::system::sysinfo();
-    let units = u64::try_from(u128::from(machine.totalram)).unwrap_or(u64::MAX);
-    units.saturating_mul(machine.mem_unit.into())
+fn host_bytes() -> u64 {
+    let host = rustix::system::sysinfo();
+    let units = u64::try_from(u128::from(host.totalram)).unwrap_or(u64::MAX);
+    units.saturating_mul(host.mem_unit.into())
 }
 
 #[cfg(not(target_os = "linux"))]
-fn machine_bytes() -> u64 {
+fn host_bytes() -> u64 {
     u64::MAX
 }
 

@@ -1,7 +1,7 @@
 //! The settings of the outgoing proxy, and their defaults in `HTTPS_PROXY` and `NO_PROXY`.
 //!
-//! Those variables are set for other programs too, in forms that only they know. So a mistake in
-//! them is a warning, and stops no server.
+//! Those variables are shared with other software, which may accept other syntax. So an invalid
+//! value causes a warning and does not stop the server.
 
 use quorid_runtime::http_client::{Proxy, ProxyAddress, ProxyException};
 
@@ -20,15 +20,15 @@ pub(super) struct ProxyVariables {
 impl ProxyVariables {
     /// Reads the variables in upper or else in lower case. An empty one counts as not set.
     pub(super) fn read(variable: impl Fn(&str) -> Option<String>) -> Self {
-        let first = |names: [&str; 2]| {
+        let first_set = |names: [&str; 2]| {
             names
                 .into_iter()
                 .filter_map(&variable)
                 .find(|value| !value.trim().is_empty())
         };
         Self {
-            proxy: first(["HTTPS_PROXY", "https_proxy"]),
-            exceptions: first(["NO_PROXY", "no_proxy"]),
+            proxy: first_set(["HTTPS_PROXY", "https_proxy"]),
+            exceptions: first_set(["NO_PROXY", "no_proxy"]),
         }
     }
 
@@ -60,7 +60,7 @@ impl ProxyVariables {
     }
 }
 
-/// The proxy that the environment names, for a command that runs without a server.
+/// Returns the proxy set in the environment, for a command that runs without a server.
 #[must_use]
 pub fn from_environment() -> Option<Proxy> {
     let variables = ProxyVariables::read(|name| std::env::var(name).ok());

@@ -34,7 +34,7 @@ pub struct ServeArgs {
 /// Settings from one source, such as the command line. Missing values can be added from another
 /// source.
 pub(super) trait MergeableSettingsLayer {
-    /// Merges two sources of settings: values that `self` lacks are taken from `lower`.
+    /// Merges two sources of settings: values missing in `self` are taken from `lower`.
     #[must_use]
     fn over(self, lower: Self) -> Self;
 }
@@ -496,12 +496,12 @@ settings! {
 }
 
 impl FallbackConfigSection {
-    /// Default place of the backups, within the data directory.
+    /// Default location of the backups, within the data directory.
     pub const BACKUP_DIRECTORY: &str = "backups";
-    /// Default place of the audit log, within the data directory.
+    /// Default location of the audit log, within the data directory.
     pub const AUDIT_LOG: &str = "audit.log";
 
-    /// Fills in the missing places with the defaults.
+    /// Fills in the missing paths with the defaults.
     pub(super) fn or_in(self, data_dir: &Path) -> Self {
         Self {
             backup_directory: self

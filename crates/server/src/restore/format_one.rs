@@ -25,7 +25,7 @@ use quorid_storage::{
 
 use super::{
     BackupRestoreError, BackupRestoreSummary, RestoredDirectorySummary, check_no_server,
-    check_room, make,
+    check_free_space, create_cluster,
 };
 
 /// Table of named values, such as the clock and the cluster membership, in format version 1.
@@ -109,8 +109,8 @@ pub(super) fn restore(
     options: &super::RestoreOptions,
 ) -> Result<BackupRestoreSummary, BackupRestoreError> {
     let mut old = FormatV1DataDirectory::open(from, TABLES)?;
-    let found = check(old.rows()).map_err(|fault| old.unreadable(fault))?;
-    let in_place = is_same(from, directory);
+    let totals = check(old.rows()).map_err(|fault| old.unreadable(fault))?;
+    let in_place = is_same_file(from, directory);
     if in_place {
         old.unlock();
     }
@@ -118,8 +118,8 @@ pub(super) fn restore(
     if !in_place {
         check_no_server(directory, &replacement)?;
     }
-    check_room(directory, found.bytes)?;
-    let restored = make(directory, replacement, server, options, |state| {
+    check_free_space(directory, totals.bytes)?;
+    let restored = create_cluster(directory, replacement, server, options, |state| {
         state.write(|changes| copy(old.rows(), old.applied(), changes))?;
         let view = state.read()?;
         view.check()?;
@@ -127,24 +127,24 @@ pub(super) fn restore(
             revision: view.revision()?.0,
             // A data directory has every change, unlike a backup.
             time: options.now,
-            accounts: found.accounts,
+            accounts: totals.accounts,
             groups: 0,
             digest: view.digest_text()?,
         })
     })?;
     Ok(BackupRestoreSummary {
-        unreachable: found.unreachable,
+        unreachable: totals.unreachable,
         ..restored
     })
 }
 
-fn is_same(one: &Path, other: &Path) -> bool {
-    let place = |path| {
+fn is_same_file(one: &Path, other: &Path) -> bool {
+    let file_id = |path| {
         fs::metadata(path)
-            .map(|found| (found.dev(), found.ino()))
+            .map(|metadata| (metadata.dev(), metadata.ino()))
             .ok()
     };
-    place(one).is_some_and(|one| place(other) == Some(one))
+    file_id(one).is_some_and(|one| file_id(other) == Some(one))
 }
 
 /// Number and total size of the accounts in a data directory of format version 1.
@@ -159,7 +159,7 @@ struct FormatV1AccountTotals {
 /// Reads all accounts of format version 1. Returns a fault if one is damaged, or if two have the
 /// same username.
 fn check(rows: &impl StateTableReader) -> Result<FormatV1AccountTotals, Fault> {
-    let mut found = FormatV1AccountTotals::default();
+    let mut totals = FormatV1AccountTotals::default();
     let mut holders = HashMap::new();
     rows.scan(&ACCOUNTS, None, |key, row| {
         let (object, _) = account(key, row)?;
@@ -173,16 +173,16 @@ fn check(rows: &impl StateTableReader) -> Result<FormatV1AccountTotals, Fault> {
             }
         }
         if !Username::parse(username).is_ok_and(|parsed| parsed.as_str() == username) {
-            found.unreachable.push(NonCanonicalAccount {
+            totals.unreachable.push(NonCanonicalAccount {
                 id: object.id,
                 login_name: username.to_owned(),
             });
         }
-        found.accounts += 1;
-        found.bytes += (key.len() + row.len()) as u64;
+        totals.accounts += 1;
+        totals.bytes += (key.len() + row.len()) as u64;
         Ok(true)
     })?;
-    Ok(found)
+    Ok(totals)
 }
 
 /// Stores all accounts of format version 1 in the new state, with the clock and the log position of
@@ -212,8 +212,8 @@ fn copy(
     changes.record(&StateChangeEvent::ClockSet { now })?;
     changes.record(&StateChangeEvent::TimedRequestsFloorRaised { floor: now })?;
     changes.begin_history(Revision(last.index));
-    for kept in SettingChange::for_existing_directory(FeatureLevel::BASE, FeatureLevel::SUPPORTED) {
-        changes.record(&StateChangeEvent::SettingChanged(kept))?;
+    for setting in SettingChange::for_existing_directory(FeatureLevel::BASE, FeatureLevel::SUPPORTED) {
+        changes.record(&StateChangeEvent::SettingChanged(setting))?;
     }
     let membership = rows.value(MEMBERSHIP, |bytes| Ok(bytes.to_vec()))?;
     let server_id_max = rows.number(SERVER_ID_MAX)?;
@@ -241,8 +241,8 @@ fn account(key: &[u8], row: &[u8]) -> Result<(DirectoryObject, Option<StoredHash
     let object = DirectoryObject {
         id,
         kind: ObjectKind::User,
-        created: stamp(row.created).or_fault(reading())?,
-        changed: stamp(row.changed).or_fault(reading())?,
+        created: change_metadata(row.created).or_fault(reading())?,
+        changed: change_metadata(row.changed).or_fault(reading())?,
         version: Revision(row.version),
         password_version: verifier.as_ref().map(|_| Revision(row.verifier_version)),
         is_vouched: None,
@@ -265,7 +265,7 @@ fn account(key: &[u8], row: &[u8]) -> Result<(DirectoryObject, Option<StoredHash
 
 /// Converts the time of a change. The author of the change is unknown, because format version 1
 /// does not store it.
-fn stamp(message: Option<FormatV1ChangeMetadata>) -> Result<ChangeMetadata, InvalidClientAddress> {
+fn change_metadata(message: Option<FormatV1ChangeMetadata>) -> Result<ChangeMetadata, InvalidClientAddress> {
     let FormatV1ChangeMetadata { time_ms, client } = message.unwrap_or_default();
     Ok(ChangeMetadata {
         time: Time(time_ms),

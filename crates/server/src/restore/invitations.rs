@@ -5,13 +5,14 @@ use quorid_directory::{InvitationFailure, InvitationStage, InvitationState, Stat
 use quorid_state::DirectoryStore;
 use quorid_storage::Fault;
 
-/// Number of invitations that share a transaction.
+/// Number of invitations per transaction.
 const PAGE: usize = 1024;
 
 /// Fails all queued invitations, so that an admin can list them and send them again.
 pub(super) fn fail_queued(state: &DirectoryStore) -> Result<(), Fault> {
     let applied = state.read()?.position()?.applied.unwrap_or_default();
-    let (time, reason) = (state.read()?.last_time()?, InvitationFailure::Restored);
+    let time = state.read()?.last_time()?;
+    let reason = InvitationFailure::Restored;
     let failed = InvitationState::Failed { time, reason };
     loop {
         let queued = state

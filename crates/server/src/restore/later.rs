@@ -1,4 +1,4 @@
-//! The revocations that an archive has after the restored point. A restore must not undo them.
+//! Revocations in the archive that happened after the restored point. A restore must not undo them.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use quorid_storage::Fault;
 /// Number of tokens or objects that are read at a time.
 const PAGE_ROWS: usize = 1024;
 
-/// What lost its access between the restored point and the end of the archive.
+/// Credentials and accounts that lost access between the restored point and the end of the archive.
 #[derive(Debug, Default)]
 pub struct LaterRevocations {
     /// The API tokens and client secrets, each with the name of its account.
@@ -28,22 +28,23 @@ pub struct LaterRevocations {
 impl LaterRevocations {
     /// Compares the restored state with a later one.
     pub(super) fn between(restored: &ReadView, later: &ReadView, now: Time) -> Result<Self, Fault> {
-        let mut found = Self::default();
-        found.add_tokens(restored, later)?;
-        found.add_accounts(restored, later, now)?;
+        let mut revocations = Self::default();
+        revocations.add_tokens(restored, later)?;
+        revocations.add_accounts(restored, later, now)?;
         let known = restored.revoked()?;
         for (holder, issued_until) in later.revoked()? {
             if known.get(&holder) < Some(&issued_until) {
-                found.certificates.push(HolderRevocation {
+                revocations.certificates.push(HolderRevocation {
                     holder,
                     issued_until,
                 });
             }
         }
-        Ok(found)
+        Ok(revocations)
     }
 
-    /// The tokens of a deleted service account come back with it, unless they were revoked before.
+    /// Collects the tokens that were revoked later. The tokens of a deleted service account are
+    /// restored with it, unless they were revoked before the deletion.
     fn add_tokens(&mut self, restored: &ReadView, later: &ReadView) -> Result<(), Fault> {
         let mut revoked = BTreeSet::new();
         later.changes(restored.revision()?, |_, record| {

@@ -1,4 +1,5 @@
-//! Pauses the deliveries of a restored state: a copy for a test must not change real apps.
+//! Pauses provisioning and webhooks in a restored state, because a test restore must not change
+//! production apps.
 
 use quorid_directory::StateChangeEvent;
 use quorid_state::DirectoryStore;

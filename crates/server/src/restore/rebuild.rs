@@ -24,13 +24,13 @@ use quorid_storage::{
 
 use self::dates::Dates;
 use super::{
-    BackupRestoreError, BackupRestoreSummary, LOOKING, LaterRevocations, RestoreOptions,
-    check_no_server, check_server, install, open_state, taken,
+    BackupRestoreError, BackupRestoreSummary, CHECKING_DIRECTORY, LaterRevocations, RestoreOptions,
+    check_no_server, check_server, install, open_state, taken_error,
 };
 use crate::backup::{
     BackupDecryptionKeys, BackupFileError, BackupReader, VerifiedBackupSummary,
     archive::{Archive, Lineage},
-    names::{Made, Point, SegmentName},
+    names::{Backup, Point, SegmentName},
     segment::{Segment, command_time},
 };
 
@@ -44,7 +44,7 @@ const CHECKPOINT_BYTES: usize = 16 << 20;
 pub enum Until {
     /// The end of the archive.
     Latest,
-    /// This revision is the last.
+    /// Up to and including this revision.
     Revision(u64),
     /// The changes up to this time.
     Time(Time),
@@ -54,11 +54,11 @@ pub enum Until {
 #[derive(Debug)]
 pub enum Progress<'a> {
     /// The rebuild begins with this backup.
-    Loading(&'a Made),
-    /// So many rows of the backup are loaded.
+    Loading(&'a Backup),
+    /// Number of rows loaded from the backup so far.
     Loaded(u64),
     /// The backup cannot be used, so an earlier one is tried.
-    Skipped(&'a Made, &'a BackupFileError),
+    Skipped(&'a Backup, &'a BackupFileError),
     /// The bucket is unavailable, so the rebuild waits for it.
     Waiting(&'a bucket::Error),
     /// The state has reached this point.
@@ -76,7 +76,7 @@ pub enum RebuildError {
     /// The target is after the last segment.
     #[error("{0} is after the end of the archive; the last good point is {1}")]
     TooLate(Until, Point),
-    /// No backup can be used. This is the newest one.
+    /// No backup can be used. Holds the name and error of the newest one.
     #[error("`{0}` cannot be restored: {1}")]
     Backup(String, BackupFileError),
     /// The log does not lead to the target.
@@ -89,10 +89,10 @@ pub enum RebuildError {
         /// Whether another backup key would open that part.
         needs_key: bool,
     },
-    /// A file cannot be read now. Nothing says that it is missing or damaged.
+    /// A file cannot be read right now, but is not known to be missing or damaged.
     #[error("cannot read `{0}`: {1}")]
     Unavailable(String, io::Error),
-    /// A wrong clock has dated the revisions around the target.
+    /// The revisions around the target have timestamps from a wrong clock.
     #[error(
         "a server's clock was wrong, so revisions {} to {} may be from before or after {until}",
         revisions.start(), revisions.end()
@@ -113,7 +113,7 @@ pub struct Rebuilt {
     /// The content of the state.
     pub summary: VerifiedBackupSummary,
     /// The backup from which the replay began.
-    pub base: Made,
+    pub base: Backup,
     /// What the archive revokes after the restored point.
     pub later: LaterRevocations,
     scratch: Scratch,
@@ -125,7 +125,7 @@ struct Scratch {
     is_new: bool,
 }
 
-/// The task of a rebuild.
+/// Parameters of a rebuild.
 pub struct Rebuild<'a> {
     /// The source.
     pub archive: &'a Archive,
@@ -137,7 +137,7 @@ pub struct Rebuild<'a> {
     pub until: Until,
     /// The current time. Later dates in the archive come from a wrong clock.
     pub now: Time,
-    /// Is told of each step.
+    /// Called for each step.
     pub progress: &'a dyn Fn(Progress<'_>),
 }
 
@@ -147,14 +147,14 @@ struct Replay<'a> {
     /// The head of the backup, with the latest cluster secret.
     head: BackupHead,
     point: Point,
-    /// The last point at which the state had the checksum that the cluster had.
+    /// The last point at which the state's checksum matched the cluster's.
     verified: Point,
     unwritten_bytes: usize,
-    /// For a target time: the revision up to which commands are applied whatever their date.
+    /// If the target is a time: commands up to this revision are applied regardless of their time.
     floor: u64,
-    /// For a target time: the backup, and the applied commands after the floor.
+    /// If the target is a time: the points of the backup and of the commands applied after `floor`.
     applied: Vec<Point>,
-    /// For a target time: the dates that follow the last applied entry.
+    /// If the target is a time: the known points after the last applied entry.
     rest: Vec<Point>,
 }
 
@@ -162,14 +162,9 @@ impl Rebuild<'_> {
     /// Rebuilds the state inside a data directory, whose other content stays as it is.
     pub fn run(&self, directory: &Path) -> Result<Rebuilt, RebuildError> {
         let end = self.lineage.end();
-        // Names have whole seconds.
-        if !self.until.is_reached(
-            Point {
-                time: end.time.after(999),
-                ..end
-            },
-            end,
-        ) {
+        // The times in file names are truncated to whole seconds.
+        let end_rounded_up = Point { time: end.time.after(999), ..end };
+        if !self.until.is_reached(end_rounded_up, end) {
             return Err(RebuildError::TooLate(self.until, end));
         }
         let (scratch, state) = Scratch::open(directory)?;
@@ -178,7 +173,7 @@ impl Rebuild<'_> {
         let dates = self.dates();
         replay.floor = dates.as_ref().map_or(0, |dates| dates.floor().revision);
         self.replay(&mut replay)?;
-        if let Some(revisions) = dates.and_then(|dates| dates.doubt(&replay.applied, &replay.rest))
+        if let Some(revisions) = dates.and_then(|dates| dates.ambiguous_revisions(&replay.applied, &replay.rest))
         {
             let until = self.until;
             return Err(RebuildError::Undated { until, revisions });
@@ -233,35 +228,35 @@ impl Rebuild<'_> {
         };
         let restored = restored.read()?;
         let later = state.read()?;
-        let mut found = LaterRevocations::default();
+        let mut revocations = LaterRevocations::default();
         if later.revision()? > restored.revision()? {
-            found = LaterRevocations::between(&restored, &later, later.last_time()?)?;
+            revocations = LaterRevocations::between(&restored, &later, later.last_time()?)?;
         }
-        found.gap = gap;
-        Ok(found)
+        revocations.gap = gap;
+        Ok(revocations)
     }
 
     /// Loads the newest usable backup that is not past the target.
-    fn load_best(&self, state: &DirectoryStore) -> Result<(&Made, BackupHead), RebuildError> {
+    fn load_best(&self, state: &DirectoryStore) -> Result<(&Backup, BackupHead), RebuildError> {
         let mut first_error = None;
         let dates = self.dates();
         let is_credible = |time| dates.as_ref().is_none_or(|dates| dates.is_credible(time));
         let backups = self.lineage.backups.iter().rev();
-        let backups = backups.filter(|made| is_credible(made.time));
-        for made in backups.filter(|made| self.until.admits(made.point())) {
-            (self.progress)(Progress::Loading(made));
-            match self.load(made, state) {
-                // A backup can have changes of the moments after the time in its name.
+        let backups = backups.filter(|backup| is_credible(backup.time));
+        for backup in backups.filter(|backup| self.until.admits(backup.point())) {
+            (self.progress)(Progress::Loading(backup));
+            match self.load(backup, state) {
+                // A backup can include changes made shortly after the time in its name.
                 Ok((head, last)) if self.until.admits(last) || !is_credible(last.time) => {
-                    return Ok((made, head));
+                    return Ok((backup, head));
                 }
                 Ok(_) => {}
                 Err(BackupFileError::Io(error)) if !is_missing(&error) => {
-                    return Err(RebuildError::Unavailable(made.name.clone(), error));
+                    return Err(RebuildError::Unavailable(backup.name.clone(), error));
                 }
                 Err(error) => {
-                    (self.progress)(Progress::Skipped(made, &error));
-                    first_error.get_or_insert(RebuildError::Backup(made.name.clone(), error));
+                    (self.progress)(Progress::Skipped(backup, &error));
+                    first_error.get_or_insert(RebuildError::Backup(backup.name.clone(), error));
                 }
             }
         }
@@ -271,11 +266,11 @@ impl Rebuild<'_> {
 
     fn load(
         &self,
-        made: &Made,
+        backup: &Backup,
         state: &DirectoryStore,
     ) -> Result<(BackupHead, Point), BackupFileError> {
-        let waiting = |error: &_| (self.progress)(Progress::Waiting(error));
-        let file = self.archive.open(&made.name, made.bytes, &waiting);
+        let on_retry = |error: &_| (self.progress)(Progress::Waiting(error));
+        let file = self.archive.open(&backup.name, backup.bytes, &on_retry);
         let mut reader = BackupReader::open(file.map_err(BackupFileError::Io)?, self.keys)?;
         if !reader.head.cluster_id.starts_with(&self.lineage.cluster) {
             return Err(misnamed());
@@ -290,7 +285,7 @@ impl Rebuild<'_> {
         state.install(loader.finish(reader.totals())?)?;
         let view = state.read()?;
         let revision = view.revision()?.0;
-        if revision != made.revision || revision != reader.head.revision {
+        if revision != backup.revision || revision != reader.head.revision {
             return Err(misnamed());
         }
         Ok((
@@ -304,28 +299,29 @@ impl Rebuild<'_> {
 
     fn replay(&self, replay: &mut Replay<'_>) -> Result<(), RebuildError> {
         let end = self.lineage.end();
-        let mut later = self.lineage.segments.iter().peekable();
-        // The segments that have the next revision. Servers and leaders can overlap.
+        let mut upcoming = self.lineage.segments.iter().peekable();
+        // Segments that contain the next revision. Those of different servers or leaders can
+        // overlap.
         let mut candidates = Vec::new();
         loop {
             (self.progress)(Progress::Replayed(replay.point));
             let revision = replay.point.revision;
             // A backup of the same revision proves that nothing has happened until then.
-            for made in self
+            for backup in self
                 .lineage
                 .backups
                 .iter()
-                .filter(|made| made.revision == revision)
+                .filter(|backup| backup.revision == revision)
             {
-                replay.point.time = replay.point.time.max(made.time);
+                replay.point.time = replay.point.time.max(backup.time);
             }
             let is_reached = self.until.is_reached(replay.point, end);
-            // For a time, the replay continues: the next segment may still have earlier commands.
+            // If the target is a time, continue: the next segment may still have earlier commands.
             if is_reached && !matches!(self.until, Until::Time(_)) {
                 return Ok(());
             }
             candidates.extend(std::iter::from_fn(|| {
-                later.next_if(|segment| segment.first <= revision + 1)
+                upcoming.next_if(|segment| segment.first <= revision + 1)
             }));
             candidates.retain(|segment| segment.last > revision);
             candidates.sort_by_key(|segment| std::cmp::Reverse(segment.last));
@@ -357,8 +353,8 @@ impl Rebuild<'_> {
         }
     }
 
-    /// Whether the segments after this point, which cannot be replayed, all belong after the
-    /// target. A wrong clock can make them earlier.
+    /// Whether all segments after `point`, which cannot be replayed, are also after the target. A
+    /// wrong clock can give them an earlier time.
     fn is_final(&self, point: Point) -> bool {
         let is_earlier = |segment: &SegmentName| {
             let end = Point {
@@ -371,18 +367,19 @@ impl Rebuild<'_> {
             && self.dates().is_none_or(|dates| dates.is_final(point))
     }
 
-    /// Reads the first usable segment. The inner error is that of the first one, and says whether
-    /// it needs another key. A segment that may be usable later is the outer error.
+    /// Reads the first usable segment among `candidates`. If none is usable, the inner error
+    /// describes the first failure and says whether another key is needed. The outer error means
+    /// that a segment is temporarily unavailable.
     fn read_any(
         &self,
         candidates: &[&SegmentName],
         cluster_id: &str,
     ) -> Result<Result<Option<Segment>, (String, bool)>, RebuildError> {
-        let waiting = |error: &_| (self.progress)(Progress::Waiting(error));
+        let on_retry = |error: &_| (self.progress)(Progress::Waiting(error));
         let mut first_error = None;
         for name in candidates {
             let path = &name.path;
-            let file = self.archive.open(path, name.bytes, &waiting);
+            let file = self.archive.open(path, name.bytes, &on_retry);
             let opened = file
                 .map_err(BackupFileError::Io)
                 .and_then(|file| Segment::open(file, self.keys));
@@ -440,13 +437,13 @@ impl<'a> Replay<'a> {
         let last = match until {
             Until::Latest => u64::MAX,
             Until::Revision(revision) => revision,
-            Until::Time(time) => self.last_before(time, segment),
+            Until::Time(time) => self.last_revision_until(time, segment),
         };
         let entries: Vec<_> = segment
             .entries()
             .filter(|(at, _)| at.index > self.point.revision && at.index <= last)
             .collect();
-        let stuck = |why: &dyn fmt::Display| RebuildError::Gap {
+        let gap_error = |why: &dyn fmt::Display| RebuildError::Gap {
             why: format!(
                 "revisions {} to {} cannot be replayed: {why}",
                 segment.first,
@@ -460,12 +457,12 @@ impl<'a> Replay<'a> {
             if fault.is_final() && !fault.is_damage() {
                 fault.into()
             } else {
-                stuck(&fault)
+                gap_error(&fault)
             }
         })?;
-        let found = self.state.level().map_err(|fault| stuck(&fault))?;
+        let found = self.state.level().map_err(|fault| gap_error(&fault))?;
         if found > FeatureLevel::SUPPORTED {
-            return Err(stuck(&BackupFileError::Level { found }));
+            return Err(gap_error(&BackupFileError::Level { found }));
         }
         self.unwritten_bytes += entries
             .iter()
@@ -478,26 +475,26 @@ impl<'a> Replay<'a> {
         let revision = entries
             .last()
             .map_or(self.point.revision, |(at, _)| at.index);
-        let is_whole = revision == segment.last();
-        let is_checked = is_whole && !segment.sum.is_empty();
-        if is_checked
+        let is_complete = revision == segment.last();
+        let has_checksum = is_complete && !segment.sum.is_empty();
+        if has_checksum
             && self
                 .state
                 .sum_at(revision)
                 .is_none_or(|sum| sum.to_bytes() != *segment.sum)
         {
-            return Err(stuck(
+            return Err(gap_error(
                 &"the result differs from the state that the cluster had",
             ));
         }
-        self.keep_secret(segment);
+        self.update_secret(segment);
         let last_command = || {
             entries
                 .iter()
                 .rev()
                 .find_map(|(_, payload)| command_time(payload))
         };
-        let time = if is_whole {
+        let time = if is_complete {
             Some(Time(segment.time_ms))
         } else {
             last_command()
@@ -506,22 +503,22 @@ impl<'a> Replay<'a> {
             revision,
             time: time.filter(|time| time.0 > 0).unwrap_or(self.point.time),
         };
-        if is_checked {
+        if has_checksum {
             self.verified = self.point;
         }
-        if !is_whole {
+        if !is_complete {
             self.stop_at(until);
         }
-        Ok(!is_whole)
+        Ok(!is_complete)
     }
 
-    /// The revision up to which a segment is applied: it stops at the first command that follows
-    /// all commands that are not dated after the target.
-    fn last_before(&mut self, target: Time, segment: &Segment) -> u64 {
-        let open = self.point.revision.max(self.floor);
+    /// Returns the last revision of `segment` to apply. Finds the last command that is not dated
+    /// after `target`, and stops just before the next command.
+    fn last_revision_until(&mut self, target: Time, segment: &Segment) -> u64 {
+        let settled = self.point.revision.max(self.floor);
         let mut commands: Vec<_> = segment
             .entries()
-            .filter(|(at, _)| at.index > open)
+            .filter(|(at, _)| at.index > settled)
             .filter_map(|(at, payload)| {
                 Some(Point {
                     revision: at.index,
@@ -547,15 +544,15 @@ impl<'a> Replay<'a> {
         next.revision - 1
     }
 
-    /// Records that the state is that of the target's time, if it has one.
+    /// If the target is a time, makes it the time of the restored point.
     fn stop_at(&mut self, until: Until) {
         if let Until::Time(time) = until {
             self.point.time = time;
         }
     }
 
-    /// Switches to the cluster secret that the state names now, if the segment has it.
-    fn keep_secret(&mut self, segment: &Segment) {
+    /// Switches to the cluster secret that the state now refers to, if the segment has it.
+    fn update_secret(&mut self, segment: &Segment) {
         let current = *self.state.current_secret().borrow();
         let is_current = |secret: &&BackupSecret| {
             let value = <[u8; 32]>::try_from(secret.value.as_slice());
@@ -587,7 +584,7 @@ impl<'a> Replay<'a> {
 }
 
 impl Until {
-    /// Whether a state at this point has nothing that is past the target.
+    /// Whether `point` is at or before the target.
     fn admits(self, point: Point) -> bool {
         match self {
             Self::Latest => true,
@@ -596,7 +593,7 @@ impl Until {
         }
     }
 
-    /// Whether a state at this point lacks nothing, in an archive with this end.
+    /// Whether `point` is at or after the target. `end` is the end of the archive.
     fn is_reached(self, point: Point, end: Point) -> bool {
         match self {
             Self::Latest => point.revision >= end.revision,
@@ -659,7 +656,7 @@ impl RebuildError {
 }
 
 impl Rebuilt {
-    /// Makes the state that of a new cluster with one server.
+    /// Creates a new single-server cluster from the rebuilt state.
     pub fn install(
         &self,
         server: NamedServer,
@@ -687,12 +684,13 @@ impl Rebuilt {
 
 impl Scratch {
     fn open(directory: &Path) -> Result<(Self, DirectoryStore), BackupRestoreError> {
-        if let Some(identity) = read_identity(directory).or_fault(LOOKING)? {
-            return Err(taken(directory, identity));
+        if let Some(identity) = read_identity(directory).or_fault(CHECKING_DIRECTORY)? {
+            return Err(taken_error(directory, identity));
         }
         let is_new = !directory.exists();
         let path = directory.join(FOLDER);
-        // This fails while another rebuild runs. What an interrupted one has left is removed.
+        // This fails while another rebuild runs. The leftovers of an interrupted rebuild are
+        // removed.
         drop(DataDirectory::open(&path)?);
         let scratch = Self {
             directory: directory.to_owned(),

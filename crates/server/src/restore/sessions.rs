@@ -1,4 +1,4 @@
-//! Ends all sessions in a restored or recovered state.
+//! Revokes all sessions in a restored or recovered state.
 //!
 //! No command is needed, at any feature level: the new cluster has one server, and others get its
 //! state as a snapshot.
@@ -9,10 +9,10 @@ use quorid_directory::{Remedy, Time};
 use quorid_state::DirectoryStore;
 use quorid_storage::Fault;
 
-/// Number of tokens whose accounts share a transaction.
+/// Number of tokens read per transaction.
 const PAGE_TOKENS: usize = 1024;
 
-/// Ends the sessions, grants, remembered devices and password links of all accounts, and stores
+/// Revokes the sessions, grants, remembered devices and password links of all accounts, and stores
 /// back-channel logouts.
 pub(crate) fn end_all(state: &DirectoryStore, now: Time) -> Result<(), Fault> {
     let applied = state.read()?.position()?.applied.unwrap_or_default();

@@ -1,4 +1,5 @@
-//! Answers 503 at once on a server that is cut off, where clients have another server to go to.
+//! Responds with 503 immediately if this server is cut off from the cluster and the client can fail
+//! over to another server.
 //!
 //! Otherwise a request waits for a leader. Meanwhile keepalived would remove the address, and the
 //! browser would get neither a response nor a reset.
@@ -24,7 +25,8 @@ const GRACE: Duration = Duration::from_millis(200);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const TEXT: &str = "This server is cut off from the others. Reload the page in a moment.\n";
 
-/// Adds the behavior to routes. It applies on the HTTPS port, with a floating IP, and on request.
+/// Adds the middleware to `routes`. It applies on the HTTPS port, if the server has a floating IP,
+/// or if the request asks for it with [`HEADER`].
 pub(super) fn wrap(routes: Router, frontend: &Arc<Frontend>) -> Router {
     routes.layer(middleware::from_fn_with_state(Arc::clone(frontend), answer))
 }
@@ -42,7 +44,7 @@ async fn answer(State(frontend): State<Arc<Frontend>>, request: Request, next: N
         .get(header::ACCEPT)
         .and_then(|value| value.to_str().ok());
     let is_page = accept.is_some_and(|accept| accept.contains("text/html"));
-    let reloads = is_page && request.method() == Method::GET;
+    let should_reload = is_page && request.method() == Method::GET;
     let cut_off = async {
         // A login page from stale state would have a challenge that other servers reject.
         if !is_page {
@@ -62,7 +64,7 @@ async fn answer(State(frontend): State<Arc<Frontend>>, request: Request, next: N
         (header::CACHE_CONTROL, "no-store"),
     ];
     let mut response = (StatusCode::SERVICE_UNAVAILABLE, headers, TEXT).into_response();
-    if reloads {
+    if should_reload {
         response
             .headers_mut()
             .insert(header::REFRESH, HeaderValue::from_static("1"));

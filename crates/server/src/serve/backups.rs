@@ -50,24 +50,24 @@ use crate::{
     backup::{
         BackupFileError, BackupPublicKey,
         header::{self, AGE},
-        names::{self, FIRST_TIMELINE, ID_CHARS, Made, Origin, PREFIX},
+        names::{self, FIRST_TIMELINE, ID_CHARS, Backup, Origin, PREFIX},
     },
     config::{ScheduledBackupSettings, ValidatedServerConfig},
 };
 
-/// Pause before a failed scheduled backup is repeated, unless the next one is due earlier. Also the
+/// Delay before a failed scheduled backup is retried, unless the next one is due earlier. Also the
 /// interval at which the bucket is listed.
-const AGAIN: Duration = Duration::from_secs(10 * 60);
+const RETRY_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// Interval at which the server checks whether a backup is due. A single long timer would be wrong
-/// after the clock was set or the machine was suspended.
-const LOOK: Duration = Duration::from_secs(30);
+/// after the clock was set or the host was suspended.
+const DUE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// Interval at which the server checks whether the settings or the leader have changed.
 const TICK: Duration = Duration::from_secs(1);
-/// Number of backups that a place reports.
+/// Maximum number of backups in the status report of a place.
 const REPORTED_MAX: usize = 50;
-/// Number of earlier timelines that are searched for old segments. A stray name can have any
-/// number.
-const TIMELINES_TIDIED: u32 = 100;
+/// Number of earlier timelines that are searched for old segments. The limit is needed because a
+/// stray file name can contain any timeline number.
+const PRUNED_TIMELINES_MAX: u32 = 100;
 
 /// The scheduled backups of a running server.
 pub(super) struct ScheduledBackups {
@@ -85,18 +85,18 @@ struct ScheduledBackupTask {
     links: Vec<Link>,
 }
 
-/// Connects the two tasks of a place: the one for full backups, and the archiver.
+/// State shared by the two tasks of a place: the full backup task and the archiver.
 struct Link {
     kind: PlaceKind,
-    /// For the bucket, the directory of the file that is being sent.
+    /// The backup directory or, for the bucket, the spool directory for uploads.
     path: PathBuf,
     /// The archiver needs a backup of at least this revision.
     due: AtomicU64,
-    /// Grows when the archiver needs a look at once, also after a failed backup.
+    /// Incremented by the archiver to request an immediate check, even after a failed backup.
     wakeups: AtomicU64,
     /// Number of backups that this process has made.
     made: AtomicU64,
-    /// Earlier timelines are abandoned, even if this one has no file yet.
+    /// The lowest timeline still in use. Earlier ones are abandoned, even if it has no file yet.
     timeline: AtomicU32,
     proven: Mutex<Proven>,
     /// Whether this process has been responsible for the place.
@@ -122,10 +122,10 @@ struct Job {
 #[derive(Default)]
 struct Progress {
     survey: Survey,
-    /// The times of this process are monotonic, so that no wrong clock delays a backup.
+    /// Monotonic, like the other times here, so that a wrong clock cannot delay a backup.
     made_at: Option<Instant>,
     failed_at: Option<Instant>,
-    next_look: Option<Instant>,
+    next_check: Option<Instant>,
     is_remote: bool,
     /// Whether the last backup lacks the cluster secret, although there is one.
     lacks_secret: bool,
@@ -138,7 +138,7 @@ enum ScheduledBackupFailure {
     #[error("cannot use directory {path}: {error}")]
     Directory { path: String, error: io::Error },
     #[error("the directory {0} is not responding")]
-    Hangs(PathBuf),
+    Unresponsive(PathBuf),
     #[error("cannot use the bucket: {0}")]
     Bucket(#[from] quorid_outbound::bucket::Error),
     #[error("the bucket's secret cannot be decrypted; try: quorid backup set --secret-file FILE")]
@@ -148,7 +148,7 @@ enum ScheduledBackupFailure {
     #[error("cannot write it: {0}")]
     Io(#[from] io::Error),
     #[error("the written backup file is not valid: {0}")]
-    Unsound(#[from] BackupFileError),
+    Invalid(#[from] BackupFileError),
     #[error("{}; try: {}", BackupError::SecretMissing, ADVICE)]
     SecretMissing,
     #[error("postponed, because this server may be out of date: {0}")]
@@ -221,7 +221,7 @@ impl Link {
 }
 
 impl ScheduledBackupTask {
-    /// Backs up and archives side by side, because a full backup can take minutes.
+    /// Runs backups and archiving concurrently, because a full backup can take minutes.
     async fn run(self: Arc<Self>) {
         let serve = |link| join(self.follow(link), self.archive(link));
         join_all(self.links.iter().map(serve)).await;
@@ -238,14 +238,14 @@ impl ScheduledBackupTask {
             let due = job.due.max(link.due.load(Ordering::Relaxed));
             Some(Job { due, ..job })
         };
-        let mut known = None;
+        let mut current = None;
         let mut known_wakeups = 0;
         let mut progress = Progress::default();
         while let Some(frontend) = self.frontend.upgrade() {
             let mut job = current_job(&frontend);
-            if let (Some(job), None) = (&job, &known) {
-                // The first look can take long, and `quorid backup now` must know of the place
-                // meanwhile.
+            if let (Some(job), None) = (&job, &current) {
+                // The first check can take a long time, and `quorid backup now` must already know
+                // about the place.
                 let pending = BackupPlace {
                     tried_revision: 0,
                     ..self.place(&frontend, &folder, job, link).report(&progress)
@@ -255,25 +255,25 @@ impl ScheduledBackupTask {
             let wakeups = link.wakeups.load(Ordering::Relaxed);
             if std::mem::replace(&mut known_wakeups, wakeups) != wakeups {
                 progress.failed_at = None;
-                progress.next_look = None;
+                progress.next_check = None;
             }
-            let is_time = progress.next_look.is_none_or(|next| next <= Instant::now());
+            let is_check_due = progress.next_check.is_none_or(|next| next <= Instant::now());
             let mut barrier = None;
-            if job.is_some() && (is_time || job != known) {
+            if job.is_some() && (is_check_due || job != current) {
                 // A backup must be as recent as its date, and so must the keys that encrypt it.
                 barrier = Some(read_barrier(&self.node).await);
                 job = current_job(&frontend);
             }
-            if job != known {
+            if job != current {
                 progress = Progress::default();
-                known = job;
+                current = job;
             }
-            match (&known, barrier) {
+            match (&current, barrier) {
                 (Some(job), Some(barrier)) => {
                     let place = self.place(&frontend, &folder, job, link);
-                    let is_made = Box::pin(place.look(&mut progress, barrier.err())).await;
+                    let is_created = Box::pin(place.back_up_if_due(&mut progress, barrier.err())).await;
                     frontend.note_backups(kind, Some(place.report(&progress)));
-                    if is_made {
+                    if is_created {
                         link.made.fetch_add(1, Ordering::Relaxed);
                         Box::pin(place.remove_old_segments(&progress.survey)).await;
                     }
@@ -325,11 +325,11 @@ impl ScheduledBackupTask {
         let has_sso = site.is_some();
         let site = site.unwrap_or_default();
         let schedule = site.backups;
-        let or = |value, default| if value == 0 { default } else { value };
+        let nonzero_or = |value, default| if value == 0 { default } else { value };
         let mut job = Job {
             bucket: None,
-            every_minutes: or(schedule.every_minutes, BackupSchedule::EVERY_MINUTES),
-            keep: or(schedule.keep, BackupSchedule::KEEP),
+            every_minutes: nonzero_or(schedule.every_minutes, BackupSchedule::EVERY_MINUTES),
+            keep: nonzero_or(schedule.keep, BackupSchedule::KEEP),
             recipients: schedule
                 .recipients
                 .iter()
@@ -380,30 +380,31 @@ struct Place<'a> {
 
 impl Place<'_> {
     /// Makes a backup if one is due. `stale` is the error of the read barrier, if it failed.
-    /// Returns whether it has made one.
-    async fn look(&self, progress: &mut Progress, stale: Option<ServerUnavailable>) -> bool {
-        let mut obstacle = stale.map(ScheduledBackupFailure::Stale);
+    /// Returns whether a backup was created.
+    async fn back_up_if_due(&self, progress: &mut Progress, stale: Option<ServerUnavailable>) -> bool {
+        let mut blocker = stale.map(ScheduledBackupFailure::Stale);
         match self.survey().await {
             Ok(survey) => progress.survey = survey,
             Err(error) => {
-                // A place that does not answer still has its backups, so none becomes due earlier.
+                // An unresponsive place still has its backups, so keep the last survey. Otherwise a
+                // backup would become due early.
                 if matches!(error, ScheduledBackupFailure::Directory { .. }) {
                     progress.survey = Survey::default();
                 }
-                obstacle.get_or_insert(error);
+                blocker.get_or_insert(error);
             }
         }
-        let again = AGAIN.min(self.every());
-        let may_try = progress.failed_at.is_none_or(|at| at.elapsed() >= again);
-        let mut is_made = false;
+        let retry_delay = RETRY_INTERVAL.min(self.every());
+        let may_try = progress.failed_at.is_none_or(|at| at.elapsed() >= retry_delay);
+        let mut is_created = false;
         let is_due = self.is_due(progress);
-        if !is_due && obstacle.is_none() {
+        if !is_due && blocker.is_none() {
             // The place was only unreachable, and has a recent backup.
             progress.failed_at = None;
             progress.error.clear();
         }
         if is_due && may_try {
-            let made = match obstacle {
+            let result = match blocker {
                 Some(error @ ScheduledBackupFailure::Stale(_)) => {
                     if progress.error.is_empty() {
                         warn!(
@@ -415,21 +416,21 @@ impl Place<'_> {
                     return false;
                 }
                 Some(error) => Err(error),
-                None => self.make(progress.survey.timeline).await,
+                None => self.create_backup(progress.survey.timeline).await,
             };
-            is_made = self.record(made, progress).await;
+            is_created = self.record(result, progress).await;
         }
         progress.is_remote = self.job.bucket.is_some() || self.folder.is_share().await;
         if let Some(last) = self.last(&progress.survey) {
             progress.lacks_secret = self.lacks_secret(last).await;
         }
         let pause = if self.job.bucket.is_some() {
-            AGAIN
+            RETRY_INTERVAL
         } else {
-            LOOK
+            DUE_CHECK_INTERVAL
         };
-        progress.next_look = Some(Instant::now() + pause.min(self.every()));
-        is_made
+        progress.next_check = Some(Instant::now() + pause.min(self.every()));
+        is_created
     }
 
     fn is_due(&self, progress: &Progress) -> bool {
@@ -445,15 +446,17 @@ impl Place<'_> {
         by_date.max(by_timer) >= self.every() || last.revision < self.job.due
     }
 
-    /// The newest backup of the current timeline that no wrong clock has dated in the future.
-    fn last<'s>(&self, survey: &'s Survey) -> Option<&'s Made> {
-        // A backup without an archive beside it may be unencrypted, and then names no history.
-        if survey.is_doubtful && self.job.archives {
+    /// The newest backup of the current timeline, ignoring those dated in the future by a wrong
+    /// clock.
+    fn last<'s>(&self, survey: &'s Survey) -> Option<&'s Backup> {
+        // Without archiving, backups may be unencrypted and then have no history checksum, so a
+        // possible divergence only counts while archiving.
+        if survey.may_have_diverged && self.job.archives {
             return None;
         }
         let mut newest_first = survey.current().iter().rev();
-        newest_first.find(|made| {
-            self.is_plausible(made.time) || is_planted(PlantedBug::ScheduleTrustsDates)
+        newest_first.find(|backup| {
+            self.is_plausible(backup.time) || is_planted(PlantedBug::ScheduleTrustsDates)
         })
     }
 
@@ -463,9 +466,9 @@ impl Place<'_> {
     }
 
     /// Logs the outcome of an attempt. After a success, removes old backups and returns true.
-    async fn record(&self, made: Result<Made>, progress: &mut Progress) -> bool {
-        let made = match made {
-            Ok(made) => made,
+    async fn record(&self, result: Result<Backup>, progress: &mut Progress) -> bool {
+        let backup = match result {
+            Ok(backup) => backup,
             Err(error) => {
                 self.frontend.metrics.backups_failed.inc();
                 progress.failed_at = Some(Instant::now());
@@ -474,21 +477,21 @@ impl Place<'_> {
                 return false;
             }
         };
-        let file = format!("{}/{}", self.location().trim_end_matches('/'), made.name);
-        let Made {
+        let file = format!("{}/{}", self.location().trim_end_matches('/'), backup.name);
+        let Backup {
             revision, bytes, ..
-        } = made;
+        } = backup;
         info!(event = "backup_made", %file, revision, bytes, "created and verified a backup of \
             revision {revision}: {file}");
-        if self.lacks_secret(&made).await {
+        if self.lacks_secret(&backup).await {
             warn!(event = "backup_incomplete", %file, "the backup {file}: {LACKS_SECRET}; try: quorid backup set --new-key");
         }
-        self.prove(made.timeline, revision);
+        self.mark_proven(backup.timeline, revision);
         progress.made_at = Some(Instant::now());
         progress.failed_at = None;
         progress.error.clear();
-        progress.survey.is_doubtful = false;
-        progress.survey.backups.push(made);
+        progress.survey.may_have_diverged = false;
+        progress.survey.backups.push(backup);
         match self.remove_old().await {
             Ok(kept) if !kept.is_empty() => progress.survey.backups = kept,
             Ok(_) => {}
@@ -499,18 +502,18 @@ impl Place<'_> {
         true
     }
 
-    /// Makes one backup, and reads it back.
-    async fn make(&self, timeline: u32) -> Result<Made> {
+    /// Creates and verifies one backup.
+    async fn create_backup(&self, timeline: u32) -> Result<Backup> {
         self.folder.create().await?;
-        let beginning = self.beginning(timeline);
+        let name_prefix = self.name_prefix(timeline);
         let bucket = self.bucket()?;
         if let Some(bucket) = &bucket {
             bucket.clean_up(&self.prefix()).await?;
         }
         let recipients = self.job.recipients.clone();
         if self.job.archives {
-            // Scripts take the newest entry of the directory for the last backup, so the folder
-            // comes first. The archiver reports a failure.
+            // Create the segment folder first, because scripts treat the newest directory entry as
+            // the latest backup. If this fails, the archiver reports it.
             let _ = SegmentStore::new(self, timeline)?.create().await;
         }
         let now = self.frontend.clock.now();
@@ -520,51 +523,51 @@ impl Place<'_> {
             BackupError::Fault(fault) => fault.into(),
         })?;
         let revision = backup.about.revision;
-        let made = Made::at(now, revision.0, &beginning);
+        let created = Backup::at(now, revision.0, &name_prefix);
         let new = NewBackup {
             recipients,
             history: self.node.history_at(revision).await?,
             parts: parts(backup).boxed(),
         };
         let bytes = match bucket {
-            Some(bucket) => bucket.write(&made.name, new).await?,
-            None => self.folder.write(&made.name, new).await?,
+            Some(bucket) => bucket.write(&created.name, new).await?,
+            None => self.folder.write(&created.name, new).await?,
         };
-        Ok(Made { bytes, ..made })
+        Ok(Backup { bytes, ..created })
     }
 
     /// Returns the cluster's backups, the oldest first: those of this writer, and those of other
-    /// servers that share the directory. Removes what a killed process has left there.
-    async fn list(&self) -> Result<(Vec<Made>, Vec<Made>)> {
+    /// servers that share the directory. Also removes partial files left by a killed process.
+    async fn list(&self) -> Result<(Vec<Backup>, Vec<Backup>)> {
         let files = if let Some(bucket) = self.bucket()? {
             bucket.list(&self.prefix()).await?
         } else {
             let names = self.folder.names().await?;
-            let is_own = |name: &str| Made::named(name, 0).is_some_and(|made| self.owns(&made));
+            let is_own = |name: &str| Backup::named(name, 0).is_some_and(|backup| self.owns(&backup));
             self.folder.remove_unfinished(&names, is_own).await;
             self.folder.sizes(names).await?
         };
         let cluster = self.cluster();
         let mut all: Vec<_> = files
             .iter()
-            .filter_map(|(name, bytes)| Made::named(name, *bytes))
+            .filter_map(|(name, bytes)| Backup::named(name, *bytes))
             .filter(|(origin, _)| origin.cluster == cluster)
             .collect();
         // Of two backups of one revision, the one with a future date must not displace the other.
-        all.sort_by_key(|(_, made)| {
-            let is_plausible = self.is_plausible(made.time);
-            (made.timeline, made.revision, is_plausible, made.time)
+        all.sort_by_key(|(_, backup)| {
+            let is_plausible = self.is_plausible(backup.time);
+            (backup.timeline, backup.revision, is_plausible, backup.time)
         });
-        let (own, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|made| self.owns(made));
-        let backups = |named: Vec<(_, Made)>| named.into_iter().map(|(_, made)| made).collect();
+        let (own, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|backup| self.owns(backup));
+        let backups = |named: Vec<(_, Backup)>| named.into_iter().map(|(_, backup)| backup).collect();
         Ok((backups(own), backups(others)))
     }
 
-    fn owns(&self, (origin, _): &(Origin<'_>, Made)) -> bool {
-        origin.beginning == self.beginning(origin.timeline)
+    fn owns(&self, (origin, _): &(Origin<'_>, Backup)) -> bool {
+        origin.name_prefix == self.name_prefix(origin.timeline)
     }
 
-    /// Reads the beginning of a backup or a segment.
+    /// Reads the first bytes of a backup or a segment.
     async fn read_header(&self, path: &str) -> Result<Vec<u8>> {
         match self.bucket()? {
             Some(bucket) => bucket.read_header(path).await,
@@ -572,10 +575,10 @@ impl Place<'_> {
         }
     }
 
-    /// Returns the backups that are left.
-    async fn remove_old(&self) -> Result<Vec<Made>> {
-        let surplus = names::surplus(self.list().await?.0, self.job.keep as usize, self.every());
-        let names = surplus.into_iter().map(|made| made.name).collect();
+    /// Prunes old backups and returns the remaining ones.
+    async fn remove_old(&self) -> Result<Vec<Backup>> {
+        let old = names::backups_to_prune(self.list().await?.0, self.job.keep as usize, self.every());
+        let names = old.into_iter().map(|backup| backup.name).collect();
         match self.bucket()? {
             Some(bucket) => bucket.remove(names).await?,
             None => self.folder.remove(names).await?,
@@ -588,12 +591,12 @@ impl Place<'_> {
     async fn remove_old_segments(&self, survey: &Survey) {
         let removed = async {
             let (kept, _) = self.list().await?;
-            let newest = kept.last().map_or(0, |made| made.timeline);
-            let oldest_tidied = survey.timeline.saturating_sub(TIMELINES_TIDIED);
-            for timeline in oldest_tidied.max(FIRST_TIMELINE)..=newest.min(survey.timeline) {
-                let oldest = kept.iter().find(|made| made.timeline == timeline);
+            let newest = kept.last().map_or(0, |backup| backup.timeline);
+            let oldest_pruned = survey.timeline.saturating_sub(PRUNED_TIMELINES_MAX);
+            for timeline in oldest_pruned.max(FIRST_TIMELINE)..=newest.min(survey.timeline) {
+                let oldest = kept.iter().find(|backup| backup.timeline == timeline);
                 SegmentStore::new(self, timeline)?
-                    .remove_until(oldest.map_or(u64::MAX, |made| made.revision))
+                    .remove_until(oldest.map_or(u64::MAX, |backup| backup.revision))
                     .await?;
             }
             Result::Ok(())
@@ -614,11 +617,11 @@ impl Place<'_> {
         let last = self.last(&progress.survey);
         let all = &progress.survey.backups;
         let newest = &all[all.len().saturating_sub(REPORTED_MAX)..];
-        let backups = newest.iter().map(|made| StoredBackup {
-            name: made.name.clone(),
-            time_ms: made.time.0,
-            revision: made.revision,
-            bytes: made.bytes,
+        let backups = newest.iter().map(|backup| StoredBackup {
+            name: backup.name.clone(),
+            time_ms: backup.time.0,
+            revision: backup.revision,
+            bytes: backup.bytes,
         });
         BackupPlace {
             server: self.frontend.name.clone(),
@@ -642,11 +645,11 @@ impl Place<'_> {
         }
     }
 
-    async fn lacks_secret(&self, made: &Made) -> bool {
+    async fn lacks_secret(&self, backup: &Backup) -> bool {
         if !self.job.has_sso || self.job.bucket.is_some() {
             return false;
         }
-        let first = self.folder.read(&made.name, 0, AGE.len()).await;
+        let first = self.folder.read(&backup.name, 0, AGE.len()).await;
         first.is_ok_and(|first| first != AGE)
     }
 
@@ -662,21 +665,21 @@ impl Place<'_> {
         )
     }
 
-    /// The part of the cluster ID that names have.
+    /// The shortened cluster ID used in file names.
     fn cluster(&self) -> String {
         let cluster = self.node.cluster();
         let id = &cluster.borrow().cluster_id;
         id.chars().take(ID_CHARS).collect()
     }
 
-    /// The beginning of the names of all of the cluster's backups.
+    /// The name prefix of all backups of this cluster.
     fn prefix(&self) -> String {
         format!("{PREFIX}{}", self.cluster())
     }
 
-    /// The beginning of the names that this server gives in a timeline.
-    fn beginning(&self, timeline: u32) -> String {
+    /// The name prefix of this server's files in a timeline.
+    fn name_prefix(&self, timeline: u32) -> String {
         let server = self.job.bucket.is_none().then_some(&*self.frontend.name);
-        names::beginning(&self.cluster(), timeline, server)
+        names::name_prefix(&self.cluster(), timeline, server)
     }
 }

@@ -17,9 +17,9 @@ use tracing::{info, warn};
 
 /// Interval at which the server reads its certificate files. The signal SIGHUP triggers it
 /// immediately.
-const LOOK: Duration = Duration::from_secs(5);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 /// Interval between two warnings about the same expiring certificate.
-const WARN: Duration = Duration::from_secs(24 * 3_600);
+const WARNING_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
 
 /// Task that reloads the certificates of this server, and warns before they expire.
 #[derive(Clone)]
@@ -33,23 +33,23 @@ pub(super) struct CertificateReloader {
 impl CertificateReloader {
     /// Reloads changed certificate files until the server stops.
     pub(super) async fn follow(self, mut hangup: Signal) {
-        let mut refused = None;
-        let mut warned = None;
+        let mut last_error = None;
+        let mut warned_at = None;
         loop {
-            if warned.is_none_or(|at: Instant| at.elapsed() >= WARN) && self.warn_of_end() {
-                warned = Some(Instant::now());
+            if warned_at.is_none_or(|at: Instant| at.elapsed() >= WARNING_INTERVAL) && self.warn_of_expiry() {
+                warned_at = Some(Instant::now());
             }
-            let asked = tokio::select! {
+            let is_sighup = tokio::select! {
                 Some(()) = hangup.recv() => true,
-                () = sleep(LOOK) => false,
+                () = sleep(RELOAD_INTERVAL) => false,
             };
             let Ok(read) = self.read().await else {
                 return;
             };
             if matches!(read, Ok(true)) {
-                warned = None;
+                warned_at = None;
             }
-            refused = self.tell(read, asked, refused);
+            last_error = self.log_reload(read, is_sighup, last_error);
         }
     }
 
@@ -59,7 +59,7 @@ impl CertificateReloader {
         loop {
             self.tls.until_revoked().await;
             if matches!(self.read().await, Ok(Ok(true))) {
-                self.tell_renewed();
+                self.log_renewed();
             }
             if self.tls.is_revoked() {
                 return;
@@ -74,27 +74,27 @@ impl CertificateReloader {
         self.threads.run_in_pool(move || tls.renew(&own)).await
     }
 
-    /// Logs the result of reading the certificate files. If the new certificates were refused,
+    /// Logs the result of reading the certificate files. If the new certificates were rejected,
     /// returns the reason.
     ///
     /// The same reason is logged only once, unless the admin sent SIGHUP: while an admin
     /// replaces the files, the new certificate and the old key do not match for a moment.
-    fn tell(
+    fn log_reload(
         &self,
         read: Result<bool, TlsSetupError>,
-        asked: bool,
-        refused_before: Option<String>,
+        is_sighup: bool,
+        last_error: Option<String>,
     ) -> Option<String> {
         match read {
-            Ok(true) => self.tell_renewed(),
-            Ok(false) if asked => info!(
+            Ok(true) => self.log_renewed(),
+            Ok(false) if is_sighup => info!(
                 event = "certificates_unchanged",
                 "SIGHUP: the certificate files are unchanged"
             ),
             Ok(false) => {}
             Err(error) => {
                 let reason = error.to_string();
-                if asked || refused_before.as_ref() != Some(&reason) {
+                if is_sighup || last_error.as_ref() != Some(&reason) {
                     warn!(
                         event = "certificates_refused",
                         "the new certificates cannot be used, so the old ones stay in use: {reason}"
@@ -108,7 +108,7 @@ impl CertificateReloader {
 
     /// Logs a warning if a certificate of this server expires soon. Returns true if it has logged
     /// one.
-    fn warn_of_end(&self) -> bool {
+    fn warn_of_expiry(&self) -> bool {
         let warnings = self.expiry.warnings(&self.own);
         for warning in &warnings {
             warn!(event = "certificate_expires", "{warning}");
@@ -116,8 +116,9 @@ impl CertificateReloader {
         !warnings.is_empty()
     }
 
-    fn tell_renewed(&self) {
-        let (expires, authorities) = (self.expiry.now().first_in_words(), self.tls.authorities());
+    fn log_renewed(&self) {
+        let expires = self.expiry.now().first_in_words();
+        let authorities = self.tls.authorities();
         info!(
             event = "certificates_renewed",
             %expires,

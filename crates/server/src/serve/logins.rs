@@ -1,6 +1,7 @@
 //! Keeps the recent logins of this server in a file, so that they outlive a restart.
 //!
-//! The file is no part of the data's format. It is not synced, and a server starts without it.
+//! The file is not part of the data directory format. It is not synced, and a server can start
+//! without it.
 
 use std::{
     fs, io,
@@ -16,15 +17,15 @@ use quorid_service::DirectoryService;
 use tracing::warn;
 
 const NAME: &str = "recent-logins";
-/// A crash loses the logins of this time at most.
-const PERIOD: Duration = Duration::from_secs(30);
+/// Interval between saves, which bounds the logins lost in a crash.
+const SAVE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// The file with the recent logins.
 pub(super) struct LoginFile {
     path: PathBuf,
     service: Arc<DirectoryService>,
     threads: Arc<dyn Executor>,
-    /// The content of the file. Its lock admits one writer.
+    /// The content of the file. The lock also serializes writers.
     content: Mutex<Vec<u8>>,
 }
 
@@ -46,7 +47,7 @@ impl LoginFile {
             })
     }
 
-    /// Gives the service the logins that were read.
+    /// Loads the `saved` logins into the service.
     pub(super) fn new(
         data_dir: &Path,
         saved: RecentLoginsResponse,
@@ -64,7 +65,7 @@ impl LoginFile {
 
     pub(super) async fn save_regularly(self: Arc<Self>) {
         loop {
-            tokio::time::sleep(PERIOD).await;
+            tokio::time::sleep(SAVE_INTERVAL).await;
             self.save().await;
         }
     }
@@ -86,7 +87,7 @@ impl LoginFile {
         if bytes != *content {
             let partial = self.path.with_extension("partial");
             if let Err(error) = fs::write(&partial, &bytes) {
-                // On a full disk, the log needs the room.
+                // On a full disk, the log needs the space.
                 fs::remove_file(&partial).ok();
                 return Err(error.into());
             }

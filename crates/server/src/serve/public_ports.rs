@@ -47,9 +47,9 @@ struct Installed {
     error: String,
 }
 
-/// Dropping it closes the port.
+/// An open public port. Dropping it closes the port.
 struct OpenPort {
-    /// The port that was asked for. A setting may have replaced it.
+    /// The requested port number. A listen setting may override it.
     number: u16,
     phase: watch::Sender<ShutdownPhase>,
 }
@@ -101,11 +101,13 @@ impl PublicPortTask {
         if stored.version == installed.version {
             return;
         }
-        // A server that is catching up may not have its renewals yet, but be using one.
+        // A server that is catching up may already use a renewal that its state does not have yet.
         if let Some(renewals) = stored.renewals_of(&frontend.name) {
             self.replicated.set_renewals(renewals.certificates.clone());
         }
-        let (data_dir, name, all) = (self.data_dir.clone(), frontend.name.clone(), stored.clone());
+        let data_dir = self.data_dir.clone();
+        let name = frontend.name.clone();
+        let all = stored.clone();
         let save = move || certificate_files::save(&data_dir, &name, &all);
         match frontend.threads.run_in_pool(save).await {
             Ok(Ok(())) => installed.version = stored.version,
@@ -114,10 +116,10 @@ impl PublicPortTask {
         }
     }
 
-    async fn open_ports(&self, frontend: &Arc<Frontend>, is_on: bool, installed: &mut Installed) {
-        let issuer = is_on.then(|| frontend.issuer());
+    async fn open_ports(&self, frontend: &Arc<Frontend>, is_acme_enabled: bool, installed: &mut Installed) {
+        let issuer = is_acme_enabled.then(|| frontend.issuer());
         let https_port = match issuer {
-            // New keys are on their way.
+            // The issuer is unavailable until its new keys arrive.
             Some(None) => return,
             Some(Some(sso)) => Some(sso.issuer.port()),
             None => None,
@@ -128,7 +130,7 @@ impl PublicPortTask {
         installed
             .https
             .take_if(|open| Some(open.number) != https_port);
-        if !is_on {
+        if !is_acme_enabled {
             installed.http = None;
         }
 
@@ -141,7 +143,7 @@ impl PublicPortTask {
                 .map_err(|error| errors.push(format!("{error:#}")))
                 .ok();
         }
-        if is_on && installed.http.is_none() {
+        if is_acme_enabled && installed.http.is_none() {
             let protocol = PortProtocolConfig {
                 without_tls: PlaintextConnectionPolicy::Served,
                 ..PortProtocolConfig::http(routes::redirect_router(frontend))

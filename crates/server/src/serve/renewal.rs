@@ -23,10 +23,10 @@ const PORTS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Runs until the server stops.
 pub(super) async fn run(frontend: Weak<Frontend>) {
-    tokio::join!(order(&frontend), warn_of_expiries(&frontend));
+    tokio::join!(order_certificates(&frontend), warn_of_expiries(&frontend));
 }
 
-async fn order(frontend: &Weak<Frontend>) {
+async fn order_certificates(frontend: &Weak<Frontend>) {
     let mut compared = BTreeSet::new();
     while let Some(frontend) = frontend.upgrade() {
         let service = &frontend.service;
@@ -75,7 +75,7 @@ async fn retire_renewals(frontend: &Frontend, stored: &Certificates, compared: &
     let retire =
         |all: &mut Certificates| all.renewals.retain(|renewals| !retired.contains(&renewals));
     let certificates = frontend.service.certificates();
-    // After a failure, the next tick or the next leader does it.
+    // After a failure, the next tick or the next leader retries.
     if retired.is_empty()
         || certificates
             .update(IfNotLeader::Refuse, retire)
@@ -88,8 +88,8 @@ async fn retire_renewals(frontend: &Frontend, stored: &Certificates, compared: &
 
 /// Waits until each server that answers has opened its ports, or failed to.
 async fn wait_for_ports(frontend: &Frontend) {
-    let until = Instant::now() + PORTS_TIMEOUT;
-    while Instant::now() < until
+    let deadline = Instant::now() + PORTS_TIMEOUT;
+    while Instant::now() < deadline
         && let Ok(all) = frontend.all_servers().await
     {
         let mut servers = all.site().certificates.into_iter();
@@ -101,11 +101,11 @@ async fn wait_for_ports(frontend: &Frontend) {
 }
 
 async fn warn_of_expiries(frontend: &Weak<Frontend>) {
-    let mut last: Option<Time> = None;
+    let mut last_check: Option<Time> = None;
     while let Some(frontend) = frontend.upgrade() {
         let now = frontend.clock.now();
-        if last.get_or_insert(now).0.abs_diff(now.0) >= WARNINGS_EVERY_MS {
-            last = Some(now);
+        if last_check.get_or_insert(now).0.abs_diff(now.0) >= WARNINGS_EVERY_MS {
+            last_check = Some(now);
             if let Err(error) = Box::pin(send_warnings(&frontend)).await {
                 warn!(event = "mail_failed", %error, "cannot send expiry warnings: {error}");
             }

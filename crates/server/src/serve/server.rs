@@ -55,7 +55,7 @@ use crate::{
 
 /// Time that open client connections get during a server's shutdown to end by themselves.
 const CLOSING_TIMEOUT: Duration = Duration::from_secs(1);
-/// Time that they get after that, to receive the errors of requests that were still running.
+/// Additional time for those connections to receive the errors of requests that were still running.
 const FAILING_TIMEOUT: Duration = Duration::from_millis(200);
 /// Time-out for committing a write. After that, the client is told that the outcome is unknown, and
 /// may retry.
@@ -86,30 +86,30 @@ pub struct RunningServer {
 }
 
 impl RunningServer {
-    /// Starts a server: opens its ports, calls `opened`, joins or forms the cluster, and starts to
+    /// Starts a server: opens its ports, calls `on_listening`, joins or forms the cluster, and starts to
     /// serve clients. Waits for the other servers without a time limit.
     pub async fn start(
         config: ValidatedServerConfig,
         tls: &ServerTls,
-        outside: Seams,
-        opened: impl FnOnce(),
+        seams: Seams,
+        on_listening: impl FnOnce(),
     ) -> anyhow::Result<Self> {
         let (client_listener, client_port) =
-            bind(&*outside.network, "client_listen", &config.client_listen).await?;
+            bind(&*seams.network, "client_listen", &config.client_listen).await?;
         let (peer_listener, peer_port) =
-            bind(&*outside.network, "peer_listen", &config.peer_listen).await?;
+            bind(&*seams.network, "peer_listen", &config.peer_listen).await?;
 
         let starting = StartingClusterNode::new(
             node_config(&config),
-            outside.clone(),
+            seams.clone(),
             tls.client_config_peers(),
         )?;
         let metrics = Arc::new(Metrics::new());
-        let apps_tls = tls.client_config_apps(outside.public_authorities.clone())?;
-        let egress = Arc::new(Egress::new(Arc::clone(&outside.network)));
+        let apps_tls = tls.client_config_apps(seams.public_authorities.clone())?;
+        let egress = Arc::new(Egress::new(Arc::clone(&seams.network)));
         let source_client = quorid_plans::source::Client::new(
             Arc::<Egress>::clone(&egress),
-            &outside.public_authorities,
+            &seams.public_authorities,
         );
         let apps = http_client::Client::new(Arc::<Egress>::clone(&egress), Some(apps_tls))
             .with_proxy(config.outgoing_proxy.clone());
@@ -121,7 +121,7 @@ impl RunningServer {
             RequestTracer::start(
                 settings,
                 &config.own.name,
-                &outside,
+                &seams,
                 apps.clone(),
                 metrics.traces_lost.clone(),
             )
@@ -132,20 +132,20 @@ impl RunningServer {
             network,
             threads,
             ..
-        } = outside;
+        } = seams;
 
         let expiry = tls.expiry(Arc::clone(&clock), config.certificate_warning_days);
         let audit = match &config.audit_log {
-            Some(to) => {
+            Some(destination) => {
                 let (name, clock) = (&config.own.name, Arc::clone(&clock));
                 let audit = AuditLineQueue::start(
-                    to,
+                    destination,
                     config.audit_log_bytes,
                     name,
                     clock,
                     Arc::clone(&metrics.audit),
                 );
-                let audit = audit.with_context(|| format!("cannot write the audit log to {to}"))?;
+                let audit = audit.with_context(|| format!("cannot write the audit log to {destination}"))?;
                 audit.add(AuditLine::of_server("start"));
                 Some(Arc::new(audit))
             }
@@ -160,7 +160,7 @@ impl RunningServer {
         );
         let mailer = Arc::new(mailer.context("cannot send email")?);
         let (phase, phases) = watch::channel(ShutdownPhase::Serving);
-        let door = LateRouter::default();
+        let client_router = LateRouter::default();
         let connections_max = usize::try_from(config.connections_max)?;
         let peers = ListeningPortConfig {
             challenges: None,
@@ -180,8 +180,8 @@ impl RunningServer {
         };
         let (peer_phase, peer_phases) = watch::channel(ShutdownPhase::Serving);
         let peers = tokio::spawn(ports::serve(peers, peer_phases));
-        let answers_challenges = Arc::new(OnceLock::new());
-        let challenges = challenge_lookup(Arc::clone(&answers_challenges));
+        let challenge_service = Arc::new(OnceLock::new());
+        let challenges = challenge_lookup(Arc::clone(&challenge_service));
         let ports = ClientPortOpener {
             // CAs connect only to this port.
             challenges: (client_port.port() == 443).then(|| Arc::clone(&challenges)),
@@ -194,7 +194,7 @@ impl RunningServer {
             metrics: Arc::clone(&metrics),
             phase: phases.clone(),
         };
-        let protocol = PortProtocolConfig::http(door.router(starting.is_empty()));
+        let protocol = PortProtocolConfig::http(client_router.router(starting.is_empty()));
         let clients = ports.serve(
             "client",
             client_listener,
@@ -208,7 +208,7 @@ impl RunningServer {
             "{}: listening for clients on {client_port}, for peers on {peer_port}",
             config.own.name
         );
-        opened();
+        on_listening();
 
         let passwords = HashPool::new(
             config.password.clone(),
@@ -236,13 +236,14 @@ impl RunningServer {
         .with_audit_log(audit.clone());
         let service = Arc::new(service);
         threads.spawn(service.raise_level_when_due());
-        // No client is answered and no other job runs below the oldest served level.
+        // Serve no clients and start no other jobs until the directory is migrated to the oldest
+        // supported feature level.
         tokio::select! {
             biased;
             migrated = service.cluster().wait_migrated() => migrated?,
             fault = node.fatal() => return Err(fault.into()),
         }
-        answers_challenges.get_or_init(|| Arc::downgrade(&service));
+        challenge_service.get_or_init(|| Arc::downgrade(&service));
         service.count_follower_attempts();
         service.logins().answer_peers();
         threads.spawn(service.housekeeping());
@@ -320,7 +321,7 @@ impl RunningServer {
             config.sso,
             config.language,
         ));
-        door.open(routes::router(&frontend, &web));
+        client_router.open(routes::router(&frontend, &web));
         // The LDAP and reverse proxy ports open last, when the server can answer requests. Their
         // clients try the next server if a port is closed, but not if it does not respond.
         let mut other_ports = match &config.ldap {
@@ -388,8 +389,8 @@ impl RunningServer {
         &self.config
     }
 
-    /// Returns the operations of this server on the directory, for programs that run the server in
-    /// their own process.
+    /// Returns the operations of this server on the directory, for applications that run the server
+    /// in their own process.
     #[must_use]
     pub fn service(&self) -> &Arc<DirectoryService> {
         &self.service

@@ -12,7 +12,7 @@ use tracing::warn;
 /// report must not wait for a leader: if servers are started one after the other, the first server
 /// would wait for the second for ever.
 pub(super) fn listening() {
-    tell(&[
+    notify(&[
         NotifyState::Ready,
         NotifyState::Status("listening; looking for the cluster"),
     ]);
@@ -20,21 +20,21 @@ pub(super) fn listening() {
 
 /// Reports to the service manager that the server is shutting down.
 pub(super) fn stopping() {
-    tell(&[NotifyState::Stopping]);
+    notify(&[NotifyState::Stopping]);
 }
 
 /// Sends the messages that systemd's watchdog expects (`WatchdogSec=`), if it is enabled. The
 /// messages come from the thread that replicates, so systemd restarts a server in which that thread
-/// hangs. It does the same with one that `is_stalled`.
+/// hangs. No messages are sent while `is_stalled` returns true, which also causes a restart.
 pub(super) async fn keep_alive(is_stalled: impl Fn() -> bool) {
-    let Some(patience) = sd_notify::watchdog_enabled() else {
+    let Some(watchdog_timeout) = sd_notify::watchdog_enabled() else {
         return;
     };
     loop {
         if !is_stalled() {
-            tell(&[NotifyState::Watchdog]);
+            notify(&[NotifyState::Watchdog]);
         }
-        sleep(patience / 3).await;
+        sleep(watchdog_timeout / 3).await;
     }
 }
 
@@ -43,7 +43,7 @@ pub(super) async fn keep_alive(is_stalled: impl Fn() -> bool) {
 pub(super) async fn follow(mut cluster: watch::Receiver<Arc<ObservedCluster>>) {
     loop {
         let status = status(&cluster.borrow_and_update());
-        tell(&[NotifyState::Status(&status)]);
+        notify(&[NotifyState::Status(&status)]);
         if cluster.changed().await.is_err() {
             return;
         }
@@ -59,7 +59,7 @@ fn status(cluster: &ObservedCluster) -> String {
     }
 }
 
-fn tell(states: &[NotifyState<'_>]) {
+fn notify(states: &[NotifyState<'_>]) {
     // Without a service manager, `notify` does nothing and returns no error.
     if let Err(error) = sd_notify::notify(states) {
         warn!(

@@ -32,7 +32,7 @@ pub(super) async fn run(frontend: Weak<Frontend>, client: Client) {
     while let Some(frontend) = frontend.upgrade() {
         while tasks.try_join_next().is_some() {}
         running.retain(|_, task| !task.is_finished());
-        for source in due(&frontend) {
+        for source in due_sources(&frontend) {
             running
                 .entry(source.settings.name.clone())
                 .or_insert_with(|| {
@@ -51,7 +51,7 @@ pub(super) async fn run(frontend: Weak<Frontend>, client: Client) {
     }
 }
 
-fn due(frontend: &Frontend) -> Vec<SyncSource> {
+fn due_sources(frontend: &Frontend) -> Vec<SyncSource> {
     let service = &frontend.service;
     if !service.cluster().watch().borrow().leads() {
         return Vec::new();
@@ -62,7 +62,7 @@ fn due(frontend: &Frontend) -> Vec<SyncSource> {
 }
 
 /// Returns false if there is a result that was not stored. If this server stops leading, the sync
-/// ends where it is, and the next leader repeats it.
+/// is aborted, and the next leader repeats it.
 async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> bool {
     let settings = source.settings.clone();
     let request = source.request.clone();
@@ -72,7 +72,7 @@ async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> 
     // Dropping the sender ends the sync, also if this task is aborted.
     let (running, cancelled) = oneshot::channel::<()>();
     let work = read_and_apply(Arc::clone(frontend), client.clone(), caller.clone(), source);
-    // Converting and comparing the entries takes a processor for seconds.
+    // Converting and comparing the entries is CPU-bound and can take seconds.
     let runtime = Handle::current();
     let job = spawn_blocking(move || {
         runtime.block_on(async {
@@ -128,8 +128,8 @@ async fn sync(frontend: &Arc<Frontend>, client: &Client, source: SyncSource) -> 
         .is_ok()
 }
 
-/// Waits until a source is paused, removed, or read differently. Only a pause has a result: with
-/// new settings, the source is still due.
+/// Waits until a source is paused or removed, or its LDAP settings change. Only a pause returns a
+/// result to record: with new settings, the source remains due.
 async fn interruption(frontend: &Frontend, settings: &SourceSettings) -> Option<SourceRun> {
     let mut was_paused = settings.is_paused;
     loop {
@@ -138,14 +138,14 @@ async fn interruption(frontend: &Frontend, settings: &SourceSettings) -> Option<
             continue;
         };
         let mut all = sources.into_iter().map(|source| source.settings);
-        let present = all.find(|other| other.name == settings.name)?;
-        if present.is_paused && !was_paused {
+        let current = all.find(|other| other.name == settings.name)?;
+        if current.is_paused && !was_paused {
             return Some(failure("the source was paused during the sync"));
         }
-        if present.ldap != settings.ldap {
+        if current.ldap != settings.ldap {
             return None;
         }
-        was_paused = present.is_paused;
+        was_paused = current.is_paused;
     }
 }
 

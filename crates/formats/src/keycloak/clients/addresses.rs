@@ -1,5 +1,5 @@
-//! The addresses of a client. Those with wildcards become patterns, which accept nothing by
-//! themselves.
+//! The URIs of a client. Those with wildcards are stored as patterns, which by themselves allow no
+//! redirect.
 
 use quorid_directory::{
     APP_ADDRESS, AttributeNumber, LOGOUT_NOTICE_ADDRESS, LOGOUT_PATTERN, LOGOUT_URI,
@@ -36,7 +36,7 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
             LOGOUT_NOTICE_ADDRESS,
             &absolute(source, &source.attribute("backchannel.logout.url")),
         );
-        // A wildcard would let any web site read the answers.
+        // A wildcard would let any web site read the responses.
         for origin in origins(source)
             .iter()
             .filter(|origin| !origin.contains('*'))
@@ -107,7 +107,7 @@ pub(super) fn translate(source: &Client, has_logins: bool, record: &mut Record) 
 
 /// The value of the claim `allowed-origins`.
 pub(super) fn origins(source: &Client) -> Vec<String> {
-    let of_redirects = || {
+    let redirect_origins = || {
         let addresses = source
             .redirect_uris
             .iter()
@@ -121,7 +121,7 @@ pub(super) fn origins(source: &Client) -> Vec<String> {
     listed
         .flat_map(|origin| {
             if origin == "+" {
-                of_redirects()
+                redirect_origins()
             } else {
                 vec![origin.to_owned()]
             }
@@ -140,7 +140,8 @@ fn put(
     record.put(if is_pattern { pattern } else { exact }, &address);
 }
 
-/// An address stays relative if it is at Keycloak's own host.
+/// Resolves a relative URI against the client's root URL. It stays relative if it points to
+/// Keycloak's own host.
 fn absolute(source: &Client, address: &str) -> String {
     let root = text(&source.rest, "rootUrl");
     if address.starts_with('/') && !root.starts_with("${") {

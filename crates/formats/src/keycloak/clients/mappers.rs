@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 use super::{Client, addresses};
 use crate::keycloak::{realm, roles::named, site::Context};
 
-/// Claims that Quorid has by itself, each with its source in Keycloak and its scope here.
-const USUAL: [(&str, &str, &str); 7] = [
+/// Quorid's built-in claims, each with its source in Keycloak and its scope in Quorid.
+const STANDARD_CLAIMS: [(&str, &str, &str); 7] = [
     ("preferred_username", "username", "profile"),
     ("given_name", "firstName", "profile"),
     ("family_name", "lastName", "profile"),
@@ -27,7 +27,7 @@ const ADDRESS_ATTRIBUTES: [&str; 6] = [
     "country",
     "formatted",
 ];
-const PLACES: [&str; 4] = [
+const CLAIM_TARGETS: [&str; 4] = [
     "access.token.claim",
     "id.token.claim",
     "userinfo.token.claim",
@@ -59,7 +59,7 @@ impl<'a> Config<'a> {
     }
 }
 
-/// The reason why a mapper is left out.
+/// Result of translating a mapper. The error says why it is left out.
 type Mapped = Result<(), String>;
 
 impl Mappers<'_, '_> {
@@ -74,7 +74,7 @@ impl Mappers<'_, '_> {
             let name = mapper["name"].as_str().unwrap_or(kind);
             let config = Config(&mapper["config"]);
             if kind.ends_with("-role-name-mapper") {
-                // The role would have the name that the mapper has taken from it.
+                // Without the mapper, the role would appear under its original name.
                 self.client
                     .restrictions
                     .push(format!("the mapper `{name}` renamed a role"));
@@ -107,8 +107,8 @@ impl Mappers<'_, '_> {
             "oidc-hardcoded-role-mapper" => self.fixed_role(config),
             "oidc-sha256-pairwise-sub-mapper" => Err("`sub` is always the user's ID".to_owned()),
             "oidc-acr-mapper" | "oidc-sub-mapper" | "oidc-organization-membership-mapper" => Ok(()),
-            _ if !PLACES.iter().any(|place| config.has(place)) => Ok(()),
-            "oidc-full-name-mapper" => self.usual("profile", "name"),
+            _ if !CLAIM_TARGETS.iter().any(|place| config.has(place)) => Ok(()),
+            "oidc-full-name-mapper" => self.standard_claim("profile", "name"),
             "oidc-address-mapper"
                 if ADDRESS_ATTRIBUTES
                     .iter()
@@ -166,11 +166,11 @@ impl Mappers<'_, '_> {
 
     fn attribute(&mut self, claim: &str, config: Config<'_>) -> Mapped {
         let attribute = config.text("user.attribute");
-        if let Some((_, _, scope)) = USUAL
+        if let Some((_, _, scope)) = STANDARD_CLAIMS
             .iter()
             .find(|(name, source, _)| (*name, *source) == (claim, attribute))
         {
-            return self.usual(scope, claim);
+            return self.standard_claim(scope, claim);
         }
         match (claim, attribute) {
             ("sub", "id") => return Ok(()),
@@ -180,22 +180,23 @@ impl Mappers<'_, '_> {
             ("sub", "email") if self.condition.is_empty() => return self.put(SUBJECT, "mail"),
             _ => {}
         }
-        let reading = match (config.has("multivalued"), config.text("jsonType.label")) {
+        let mode = match (config.has("multivalued"), config.text("jsonType.label")) {
             (true, _) => "all",
             (false, "" | "String") => "first",
             (false, _) => "json",
         };
-        // The name is checked first, so that no attribute is added for a claim that cannot be.
+        // The name is checked first, so that no attribute is added for a claim that cannot be
+        // mapped.
         if self.context.survey.attributes.contains(attribute) {
             check_name(claim)?;
         }
-        self.source_of(attribute, reading)?
+        self.source_of(attribute, mode)?
             .map_or(Ok(()), |template| self.claim(claim, &template))
     }
 
     /// The template for a property or an attribute of users; `None` if nobody has it.
-    fn source_of(&mut self, attribute: &str, reading: &str) -> Result<Option<String>, String> {
-        if let Some((claim, ..)) = USUAL.iter().find(|(_, source, _)| *source == attribute) {
+    fn source_of(&mut self, attribute: &str, mode: &str) -> Result<Option<String>, String> {
+        if let Some((claim, ..)) = STANDARD_CLAIMS.iter().find(|(_, source, _)| *source == attribute) {
             return Ok(Some(format!("{{{claim}}}")));
         }
         match attribute {
@@ -210,8 +211,8 @@ impl Mappers<'_, '_> {
         }
     }
 
-    /// A claim that tokens have by a scope of OpenID Connect.
-    fn usual(&mut self, scope: &str, claim: &str) -> Mapped {
+    /// Maps a standard claim that an OpenID Connect scope provides.
+    fn standard_claim(&mut self, scope: &str, claim: &str) -> Mapped {
         if self.scope == scope {
             Ok(())
         } else if self.condition.is_empty() {
@@ -289,11 +290,12 @@ impl Mappers<'_, '_> {
     }
 }
 
-/// The name of a claim as `mapped_claim` writes it. There, the dots of a URI nest nothing, and need
-/// no backslash.
+/// The name of a claim as `mapped_claim` writes it. There, dots in a URI do not create nested
+/// claims and need no backslash.
 fn check_name(name: &str) -> Result<String, String> {
     let is_uri = name.contains("://") || name.starts_with("urn:");
-    if is_uri && name.replace("\\.", "").contains('.') || name.starts_with('[') {
+    let is_nested_uri = is_uri && name.replace("\\.", "").contains('.');
+    if is_nested_uri || name.starts_with('[') {
         return Err(format!("the name `{name}` is not supported"));
     }
     let name = if is_uri {

@@ -11,7 +11,8 @@ pub(super) fn translate(source: &Client, record: &mut Record) {
         "app show",
         "",
     );
-    // Keycloak gives the requested format. Here such a request must fail, not get another name.
+    // Keycloak returns the `NameID` format that the client requests. Quorid must reject such a
+    // request rather than return a different identifier.
     record.put_flag(SAML_STRICT, !source.has("saml_force_name_id_format"));
     let [redirect, post] = ["redirect", "post"]
         .map(|binding| source.attribute(&format!("saml_single_logout_service_url_{binding}")));

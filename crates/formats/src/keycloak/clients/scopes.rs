@@ -1,4 +1,4 @@
-//! The client scopes of a client: the names in its tokens, the roles that it learns, and the
+//! The client scopes of a client: the names in its tokens, the roles that it can see, and the
 //! mappers that apply.
 
 use std::collections::BTreeSet;
@@ -26,7 +26,7 @@ pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, clien
     let id = &source.client_id;
     let is_full = source.flag("fullScopeAllowed", !source.flag("consentRequired", false));
     let roles = context.roles;
-    let learnt = if is_full {
+    let visible_roles = if is_full {
         client.record.put(ROLE_FILTER, ALL_ROLES);
         roles.common.clone()
     } else {
@@ -36,7 +36,7 @@ pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, clien
             .filter(|role| role.client.as_ref() == Some(id));
         &roles.expand(own.cloned()) | &roles.mapped_to("client", id)
     };
-    learn(context, "", &learnt, &mut client.record);
+    expose_roles(context, "", &visible_roles, &mut client.record);
     let own = list(source.rest.get("protocolMappers"));
     Mappers {
         context,
@@ -57,9 +57,9 @@ pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, clien
         let is_conditional = is_optional || !is_for_all;
         let is_listed =
             scope["attributes"]["include.in.token.scope"] != "false" && source.protocol() == OIDC;
-        let is_plain = !name.is_empty() && !name.contains([' ', '[', ']']);
-        if (is_conditional || is_listed) && !is_plain || is_conditional && source.protocol() == SAML
-        {
+        let is_valid_name = !name.is_empty() && !name.contains([' ', '[', ']']);
+        let needs_name = is_conditional || is_listed;
+        if (needs_name && !is_valid_name) || (is_conditional && source.protocol() == SAML) {
             client
                 .record
                 .note(format!("loses the client scope `{name}`"));
@@ -93,7 +93,7 @@ pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, clien
             String::new()
         };
         if !is_full {
-            learn(context, condition, &required, &mut client.record);
+            expose_roles(context, condition, &required, &mut client.record);
         }
         Mappers {
             context,
@@ -104,11 +104,11 @@ pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, clien
         }
         .translate(list(scope.get("protocolMappers")));
     }
-    complete(context.realm, source, &mut client.record);
+    override_defaults(context.realm, source, &mut client.record);
 }
 
-/// Lets a client learn these roles.
-fn learn(context: &Context<'_>, condition: &str, roles: &BTreeSet<Role>, record: &mut Record) {
+/// Makes these roles visible to a client.
+fn expose_roles(context: &Context<'_>, condition: &str, roles: &BTreeSet<Role>, record: &mut Record) {
     for role in roles.iter().filter(|role| !context.roles.administers(role)) {
         let attribute = if context.roles.common.contains(role) {
             FIXED_ROLE
@@ -119,8 +119,8 @@ fn learn(context: &Context<'_>, condition: &str, roles: &BTreeSet<Role>, record:
     }
 }
 
-/// Keeps Quorid's own defaults from giving what no mapper gave.
-fn complete(realm: &Realm, source: &realm::Client, record: &mut Record) {
+/// Prevents Quorid's defaults from adding claims or attributes that no mapper provided.
+fn override_defaults(realm: &Realm, source: &realm::Client, record: &mut Record) {
     if source.protocol() == SAML {
         if record.values(SAML_ATTRIBUTE).is_empty() {
             record.put(SAML_ATTRIBUTE, "account_id={account_id}");
@@ -181,10 +181,10 @@ fn scopes(realm: &Realm, source: &realm::Client) -> Vec<(Value, bool)> {
         let mut defined = realm
             .list("clientScopes")
             .chain(realm.list("clientTemplates"));
-        let is_made = !has_scopes || name == "offline_access" || realm.is_before_role_mappers();
+        let is_built_in = !has_scopes || name == "offline_access" || realm.is_before_role_mappers();
         let scope = match defined.find(|scope| scope["name"] == name) {
             Some(scope) => scope.clone(),
-            None if is_made => built_in(name)?,
+            None if is_built_in => built_in(name)?,
             None => return None,
         };
         (scope["protocol"].as_str().unwrap_or(OIDC) == source.protocol()).then_some(scope)

@@ -10,12 +10,12 @@ use crate::{
     reason,
 };
 
-/// Number of equal refusals in a row from which the SMTP server is the likelier cause than the
+/// After this many identical rejections in a row, the SMTP server is a more likely cause than the
 /// addresses.
 const SERIES_MIN: u32 = 10;
-/// Time after which a series is believed. The addresses may all be wrong, and then no email would
-/// ever end it.
-const DOUBT: Duration = Duration::from_secs(60 * 60);
+/// Time after which the rejections in a series count as permanent. The addresses may really all be
+/// wrong, and then no accepted email would ever end the series.
+const SERIES_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
 /// Converts the results of emails, in their order.
 #[derive(Default)]
@@ -23,19 +23,19 @@ pub(super) struct Outcomes {
     series: Option<Series>,
 }
 
-/// Equal refusals of recipients, without an accepted email between them.
+/// Identical rejections of recipients, with no accepted email in between.
 struct Series {
     /// Status and enhanced status. The texts differ by addresses and session ids.
     codes: (u16, Option<String>),
     count: u32,
-    /// Time of the refusal that made it a series, or of the last one before that.
+    /// Time at which `count` reached [`SERIES_MIN`]; until then, the time of the last rejection.
     since: Instant,
     last: Instant,
 }
 
 impl Outcomes {
     /// Converts the result of an email whose link has the secret `code`.
-    pub(super) fn judge(&mut self, sent: &Result<(), EmailError>, code: &str) -> DeliveryOutcome {
+    pub(super) fn classify(&mut self, sent: &Result<(), EmailError>, code: &str) -> DeliveryOutcome {
         let Err(error) = sent else {
             self.series = None;
             return DeliveryOutcome::Accepted;
@@ -51,7 +51,7 @@ impl Outcomes {
                 status: Some(status),
                 text,
             } if blames_recipient(*status, text) => {
-                if self.is_doubtful(*status, text) {
+                if self.is_suspicious_series(*status, text) {
                     let why = format!("many recipients in a row were rejected: {text}");
                     return DeliveryOutcome::Deferred(reason(&why, code));
                 }
@@ -74,11 +74,11 @@ impl Outcomes {
     }
 
     /// Counts the refusal of a recipient. Returns whether it belongs to a series.
-    fn is_doubtful(&mut self, status: u16, text: &str) -> bool {
+    fn is_suspicious_series(&mut self, status: u16, text: &str) -> bool {
         let now = Instant::now();
         let codes = (status, enhanced_status(text).map(str::to_owned));
         self.series
-            .take_if(|series| series.codes != codes || now - series.last > DOUBT);
+            .take_if(|series| series.codes != codes || now - series.last > SERIES_TIMEOUT);
         let series = self.series.get_or_insert(Series {
             codes,
             count: 0,
@@ -90,21 +90,21 @@ impl Outcomes {
         if series.count <= SERIES_MIN {
             series.since = now;
         }
-        series.count >= SERIES_MIN && now - series.since < DOUBT
+        series.count >= SERIES_MIN && now - series.since < SERIES_TIMEOUT
     }
 }
 
-/// Whether a reply to `RCPT` refuses the recipient for good. Postfix and Exim also give their
-/// refusals of the client, the sender and the relay only there, and the admin can mend those for
+/// Whether a reply to `RCPT` permanently rejects the recipient. Postfix and Exim also delay
+/// rejections of the client, the sender and relaying until `RCPT`, and the admin can fix those for
 /// the whole queue.
 fn blames_recipient(status: u16, text: &str) -> bool {
     let text = text.to_ascii_lowercase();
-    let has_word = |beginnings: &[&str]| {
+    let has_word = |prefixes: &[&str]| {
         let mut words = text.split_whitespace().filter(|word| !word.contains('@'));
         words.any(|word| {
-            beginnings
+            prefixes
                 .iter()
-                .any(|beginning| word.starts_with(beginning))
+                .any(|prefix| word.starts_with(prefix))
         })
     };
     // 500, 502 to 504 and 530 to 538 are about the command or the login.
@@ -132,13 +132,13 @@ mod tests {
 
     use super::*;
 
-    fn judge(outcomes: &mut Outcomes, step: Step, reply: &str) -> &'static str {
+    fn classify(outcomes: &mut Outcomes, step: Step, reply: &str) -> &'static str {
         let error = EmailError::Server {
             step,
             status: reply.get(..3).and_then(|status| status.parse().ok()),
             text: reply.to_owned(),
         };
-        match outcomes.judge(&Err(error), "secret") {
+        match outcomes.classify(&Err(error), "secret") {
             DeliveryOutcome::Accepted => "accepted",
             DeliveryOutcome::Refused(_) => "refused",
             DeliveryOutcome::Deferred(_) => "deferred",
@@ -167,7 +167,7 @@ mod tests {
             ("553 5.1.8 domain does not exist", "deferred"),
         ] {
             assert_eq!(
-                judge(&mut Outcomes::default(), Step::Recipient, reply),
+                classify(&mut Outcomes::default(), Step::Recipient, reply),
                 expected,
                 "{reply}"
             );
@@ -181,7 +181,7 @@ mod tests {
         ] {
             for reply in ["554 5.2.252 SendAsDenied", "550 5.1.1 no such mailbox"] {
                 assert_eq!(
-                    judge(&mut Outcomes::default(), step, reply),
+                    classify(&mut Outcomes::default(), step, reply),
                     "deferred",
                     "{step}"
                 );
@@ -198,7 +198,7 @@ mod tests {
             (Step::Text, "unknown"),
         ] {
             assert_eq!(
-                judge(&mut Outcomes::default(), step, "network error"),
+                classify(&mut Outcomes::default(), step, "network error"),
                 expected
             );
         }
@@ -208,22 +208,22 @@ mod tests {
     async fn equal_refusals_in_a_row_are_deferred_until_an_email_is_accepted_or_an_hour_is_over() {
         let mut outcomes = Outcomes::default();
         let refuse = |outcomes: &mut Outcomes, number: u32| {
-            judge(
+            classify(
                 outcomes,
                 Step::Recipient,
                 &format!("554 5.7.1 <p{number}@b>: Access denied"),
             )
         };
         for _ in 0..2 {
-            assert_eq!(outcomes.judge(&Ok(()), "secret"), DeliveryOutcome::Accepted);
+            assert_eq!(outcomes.classify(&Ok(()), "secret"), DeliveryOutcome::Accepted);
             for number in 1..SERIES_MIN {
                 assert_eq!(refuse(&mut outcomes, number), "refused");
             }
             assert_eq!(refuse(&mut outcomes, SERIES_MIN), "deferred");
         }
-        advance(DOUBT / 2).await;
+        advance(SERIES_TIMEOUT / 2).await;
         assert_eq!(refuse(&mut outcomes, 0), "deferred");
-        advance(DOUBT / 2).await;
+        advance(SERIES_TIMEOUT / 2).await;
         for number in 0..2 * SERIES_MIN {
             assert_eq!(refuse(&mut outcomes, number), "refused");
         }

@@ -23,12 +23,12 @@ const LISTS_PAUSE: Duration = Duration::from_secs(10 * 60);
 #[derive(Default)]
 pub(super) struct Comparison {
     leavers: Pass,
-    /// Users that the running pass has found outside. They wait for its end, and then for the
-    /// threshold.
+    /// Users without access that the running pass has found. They are deactivated when the pass
+    /// ends, subject to the threshold.
     outside: Vec<ObjectId>,
     others: Pass,
-    /// Users that the other pass has found new. They wait for its end if the threshold holds
-    /// creations.
+    /// New users that the `others` pass has found. If the threshold applies to creations, they wait
+    /// until the pass ends.
     arrivals: Vec<ObjectId>,
     lists: Option<Lists>,
     no_lists_before: Time,
@@ -60,7 +60,8 @@ impl Pass {
         }
         let view = sender.worker.view()?;
         let ids = view.objects(with_others, self.after, PAGE)?;
-        (self.after, self.is_running) = (ids.last().copied(), !ids.is_empty());
+        self.after = ids.last().copied();
+        self.is_running = !ids.is_empty();
         let plans = view.plans(&ids)?;
         Ok(ids.into_iter().zip(plans).collect())
     }
@@ -69,20 +70,18 @@ impl Pass {
 impl Comparison {
     pub(super) fn new(progress: &Progress) -> Self {
         let mut new = Self::default();
-        (new.leavers.is_requested, new.others.is_requested) =
-            (progress.is_comparing, progress.is_comparing);
+        new.leavers.is_requested = progress.is_comparing;
+        new.others.is_requested = progress.is_comparing;
         new
     }
 
     pub(super) fn request(&mut self, progress: &mut Progress) {
-        (
-            self.leavers.is_requested,
-            self.others.is_requested,
-            progress.is_comparing,
-        ) = (true, true, true);
+        self.leavers.is_requested = true;
+        self.others.is_requested = true;
+        progress.is_comparing = true;
     }
 
-    /// Does a little of the work. Returns whether there was any.
+    /// Does one step of the work. Returns whether there was any work to do.
     pub(super) async fn step(&mut self, sender: &mut Sender<'_>) -> Result<bool, Stop> {
         self.others.is_requested |= std::mem::take(&mut sender.needs_comparison);
         let now = sender.worker.now();
@@ -147,14 +146,14 @@ impl Comparison {
             let is_active = view
                 .copy(&id)?
                 .is_some_and(|copy| copy.state != CopyState::Inactive);
-            outside.extend(is_active.then_some(id));
+            if is_active {
+                outside.push(id);
+            }
         }
         let accounts = view.target.accounts;
-        let (count, progress, app) = (
-            outside.len() as u64,
-            &mut sender.worker.progress,
-            &sender.worker.app,
-        );
+        let count = outside.len() as u64;
+        let progress = &mut sender.worker.progress;
+        let app = &sender.worker.app;
         if exceeds_threshold(count, accounts) && count > progress.allowed {
             if std::mem::replace(&mut progress.held, count) != count {
                 warn!(
@@ -167,8 +166,9 @@ impl Comparison {
             }
             progress.allowed = 0;
         } else {
-            // An approval lasts through a failover, but covers nobody else afterwards.
-            (progress.held, progress.allowed) = (0, progress.allowed.min(count));
+            // An approval survives a failover, but must not cover additional users later.
+            progress.held = 0;
+            progress.allowed = progress.allowed.min(count);
             self.leavers
                 .queue
                 .extend(outside.into_iter().map(Task::exempt));
@@ -177,7 +177,7 @@ impl Comparison {
     }
 
     fn find_others(&mut self, sender: &mut Sender<'_>) -> Result<(), Stop> {
-        // Members need their groups.
+        // Send groups first, because memberships refer to them.
         if !self.others.is_running {
             self.others.queue.extend(
                 sender
@@ -189,7 +189,7 @@ impl Comparison {
             );
         }
         let now = sender.worker.now();
-        // An item that has failed has a time of its own.
+        // Skip failed items: they have their own retry schedule.
         let differs = |step: &Step| {
             step.is_needed(now)
                 && step

@@ -15,8 +15,8 @@ use tokio::time::Instant;
 
 use super::{
     PAGE,
-    identity::{Error, Present, bits, take_over},
-    remote::{Kind, no_scim},
+    identity::{Error, Desired, bits, take_over},
+    remote::{Kind, invalid_response},
     resource::{Attribute, Edit, Resource, compose, digest, digests},
     round::Sender,
     search::{Filter, Listing, Lookup},
@@ -28,7 +28,7 @@ use crate::provisioning::{
 
 /// Maximum number of users whose addresses are read, at a target that cannot search by address.
 const INDEXED_MAX: usize = 10_000;
-/// The addresses are used this many times as long as reading them took.
+/// The address index is reused for this multiple of the time that it took to read.
 const INDEX_LIFETIME: u32 = 10;
 
 /// What a sender remembers in order to find the holder of a name or an address.
@@ -39,12 +39,12 @@ pub(super) struct Creations {
     sent: Option<BTreeSet<(u64, ObjectId)>>,
     /// Digests of the addresses in the target's list, and the time until which they are used.
     listed: Option<(HashSet<u64>, Instant)>,
-    /// Whether a new user was read back, to learn whether the target can show users.
+    /// Whether a new user was fetched again, to learn whether the target supports reads by id.
     has_read_back: bool,
 }
 
 impl Creations {
-    /// Notes the username and the address that a user's account has got.
+    /// Records the username and email address that were sent for a user.
     pub(super) fn note(&mut self, user: ObjectId, copy: &RemoteCopy) {
         if let Some(sent) = &mut self.sent {
             sent.extend(sent_names(copy).map(|name| (name, user)));
@@ -53,43 +53,43 @@ impl Creations {
 }
 
 impl Sender<'_> {
-    /// Adopts a namesake, or creates the resource.
-    pub(super) async fn introduce(
+    /// Adopts an existing resource with the same name, or creates a new one.
+    pub(super) async fn create_or_adopt(
         &mut self,
-        present: Present<'_>,
+        desired: Desired<'_>,
         step: &Step,
         copy: &mut RemoteCopy,
     ) -> Result<(), Error> {
-        let Present { kind, name, .. } = present;
-        let names = present.local_user.map(|local_user| SentNames {
+        let Desired { kind, name, .. } = desired;
+        let names = desired.local_user.map(|local_user| SentNames {
             user_name: local_user.user_name.clone(),
             mail: local_user.mail.clone(),
         });
         let mut namesakes = Vec::new();
         if !copy.claim.is_empty() && copy.claim != name {
-            namesakes = self.remote.named(kind, &copy.claim).await?;
+            namesakes = self.remote.find_by_name(kind, &copy.claim).await?;
         }
-        let mut holders = self.remote.named(kind, name).await?;
+        let mut holders = self.remote.find_by_name(kind, name).await?;
         let mut predecessors = Vec::new();
         if let Some(names) = &names {
             if !names.mail.is_empty() && !names.mail.eq_ignore_ascii_case(name) {
                 holders.extend(self.holders_of_address(&names.mail).await?);
             }
-            predecessors = self.predecessors(present.object, names).await?;
+            predecessors = self.predecessors(desired.object, names).await?;
         }
         namesakes.extend(holders.iter().cloned());
         let is_free = namesakes.is_empty();
-        if let Some(resource) = self.choose(present, namesakes, copy)? {
+        if let Some(resource) = self.choose(desired, namesakes, copy)? {
             let id = resource.id.clone();
-            return Ok(self.change(present, &id, Some(resource), copy).await?);
+            return Ok(self.change(desired, &id, Some(resource), copy).await?);
         }
         if let Some(names) = &names {
-            self.check_holders(present.object, &holders, copy)?;
+            self.check_holders(desired.object, &holders, copy)?;
             self.check_predecessors(names, &predecessors, copy).await?;
         }
         let had_claim = copy.claim == name;
-        self.claim(present, is_free, step, copy).await?;
-        let mut failure = match self.create(present).await {
+        self.claim(desired, is_free, step, copy).await?;
+        let mut failure = match self.create(desired).await {
             Ok((created, _))
                 if predecessors.iter().any(|(id, _)| *id == created.id)
                     || copy.others.contains(&created.id) =>
@@ -103,12 +103,14 @@ impl Sender<'_> {
                 if let Some(names) = &names {
                     copy.record(Observation::Created(names));
                 }
-                return Ok(self.keep(present, created, &values, copy).await?);
+                return Ok(self.record_created(desired, created, &values, copy).await?);
             }
             Err(failure) => failure,
         };
-        // After a conflict, an earlier creation may have arrived late.
-        if failure.is_refusal() && !(had_claim && failure.is(StatusCode::CONFLICT)) {
+        // Keep the claim after a conflict: it may be caused by our own earlier request that arrived
+        // late.
+        let may_be_own_conflict = had_claim && failure.is(StatusCode::CONFLICT);
+        if failure.is_refusal() && !may_be_own_conflict {
             copy.claim.clear();
         }
         if !failure.is(StatusCode::CONFLICT) {
@@ -118,32 +120,33 @@ impl Sender<'_> {
             copy.record(Observation::Conflict(names));
             // The account may be newer than the searches above.
             let names: Vec<_> = names.iter().map(str::to_owned).collect();
-            let found = self.by_names(&names, "", false).await?;
-            if let Some(user) = self.choose(present, found.clone(), copy)? {
+            let found = self.find_by_names(&names, "", false).await?;
+            if let Some(user) = self.choose(desired, found.clone(), copy)? {
                 let id = user.id.clone();
-                return Ok(self.change(present, &id, Some(user), copy).await?);
+                return Ok(self.change(desired, &id, Some(user), copy).await?);
             }
-            self.record_holders(present.object, &found, copy)?;
+            self.record_holders(desired.object, &found, copy)?;
         }
         failure.text += self.advice();
         Err(failure.into())
     }
 
-    /// Stores the name of a creation before it is sent, unless `externalId` will identify it.
+    /// Stores the name before the create request is sent, unless `externalId` will identify the
+    /// resource.
     async fn claim(
         &mut self,
-        present: Present<'_>,
+        desired: Desired<'_>,
         is_free: bool,
         step: &Step,
         copy: &mut RemoteCopy,
     ) -> Result<(), Stop> {
-        let is_marked = present.kind == Kind::User
+        let is_marked = desired.kind == Kind::User
             && self.remote.keeps_external_id
             && !self.remote.is_lacking(Feature::ExternalIdFilter);
         if !is_free || is_marked {
             copy.claim.clear();
-        } else if copy.claim != present.name {
-            present.name.clone_into(&mut copy.claim);
+        } else if copy.claim != desired.name {
+            desired.name.clone_into(&mut copy.claim);
             let unknown = RemoteCopy {
                 state: CopyState::Unknown,
                 due: Some(self.worker.now()),
@@ -159,29 +162,29 @@ impl Sender<'_> {
     }
 
     /// Returns the new resource, and the values that it was sent with.
-    async fn create(&mut self, present: Present<'_>) -> Result<(Resource, Vec<Edit>), Failure> {
-        let kind = present.kind;
-        let mut values = present.values(None);
-        values.push(Attribute::ExternalId.to(present.object));
+    async fn create(&mut self, desired: Desired<'_>) -> Result<(Resource, Vec<Edit>), Failure> {
+        let kind = desired.kind;
+        let mut values = desired.values(None);
+        values.push(Attribute::ExternalId.to(desired.object));
         let mut created = self
             .remote
             .request(Method::POST, kind.path(), Some(compose(kind, &values)))
             .await;
-        if let Some(completed) = present.with_family_name(&values, &created) {
+        if let Some(completed) = desired.with_family_name(&values, &created) {
             values = completed;
             created = self
                 .remote
                 .request(Method::POST, kind.path(), Some(compose(kind, &values)))
                 .await;
         }
-        let created = Resource::new(created?).ok_or_else(|| no_scim("has no usable id"))?;
+        let created = Resource::new(created?).ok_or_else(|| invalid_response("has no usable id"))?;
         Ok((created, values))
     }
 
     /// Stores a resource that was just created.
-    async fn keep(
+    async fn record_created(
         &mut self,
-        present: Present<'_>,
+        desired: Desired<'_>,
         created: Resource,
         values: &[Edit],
         copy: &mut RemoteCopy,
@@ -189,23 +192,23 @@ impl Sender<'_> {
         take_over(copy, &created.id, true);
         let is_ignored = |edit: &&Edit| edit.value.is_empty() || created.contradicts(edit);
         copy.unowned = bits(values.iter().filter(is_ignored));
-        if present.kind == Kind::Group {
+        if desired.kind == Kind::Group {
             return Ok(());
         }
         copy.sent = digests(values);
-        self.remote.keeps_external_id |= created.is_of(present.object);
+        self.remote.keeps_external_id |= created.belongs_to(desired.object);
         if let Some((addresses, _)) = &mut self.creations.listed {
             addresses.extend(created.addresses().map(|address| digest(&address)));
         }
         // Without this proof, a later 404 would not show that the user is gone.
         if !self.remote.shows_by_id && !self.creations.has_read_back {
-            let filters = present.filters();
+            let filters = desired.filters();
             let read = self.remote.lookup(Kind::User, &created.id, &filters).await;
             self.creations.has_read_back = read.is_ok();
         }
-        // Some targets answer with a user whom they have blocked before.
+        // Some targets return a user that they had deactivated earlier.
         if !created.is_active() {
-            self.change(present, &created.id.clone(), Some(created), copy)
+            self.change(desired, &created.id.clone(), Some(created), copy)
                 .await?;
         }
         Ok(())
@@ -219,22 +222,22 @@ impl Sender<'_> {
             if let Some(found) = self.remote.search(Kind::User, filter).await? {
                 return Ok(found);
             }
-            let began = Instant::now();
+            let started = Instant::now();
             let mut listing = Listing::new(Kind::User);
             let mut addresses = HashSet::new();
             let mut count = 0;
-            while !listing.is_over && count < INDEXED_MAX {
+            while !listing.is_done && count < INDEXED_MAX {
                 let page = listing.next(&mut self.remote).await?;
                 count += page.len();
                 let shown = page.iter().flat_map(Resource::addresses);
                 addresses.extend(shown.map(|address| digest(&address)));
             }
-            let until = Instant::now() + began.elapsed() * INDEX_LIFETIME;
+            let until = Instant::now() + started.elapsed() * INDEX_LIFETIME;
             self.creations.listed = Some((addresses, until));
         }
         let mut listed = self.creations.listed.iter();
         if listed.any(|(addresses, _)| addresses.contains(&digest(address))) {
-            self.remote.shown(&[filter]).await
+            self.remote.filter_list(&[filter]).await
         } else {
             Ok(Vec::new())
         }
@@ -267,7 +270,7 @@ impl Sender<'_> {
     ) -> Result<(), Stop> {
         for holder in holders {
             copy.record(Observation::Names(&holder.names()));
-            if !self.is_of_other(user, holder)? {
+            if !self.belongs_to_other(user, holder)? {
                 copy.record(holder.observation());
             }
         }
@@ -333,7 +336,7 @@ impl Sender<'_> {
                 Lookup::Found(user) => names
                     .iter()
                     .any(|name| Filter::Name(name).matches(Kind::User, &user)),
-                // An earlier creation has brought this account back.
+                // An earlier create request has reactivated this account.
                 Lookup::Absent => copy.others.contains(id),
                 Lookup::Unreadable => true,
             };
@@ -346,8 +349,8 @@ impl Sender<'_> {
         Ok(())
     }
 
-    /// Deactivates the account that a creation has brought back, unless it is an active user's,
-    /// and returns the failure.
+    /// Deactivates the account that a create request has reactivated, unless it belongs to an
+    /// active user. Returns the failure to report.
     async fn undo_takeover(
         &mut self,
         account: Resource,

@@ -1,4 +1,4 @@
-//! The test of a SCIM target. It sends each kind of request that can change nothing.
+//! The test of a SCIM target. It sends only requests that cannot change anything.
 
 use http::StatusCode;
 use quorid_directory::{
@@ -20,10 +20,10 @@ use crate::provisioning::{
     failure::{Blame, Failure},
 };
 
-/// Number of users from which no further page is read.
+/// No further page is read once this many users are listed.
 const USERS_MAX: usize = 500;
 
-pub(in crate::deliveries) async fn examine(
+pub(in crate::provisioning) async fn examine(
     service: &DirectoryService,
     client: &Client,
     target: Target,
@@ -34,7 +34,7 @@ pub(in crate::deliveries) async fn examine(
     remote.read_configuration().await?;
     let mut listing = Listing::new(Kind::User);
     let mut users = Vec::new();
-    while !listing.is_over && users.len() < USERS_MAX {
+    while !listing.is_done && users.len() < USERS_MAX {
         match listing.next(&mut remote).await {
             Ok(page) => users.extend(page),
             Err(failure) if failure.is_refusal() && failure.blame != Blame::Target => break,
@@ -65,13 +65,13 @@ pub(in crate::deliveries) async fn examine(
     };
     let refuses_group_patch = refuses_group_patch(&mut remote).await;
     if let Some(view) = service.deliveries().view(id).map_err(unreadable)? {
-        let stated = &remote.options;
+        let configured = &remote.options;
         let is_named_by_address =
             !users.is_empty() && users.iter().all(Resource::is_named_by_address);
         let hides_users = users.is_empty() && listing.is_whole && view.target.accounts > 0;
         for (applies, why, option) in [
             (
-                is_named_by_address && stated.user_name == UserName::LoginName,
+                is_named_by_address && configured.user_name == UserName::LoginName,
                 "its usernames are email addresses",
                 "--set scim_user_name=mail",
             ),
@@ -81,14 +81,15 @@ pub(in crate::deliveries) async fn examine(
                 "--add scim_lacks=patch",
             ),
             (
-                hides_users && !stated.lacks.contains(Feature::Read),
+                hides_users && !configured.lacks.contains(Feature::Read),
                 "it returns none of the users that were provisioned to it",
                 "--add scim_lacks=read --add scim_lacks=patch",
             ),
         ] {
             let app = view.app.username();
-            let advice = applies.then(|| format!("{why}; run: quorid modify {app} {option}"));
-            findings.advice.extend(advice);
+            if applies {
+                findings.advice.push(format!("{why}; run: quorid modify {app} {option}"));
+            }
         }
         for user in &users {
             let local_user = namesake_of(&view, user).map_err(unreadable)?;

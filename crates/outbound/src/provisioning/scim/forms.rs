@@ -6,7 +6,7 @@ use quorid_directory::provisioning::Feature;
 use serde_json::{Map, Value, json};
 
 use super::{
-    members::no_put,
+    members::unsafe_put_error,
     remote::{Kind, Remote},
     resource::{Attribute, Edit, FOREIGN_MEMBERS, Resource, compose, edits},
     search::{Filter, Lookup},
@@ -45,7 +45,8 @@ impl Update<'_> {
         self.values == [Attribute::Active.to(false)]
     }
 
-    /// The feature without which a form is tried last.
+    /// The feature that a form needs. If the target seems not to support it, the form is tried
+    /// last.
     fn feature(&self, form: Form, edits: &[Edit]) -> Feature {
         match (form, self.kind) {
             (Form::Paths, Kind::Group) => Feature::GroupPath,
@@ -63,20 +64,20 @@ impl Update<'_> {
 }
 
 impl Remote {
-    /// Sends the values that a resource lacks. Returns the bits of those that the target keeps as
-    /// they were, which is an error only for `active`.
+    /// Sends the values that differ from the resource. Returns the bits of the attributes that the
+    /// target left unchanged, which is an error only for `active`.
     pub(super) async fn update(&mut self, mut update: Update<'_>) -> Result<u32, Failure> {
-        let all = edits(update.values, update.current.as_ref(), update.unowned);
-        if all.is_empty() {
+        let all_edits = edits(update.values, update.current.as_ref(), update.unowned);
+        if all_edits.is_empty() {
             return Ok(0);
         }
-        let mut left = all.clone();
+        let mut remaining = all_edits.clone();
         let mut refused = Vec::new();
         let mut first_failure = None;
         let mut is_accepted = false;
-        for form in self.forms(&update, &all) {
-            let feature = update.feature(form, &all);
-            // Attributes by themselves help only where they were refused together.
+        for form in self.forms(&update, &all_edits) {
+            let feature = update.feature(form, &all_edits);
+            // Separate requests per attribute only help if the combined request was rejected.
             if form == Form::Singly && first_failure.is_none() {
                 continue;
             }
@@ -86,14 +87,14 @@ impl Remote {
                 && update
                     .current
                     .as_ref()
-                    .is_some_and(|shown| !left.iter().any(|edit| shown.contradicts(edit)))
-                && left.iter().all(|edit| edit.attribute != Attribute::Active);
+                    .is_some_and(|shown| !remaining.iter().any(|edit| shown.contradicts(edit)))
+                && remaining.iter().all(|edit| edit.attribute != Attribute::Active);
             if (is_settled || refused.contains(&Feature::Patch)) && form != Form::Put {
                 continue;
             }
-            let answer = match self.send_form(form, &update, &left).await {
+            let answer = match self.send_form(form, &update, &remaining).await {
                 Ok(answer) => answer,
-                // A front end answers 404 to a method that it does not route.
+                // A reverse proxy may return 404 for a method that it does not route.
                 Err(failure)
                     if self.may_lack(feature, &failure) || failure.is(StatusCode::NOT_FOUND) =>
                 {
@@ -104,7 +105,7 @@ impl Remote {
                     } else {
                         feature
                     });
-                    // A refusal of the content says more than a missing method.
+                    // A rejection of the content is more informative than an unsupported method.
                     first_failure
                         .take_if(|first: &mut Failure| first.is(StatusCode::METHOD_NOT_ALLOWED));
                     first_failure.get_or_insert(failure);
@@ -127,10 +128,10 @@ impl Remote {
                     return Ok(0);
                 }
             };
-            let has_effect = left.iter().any(|edit| shown.shows(edit));
-            left.retain(|edit| !shown.shows(edit));
+            let has_effect = remaining.iter().any(|edit| shown.shows(edit));
+            remaining.retain(|edit| !shown.shows(edit));
             // An attribute that was ignored before is worth no further request.
-            let is_open = |edit: &Edit| {
+            let is_pending = |edit: &Edit| {
                 shown.contradicts(edit)
                     && (edit.attribute == Attribute::Active
                         || !has_effect
@@ -138,25 +139,25 @@ impl Remote {
             };
             if has_effect {
                 self.learn(&refused, form, feature);
-            } else if left.iter().any(is_open) {
+            } else if remaining.iter().any(is_pending) {
                 refused.push(feature);
             }
             let is_done =
-                !left.iter().any(is_open) && (has_effect || self.proven.contains(feature));
+                !remaining.iter().any(is_pending) && (has_effect || self.proven.contains(feature));
             update.current = Some(shown);
             if is_done {
                 break;
             }
         }
-        let is_kept = |edit: &&Edit| {
+        let is_unchanged = |edit: &&Edit| {
             update
                 .current
                 .as_ref()
                 .is_some_and(|shown| shown.contradicts(edit))
         };
-        let has_wrong_state = left.iter().any(|edit| edit.attribute == Attribute::Active);
-        // Many targets have no place for it.
-        if all
+        let has_wrong_state = remaining.iter().any(|edit| edit.attribute == Attribute::Active);
+        // Many targets do not store `externalId`, so that alone is not a failure.
+        if all_edits
             .iter()
             .all(|edit| edit.attribute == Attribute::ExternalId)
         {
@@ -164,9 +165,8 @@ impl Remote {
         }
         match first_failure {
             Some(failure) if !is_accepted || has_wrong_state => Err(failure),
-            // A server that has crashed at the only form that works may be well at the next
-            // attempt.
-            Some(failure) if !failure.is_refusal() && left.iter().any(|edit| is_kept(&edit)) => {
+            // The server may have failed temporarily on the only form that works, so retry.
+            Some(failure) if !failure.is_refusal() && remaining.iter().any(|edit| is_unchanged(&edit)) => {
                 Err(failure)
             }
             _ if has_wrong_state && update.deactivates() => Err(Failure::new(
@@ -177,9 +177,9 @@ impl Remote {
                 Blame::Object,
                 "it accepts the activation, but shows the user as inactive",
             )),
-            _ => Ok(left
+            _ => Ok(remaining
                 .iter()
-                .filter(is_kept)
+                .filter(is_unchanged)
                 .fold(0, |bits, edit| bits | edit.attribute.bit())),
         }
     }
@@ -194,18 +194,18 @@ impl Remote {
             };
             [method, update.feature(form, edits)]
         };
-        // A `PUT` of what was not read would erase it.
+        // A `PUT` without a prior read would erase the attributes that only the target has.
         let is_safe = |form: Form| match (form, update.kind) {
-            // The id of the directory is not worth a risk to the members.
+            // Do not risk losing the members just to set `externalId`.
             (Form::Put, Kind::Group) => edits
                 .iter()
                 .any(|edit| edit.attribute != Attribute::ExternalId),
             (Form::Put, Kind::User) => {
-                // Without `PATCH`, the target has nothing left that a `PUT` has not replaced.
-                let stated = self.options.lacks;
-                update.current.is_some()
-                    || stated.contains(Feature::Read)
-                        && (!update.deactivates() || stated.contains(Feature::Patch))
+                // If the target has no `PATCH`, earlier `PUT`s have already replaced everything.
+                let configured_missing = self.options.lacks;
+                let allows_blind_put = configured_missing.contains(Feature::Read)
+                    && (!update.deactivates() || configured_missing.contains(Feature::Patch));
+                update.current.is_some() || allows_blind_put
             }
             (Form::Singly, _) => edits.len() > 1,
             (Form::Paths | Form::Pathless, _) => true,
@@ -226,8 +226,8 @@ impl Remote {
         forms
     }
 
-    /// Remembers that a form has worked after others had not. What has worked before was refused
-    /// for its content.
+    /// Records that `form` worked after the `refused` features did not. A feature that has worked
+    /// before is not marked as missing: its request was rejected for its content.
     fn learn(&mut self, refused: &[Feature], form: Form, feature: Feature) {
         for feature in refused {
             if !self.proven.contains(*feature) {
@@ -251,19 +251,19 @@ impl Remote {
             .current
             .as_ref()
             .map_or(&Value::Null, |current| &current.value);
-        let whole = || match &update.current {
+        let full_resource = || match &update.current {
             Some(current) => current.edited(update.kind, edits),
             None => {
-                let mut whole = compose(update.kind, update.values);
-                whole["id"] = update.id.into();
+                let mut full_resource = compose(update.kind, update.values);
+                full_resource["id"] = update.id.into();
                 let mut names = update.filters.iter();
                 if update.deactivates()
                     && let Some(Filter::Name(name)) =
                         names.find(|filter| matches!(filter, Filter::Name(_)))
                 {
-                    whole["userName"] = (*name).into();
+                    full_resource["userName"] = (*name).into();
                 }
-                whole
+                full_resource
             }
         };
         match form {
@@ -275,10 +275,10 @@ impl Remote {
                 .await
             }
             Form::Pathless => {
-                let whole = whole();
+                let full_resource = full_resource();
                 let names = edits.iter().map(Edit::outer_name);
                 let value: Map<_, _> = names
-                    .map(|name| (name.to_owned(), whole[name].clone()))
+                    .map(|name| (name.to_owned(), full_resource[name].clone()))
                     .collect();
                 self.patch(&path, vec![json!({"op": "replace", "value": value})])
                     .await
@@ -290,9 +290,9 @@ impl Remote {
                     self.request(Method::PUT, &path, Some(group.edited(Kind::Group, edits)))
                         .await
                 }
-                Lookup::Absent | Lookup::Unreadable => Err(no_put()),
+                Lookup::Absent | Lookup::Unreadable => Err(unsafe_put_error()),
             },
-            Form::Put => self.request(Method::PUT, &path, Some(whole())).await,
+            Form::Put => self.request(Method::PUT, &path, Some(full_resource())).await,
             Form::Singly => {
                 for edit in edits {
                     match self.patch(&path, vec![edit.operation(current)]).await {
@@ -310,12 +310,12 @@ impl Remote {
     /// The resource after a request: from its answer, or read again. An answer may only repeat the
     /// request, so a deactivation is read back wherever that is possible.
     async fn result(&mut self, update: &Update<'_>, answer: Value) -> Result<Lookup, Failure> {
-        let telling = if update.deactivates() {
+        let required_attribute = if update.deactivates() {
             "active"
         } else {
             update.kind.name_attribute()
         };
-        let answer = Resource::new(answer).filter(|shown| !shown.value[telling].is_null());
+        let answer = Resource::new(answer).filter(|shown| !shown.value[required_attribute].is_null());
         if !update.deactivates()
             && let Some(shown) = &answer
         {
@@ -334,5 +334,5 @@ impl Remote {
 fn is_unknown_attribute(edit: &Edit, failure: &Failure) -> bool {
     failure.is(StatusCode::NOT_IMPLEMENTED)
         || ["invalidPath", "mutability", "noTarget"].contains(&failure.scim_type.as_str())
-        || edit.attribute == Attribute::ExternalId && failure.blame == Blame::Object
+        || (edit.attribute == Attribute::ExternalId && failure.blame == Blame::Object)
 }

@@ -1,5 +1,4 @@
-//! Finds out which resources at a target are those of a user or a group, and gives them their
-//! state.
+//! Identifies the resources of a user or a group at a target, and brings them up to date.
 //!
 //! A resource is an object's own if its id is stored, if it has the object's id as `externalId`, or
 //! if it has a name that was free when its creation was sent. One that only has the name is a
@@ -46,14 +45,14 @@ impl From<Stop> for Error {
 
 /// A user or a group that the target should have.
 #[derive(Clone, Copy)]
-pub(super) struct Present<'a> {
+pub(super) struct Desired<'a> {
     pub(super) object: ObjectId,
     pub(super) kind: Kind,
     pub(super) name: &'a str,
     pub(super) local_user: Option<&'a ScimUser>,
 }
 
-impl Present<'_> {
+impl Desired<'_> {
     pub(super) fn values(&self, current: Option<&Resource>) -> Vec<Edit> {
         match self.local_user {
             Some(local_user) => user_values(local_user, current),
@@ -79,7 +78,7 @@ impl Present<'_> {
         Some(values)
     }
 
-    /// Whether a resource is from here, although its id is not stored.
+    /// Whether Quorid created the resource, although its id is not stored.
     fn owns(&self, resource: &Resource, copy: &RemoteCopy) -> bool {
         let shown_name = resource.get(Attribute::DisplayName);
         let is_as_sent =
@@ -88,7 +87,7 @@ impl Present<'_> {
                     Some(_) => resource.has_address(&local_user.mail),
                     None => shown_name.is_empty() || shown_name == local_user.display_name,
                 });
-        resource.is_of(self.object) || is_claimed(self.kind, resource, copy) && is_as_sent
+        resource.belongs_to(self.object) || (is_claimed(self.kind, resource, copy) && is_as_sent)
     }
 
     pub(super) fn filters(&self) -> [Filter<'_>; 2] {
@@ -97,7 +96,7 @@ impl Present<'_> {
 }
 
 impl Sender<'_> {
-    /// Sends a user or a group. `copy` gets all that is learnt, also before a failure.
+    /// Sends a user or a group. Updates `copy` with everything learned, even on failure.
     pub(super) async fn send_object(
         &mut self,
         step: &Step,
@@ -106,7 +105,7 @@ impl Sender<'_> {
         let object = step.item.object;
         // A late request may have made a second resource.
         let is_repetition = step.copy.as_ref().is_some_and(|copy| copy.due.is_some());
-        let present = match &step.wanted {
+        let desired = match &step.wanted {
             Wanted::User(local_user) if local_user.user_name.is_empty() => {
                 return Err(Failure::new(
                     Blame::Object,
@@ -114,23 +113,24 @@ impl Sender<'_> {
                 )
                 .into());
             }
-            Wanted::User(local_user) => Present {
+            Wanted::User(local_user) => Desired {
                 object,
                 kind: Kind::User,
                 name: &local_user.user_name,
                 local_user: Some(local_user),
             },
-            Wanted::Group(name) => Present {
+            Wanted::Group(name) => Desired {
                 object,
                 kind: Kind::Group,
                 name,
                 local_user: None,
             },
             Wanted::Inactive { names, is_admitted } => {
-                // Otherwise anybody could take down a user there by choosing its name.
+                // Otherwise anybody could deactivate an account at the target by choosing its
+                // username.
                 let adopts = self.remote.options.adopts && (*is_admitted || copy.has_conflict);
                 return self
-                    .shut_out(object, names, adopts, copy, is_repetition)
+                    .deprovision(object, names, adopts, copy, is_repetition)
                     .await;
             }
             Wanted::Gone if self.remote.options.deletes => {
@@ -138,7 +138,7 @@ impl Sender<'_> {
             }
             Wanted::Gone if !copy.is_group && (is_repetition || !step.is_confirmed()) => {
                 copy.forget_others();
-                return self.shut_out(object, &[], false, copy, is_repetition).await;
+                return self.deprovision(object, &[], false, copy, is_repetition).await;
             }
             Wanted::Gone | Wanted::Unmanaged | Wanted::Member(..) | Wanted::NoMember => {
                 return Ok(());
@@ -150,40 +150,40 @@ impl Sender<'_> {
             let id = copy.id.clone();
             match self
                 .remote
-                .lookup(present.kind, &id, &present.filters())
+                .lookup(desired.kind, &id, &desired.filters())
                 .await?
             {
                 Lookup::Found(resource)
-                    if self.is_reassigned(present.kind, object, &resource)? => {}
+                    if self.is_reassigned(desired.kind, object, &resource)? => {}
                 Lookup::Found(resource) => own.push(resource),
                 Lookup::Absent => {}
-                Lookup::Unreadable => match self.change(present, &id, None, copy).await {
+                Lookup::Unreadable => match self.change(desired, &id, None, copy).await {
                     Err(failure) if failure.is(StatusCode::NOT_FOUND) => {
-                        self.remote.probe(present.kind).await?;
-                        unseen = (present.kind == Kind::User).then_some(id);
+                        self.remote.probe(desired.kind).await?;
+                        unseen = (desired.kind == Kind::User).then_some(id);
                     }
                     changed => return Ok(changed?),
                 },
             }
         }
         if own.is_empty() || is_repetition {
-            let mut marked = self.marked(present.kind, object).await?;
+            let mut marked = self.find_by_external_id(desired.kind, object).await?;
             marked.retain(|resource| own.iter().all(|known| known.id != resource.id));
             own.extend(marked);
         }
         let mut own = own.into_iter();
         let Some(first) = own.next() else {
-            let introduced = self.introduce(present, step, copy).await;
+            let introduced = self.create_or_adopt(desired, step, copy).await;
             if let Some(id) = unseen.filter(|id| *id != copy.id) {
                 copy.record(Observation::Unseen(&id));
             }
             return introduced;
         };
-        self.change(present, &first.id.clone(), Some(first), copy)
+        self.change(desired, &first.id.clone(), Some(first), copy)
             .await?;
-        if present.kind == Kind::User {
+        if desired.kind == Kind::User {
             for duplicate in own {
-                self.deactivate(&duplicate.id.clone(), Some(duplicate), &present.filters())
+                self.deactivate(&duplicate.id.clone(), Some(duplicate), &desired.filters())
                     .await?;
             }
         }
@@ -191,7 +191,7 @@ impl Sender<'_> {
     }
 
     /// The resources with an object's id as `externalId`.
-    pub(super) async fn marked(
+    pub(super) async fn find_by_external_id(
         &mut self,
         kind: Kind,
         object: ObjectId,
@@ -208,40 +208,40 @@ impl Sender<'_> {
     /// Gives a resource the object's attributes, and keeps its id.
     pub(super) async fn change(
         &mut self,
-        present: Present<'_>,
+        desired: Desired<'_>,
         id: &str,
         current: Option<Resource>,
         copy: &mut RemoteCopy,
     ) -> Result<(), Failure> {
-        let mut values = present.values(current.as_ref());
+        let mut values = desired.values(current.as_ref());
         let is_new = copy.id != id;
         if current
             .as_ref()
-            .is_none_or(|current| is_new && !current.is_of(present.object))
+            .is_none_or(|current| is_new && !current.belongs_to(desired.object))
         {
-            values.push(Attribute::ExternalId.to(present.object));
+            values.push(Attribute::ExternalId.to(desired.object));
         }
         if is_new {
             let is_created = current
                 .as_ref()
-                .is_some_and(|current| present.owns(current, copy));
+                .is_some_and(|current| desired.owns(current, copy));
             take_over(copy, id, is_created);
             if let Some(current) = &current {
                 copy.record(Observation::Names(&current.names()));
             }
         }
-        let sent = present.local_user.map(|_| digests(&values));
-        if present.local_user.is_some()
+        let sent = desired.local_user.map(|_| digests(&values));
+        if desired.local_user.is_some()
             && let Some(current) = current.as_ref()
         {
             values.retain(|edit| !is_targets_choice(edit, current, copy));
         }
         let unowned = copy.unowned;
-        // Whatever the outcome, these may be there now.
+        // Even if the request fails, the target may now have these values.
         copy.unowned &= !bits(values.iter().filter(|edit| !edit.value.is_empty()));
-        let filters = present.filters();
+        let filters = desired.filters();
         let update = |values| Update {
-            kind: present.kind,
+            kind: desired.kind,
             id,
             current: current.clone(),
             values,
@@ -249,7 +249,7 @@ impl Sender<'_> {
             filters: &filters,
         };
         let mut updated = self.remote.update(update(&values)).await;
-        let completed = present.with_family_name(&values, &updated);
+        let completed = desired.with_family_name(&values, &updated);
         if let Some(values) = &completed {
             copy.unowned &= !Attribute::FamilyName.bit();
             updated = self.remote.update(update(values)).await;
@@ -264,16 +264,16 @@ impl Sender<'_> {
     /// The resource among namesakes that is the object's own, or that may be adopted.
     pub(super) fn choose(
         &self,
-        present: Present<'_>,
+        desired: Desired<'_>,
         namesakes: Vec<Resource>,
         copy: &RemoteCopy,
     ) -> Result<Option<Resource>, Stop> {
         let mut adoptable = None;
         for resource in namesakes {
-            if self.is_of_other(present.object, &resource)? {
+            if self.belongs_to_other(desired.object, &resource)? {
                 continue;
             }
-            if present.owns(&resource, copy) {
+            if desired.owns(&resource, copy) {
                 return Ok(Some(resource));
             }
             if self.remote.options.adopts && resource.is_active() {
@@ -291,13 +291,14 @@ impl Sender<'_> {
         object: ObjectId,
         resource: &Resource,
     ) -> Result<bool, Stop> {
-        // Two groups with one stored id would each take it for the other's.
+        // Check a group only if it has an `externalId`. Otherwise two groups with the same stored
+        // id would each conclude that it belongs to the other.
         let is_marked = !resource.get(Attribute::ExternalId).is_empty();
-        Ok((kind == Kind::User || is_marked) && self.is_of_other(object, resource)?)
+        Ok((kind == Kind::User || is_marked) && self.belongs_to_other(object, resource)?)
     }
 
     /// Whether a resource belongs to another user or group of the directory.
-    pub(super) fn is_of_other(&self, object: ObjectId, resource: &Resource) -> Result<bool, Stop> {
+    pub(super) fn belongs_to_other(&self, object: ObjectId, resource: &Resource) -> Result<bool, Stop> {
         let view = self.worker.view()?;
         if let Ok(other) = resource.get(Attribute::ExternalId).parse::<ObjectId>()
             && view.copy(&other)?.is_some()
@@ -325,8 +326,8 @@ impl Sender<'_> {
     }
 
     /// The users with one of these names or addresses. `taken` is a user name that is known to have
-    /// no other user, and `is_expected` says that one was seen before.
-    pub(super) async fn by_names(
+    /// no other user, and `is_expected` means that a match was seen before.
+    pub(super) async fn find_by_names(
         &mut self,
         names: &[String],
         taken: &str,
@@ -335,10 +336,10 @@ impl Sender<'_> {
         let mut found = Vec::new();
         for name in names {
             if !name.eq_ignore_ascii_case(taken) {
-                found.extend(self.remote.named(Kind::User, name).await?);
+                found.extend(self.remote.find_by_name(Kind::User, name).await?);
             }
             if name.contains('@') {
-                found.extend(self.remote.addressed(name, is_expected).await?);
+                found.extend(self.remote.find_by_address(name, is_expected).await?);
             }
         }
         Ok(found)
@@ -353,7 +354,8 @@ pub(super) fn is_claimed(kind: Kind, resource: &Resource, copy: &RemoteCopy) -> 
         && resource.get(Attribute::ExternalId).is_empty()
 }
 
-/// Stores the id of a resource. Unless it was created from here, its values are the target's.
+/// Stores the id of a resource. Unless Quorid created it, all its attributes count as owned by the
+/// target.
 pub(super) fn take_over(copy: &mut RemoteCopy, id: &str, is_created: bool) {
     if copy.namesake == id {
         copy.namesake.clear();

@@ -1,7 +1,7 @@
-//! The daily reading of a target's users and groups, for what somebody has changed or made there.
+//! The daily scan of a target's users and groups, which finds changes made directly at the target.
 //!
 //! It only marks copies as different, and notes namesakes. The comparison that follows repairs
-//! them, behind its threshold.
+//! them, subject to the threshold.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,22 +24,21 @@ use crate::provisioning::{
     worker::Stop,
 };
 
-/// Number of consecutive failures after which the reading is given up.
+/// Number of consecutive failures after which the scan is abandoned.
 const FAILURES_MAX: u32 = 3;
 
-/// A running reading.
+/// A scan in progress.
 pub(super) struct Lists {
     phase: Phase,
     failures: u32,
     users: Listing,
-    /// The local users by the target's ids of their users. Many targets do not show
-    /// `externalId`.
+    /// Maps the target's user ids to local users. Many targets do not return `externalId`.
     owners: BTreeMap<String, ObjectId>,
-    /// The local users whose own user the list has.
+    /// Local users whose account is in the target's list.
     seen: BTreeSet<ObjectId>,
-    /// The users for whom it has a namesake.
+    /// Local users with a namesake in the target's list.
     namesakes: BTreeSet<ObjectId>,
-    /// The target's id and the members of each group that it has shown whole.
+    /// The target's id and the members of each group that the target returned in full.
     groups: BTreeMap<ObjectId, (String, BTreeSet<String>)>,
 }
 
@@ -70,17 +69,17 @@ impl Lists {
         }
     }
 
-    /// Sends one request, or checks one page of copies. Returns whether the reading has ended.
+    /// Sends one request, or checks one page of copies. Returns whether the scan has ended.
     pub(super) async fn step(&mut self, sender: &mut Sender<'_>) -> Result<bool, Stop> {
         if sender.must_yield(false) {
             return Ok(false);
         }
         sender.worker.service.deliveries().check_leader()?;
-        let different = match &self.phase {
+        let result = match &self.phase {
             Phase::Features => self.read_features(sender).await,
             Phase::Ids(after) => Ok(self.collect_ids(&sender.worker.view()?, *after)?),
             Phase::Users => self.read_users(sender).await?,
-            Phase::Groups(left) => self.read_group(sender, left.clone()).await?,
+            Phase::Groups(remaining) => self.read_group(sender, remaining.clone()).await?,
             Phase::Copies(after) => {
                 let view = sender.worker.view()?;
                 let ids = view.objects(false, *after, PAGE)?;
@@ -90,18 +89,18 @@ impl Lists {
                     return Ok(true);
                 }
                 self.phase = Phase::Copies(ids.last().copied());
-                let mut found = Vec::new();
+                let mut changes = Vec::new();
                 for (id, plan) in ids.iter().zip(view.plans(&ids)?) {
                     if let Some(copy) = view.copy(id)?.filter(|copy| !copy.is_group) {
-                        found.extend(self.check_copy(*id, copy.clone()));
-                        found.extend(self.check_memberships(*id, &copy, &plan));
+                        changes.extend(self.check_copy(*id, copy.clone()));
+                        changes.extend(self.check_memberships(*id, &copy, &plan));
                     }
                 }
-                Ok(found)
+                Ok(changes)
             }
         };
         sender.remote.save(&mut sender.worker.progress);
-        match different {
+        match result {
             Ok(copies) if copies.is_empty() => {}
             Ok(copies) => sender.worker.report(copies).await?,
             Err(failure) => {
@@ -174,12 +173,12 @@ impl Lists {
             };
             changed.extend(checked.map(|copy| (id, copy)));
         }
-        if self.users.is_over {
+        if self.users.is_done {
             self.phase = Phase::Groups(view.groups()?);
         }
         Ok(Ok(changed
             .into_iter()
-            .map(|(id, copy)| stored(id.into(), copy))
+            .map(|(id, copy)| copy_change(id.into(), copy))
             .collect()))
     }
 
@@ -191,16 +190,16 @@ impl Lists {
         copy: Option<RemoteCopy>,
         plan: &Plan,
     ) -> Option<RemoteCopy> {
-        let is_open = copy
+        let is_unknown = copy
             .as_ref()
             .is_some_and(|copy| copy.state == CopyState::Unknown);
         let copy = copy.unwrap_or_default();
-        if copy.is_group || !copy.id.is_empty() && copy.id != user.id {
+        if copy.is_group || (!copy.id.is_empty() && copy.id != user.id) {
             return None;
         }
         self.seen.insert(id);
         let differs = match (copy.state, plan.own().map(|step| &step.wanted)) {
-            _ if copy.id.is_empty() => user.is_active() && !is_open,
+            _ if copy.id.is_empty() => user.is_active() && !is_unknown,
             (CopyState::Active(_), Some(Wanted::User(local_user))) => {
                 user.differs_from(local_user, copy.unowned)
             }
@@ -208,14 +207,14 @@ impl Lists {
             (CopyState::Active(_) | CopyState::Unknown, _) => false,
         };
         differs.then(|| {
-            different(RemoteCopy {
+            mark_different(RemoteCopy {
                 id: user.id.clone(),
                 ..copy
             })
         })
     }
 
-    /// A new namesake takes the evidence from a deprovisioning status.
+    /// Records a namesake. A new one invalidates the evidence for the deprovisioning status.
     fn note_namesake(
         &mut self,
         id: ObjectId,
@@ -224,7 +223,7 @@ impl Lists {
     ) -> Option<RemoteCopy> {
         let before = copy.unwrap_or_else(RemoteCopy::absent);
         let is_first = self.namesakes.insert(id);
-        let is_known = before.namesake == user.id || !is_first && before.others.contains(&user.id);
+        let is_known = before.namesake == user.id || (!is_first && before.others.contains(&user.id));
         if is_known {
             return None;
         }
@@ -249,8 +248,8 @@ impl Lists {
         }
     }
 
-    async fn read_group(&mut self, sender: &mut Sender<'_>, mut left: Vec<ObjectId>) -> Outcome {
-        let Some(id) = left.pop() else {
+    async fn read_group(&mut self, sender: &mut Sender<'_>, mut remaining: Vec<ObjectId>) -> Outcome {
+        let Some(id) = remaining.pop() else {
             self.phase = Phase::Copies(None);
             return Ok(Ok(Vec::new()));
         };
@@ -260,7 +259,7 @@ impl Lists {
             .plans(&[id])?
             .pop()
             .and_then(|mut plan| plan.steps.pop());
-        let mut found = Vec::new();
+        let mut changes = Vec::new();
         if let Some(step) = own.filter(|step| step.is_confirmed())
             && let Some(copy) = step.copy
         {
@@ -283,10 +282,12 @@ impl Lists {
                 }
                 Err(failure) => return Ok(Err(failure)),
             };
-            found.extend(differs.then(|| stored(step.item, different(copy))));
+            if differs {
+                changes.push(copy_change(step.item, mark_different(copy)));
+            }
         }
-        self.phase = Phase::Groups(left);
-        Ok(Ok(found))
+        self.phase = Phase::Groups(remaining);
+        Ok(Ok(changes))
     }
 
     /// Finds a user that the target has lost, and a namesake that is no longer active.
@@ -297,21 +298,21 @@ impl Lists {
         let mut copy = before.clone();
         let was_listed = self.owners.get(&copy.id) == Some(&id);
         if matches!(copy.state, CopyState::Active(_)) && was_listed && !self.seen.contains(&id) {
-            copy = different(copy);
+            copy = mark_different(copy);
         }
-        // A failure about the namesake has its own next attempt.
+        // If the copy has an error, its own retry rechecks the namesake.
         if !self.namesakes.contains(&id) && copy.error.is_empty() {
             copy.dismiss_namesake();
         }
-        (copy != before).then(|| stored(id.into(), copy))
+        (copy != before).then(|| copy_change(id.into(), copy))
     }
 
-    /// Finds the memberships that the target lacks or should not have.
+    /// Finds the memberships that are missing at the target or should not be there.
     fn check_memberships(&self, id: ObjectId, user: &RemoteCopy, plan: &Plan) -> Vec<CopyChange> {
         if user.id.is_empty() {
             return Vec::new();
         }
-        let mut found = Vec::new();
+        let mut changes = Vec::new();
         for (group, (remote, members)) in &self.groups {
             let item = Item {
                 object: id,
@@ -328,14 +329,15 @@ impl Lists {
                     group: remote.clone(),
                     ..copy.unwrap_or_default()
                 };
-                found.push(stored(item, different(copy)));
+                changes.push(copy_change(item, mark_different(copy)));
             }
         }
-        found
+        changes
     }
 }
 
-/// The local user whose name or address an active user has, unless the user is managed from here.
+/// The local user with the same name or email address as an active `user` of the target, unless
+/// Quorid manages that account.
 pub(super) fn namesake_of(
     view: &TargetView,
     user: &Resource,
@@ -345,7 +347,7 @@ pub(super) fn namesake_of(
         local_users.extend(view.users_called(&name)?);
     }
     for local_user in &local_users {
-        if user.is_of(local_user.id)
+        if user.belongs_to(local_user.id)
             || view
                 .copy(&local_user.id)?
                 .is_some_and(|copy| copy.id == user.id)
@@ -359,14 +361,14 @@ pub(super) fn namesake_of(
     Ok(local_users.into_iter().next())
 }
 
-fn different(copy: RemoteCopy) -> RemoteCopy {
+fn mark_different(copy: RemoteCopy) -> RemoteCopy {
     RemoteCopy {
         state: CopyState::DIFFERENT,
         ..copy
     }
 }
 
-fn stored(item: Item, copy: RemoteCopy) -> CopyChange {
+fn copy_change(item: Item, copy: RemoteCopy) -> CopyChange {
     CopyChange {
         item,
         copy: Some(copy),

@@ -24,8 +24,8 @@ impl Remote {
         Ok(group)
     }
 
-    /// It is no error if a user is a member already. `is_adopted` says that the group may have
-    /// members which are not from here.
+    /// Adds members; those already in the group cause no error. `is_adopted` means that the group
+    /// may have members that Quorid did not add.
     pub(super) async fn add_members(
         &mut self,
         group: &str,
@@ -42,7 +42,7 @@ impl Remote {
             Err(failure) => return Err(failure),
         };
         match self.group(group).await? {
-            Lookup::Found(shown) if listed(&shown, users) == users.len() => Ok(()),
+            Lookup::Found(shown) if count_members(&shown, users) == users.len() => Ok(()),
             Lookup::Found(shown) if self.lacks_patch(&failure) => {
                 self.check_put(&shown, is_adopted)?;
                 self.put_members(shown, users, true).await
@@ -61,45 +61,46 @@ impl Remote {
         }
     }
 
-    /// It is no error if a user is no member. Each removal is checked where the target shows
-    /// members, because some accept it without effect.
+    /// Removes members; those not in the group cause no error. Each removal is verified if the
+    /// target returns members, because some targets accept it without effect.
     pub(super) async fn remove_members(
         &mut self,
         group: &str,
         users: &[&str],
     ) -> Result<(), Failure> {
         let mut failure = None;
-        let is_stated = self.options.lacks.contains(Feature::MemberFilter);
-        if !is_stated {
+        let must_remove_by_value = self.options.lacks.contains(Feature::MemberFilter);
+        if !must_remove_by_value {
             match self.patch_members(group, by_filter(users)).await {
                 Ok(answer) => {
                     let is_shown = |group: &Resource| !group.members().is_empty();
                     let group = Resource::new(answer).filter(is_shown);
-                    if group.is_some_and(|group| listed(&group, users) == 0) {
+                    if group.is_some_and(|group| count_members(&group, users) == 0) {
                         self.prove(Feature::MemberFilter);
                         return Ok(());
                     }
                 }
-                Err(refusal) if refusal.scim_type == "noTarget" && users.len() == 1 => {}
-                // One of several users may be the cause of a 400, and a crash may be chance.
-                Err(refusal)
-                    if refusal
+                Err(rejection) if rejection.scim_type == "noTarget" && users.len() == 1 => {}
+                // One of several users may be the cause of a 400, and a server error may be
+                // transient.
+                Err(rejection)
+                    if rejection
                         .status
                         .is_some_and(|status| matches!(status.as_u16(), 404 | 405 | 501))
-                        || refusal.is(StatusCode::BAD_REQUEST) && users.len() == 1 =>
+                        || (rejection.is(StatusCode::BAD_REQUEST) && users.len() == 1) =>
                 {
-                    failure = Some(refusal);
+                    failure = Some(rejection);
                 }
                 Err(other) => return Err(other),
             }
         }
-        let is_accepted = failure.is_none() && !is_stated;
+        let is_accepted = failure.is_none() && !must_remove_by_value;
         let shown = match self.group(group).await? {
             Lookup::Absent => return Ok(()),
             Lookup::Found(shown) => Some(shown),
             Lookup::Unreadable => None,
         };
-        let is_gone = shown.as_ref().is_none_or(|shown| listed(shown, users) == 0);
+        let is_gone = shown.as_ref().is_none_or(|shown| count_members(shown, users) == 0);
         if is_gone && is_accepted {
             self.prove(Feature::MemberFilter);
             return Ok(());
@@ -111,7 +112,7 @@ impl Remote {
             // The target may only be slow to show it, so the riskier form waits for the next try.
             (None, _) if is_accepted && self.proven.contains(Feature::MemberFilter) => {
                 self.proven.remove(Feature::MemberFilter);
-                Err(stays_member())
+                Err(still_member_error())
             }
             (Some(failure), Some(shown)) if self.lacks_patch(&failure) => {
                 self.check_put(&shown, false)?;
@@ -130,11 +131,11 @@ impl Remote {
                 }
                 Err(again) => Err(again),
                 Ok(_) => match self.group(group).await? {
-                    Lookup::Found(after) if listed(&after, users) > 0 => Err(stays_member()),
+                    Lookup::Found(after) if count_members(&after, users) > 0 => Err(still_member_error()),
                     Lookup::Found(_) | Lookup::Absent | Lookup::Unreadable => Ok(()),
                 },
             },
-            (_, shown) if is_stated => self.remove_by_value(group, shown.as_ref(), users).await,
+            (_, shown) if must_remove_by_value => self.remove_by_value(group, shown.as_ref(), users).await,
             (Some(failure), _) if self.proven.contains(Feature::MemberFilter) => Err(failure),
             // Only members that are shown can be added again.
             (_, Some(shown)) if !is_gone && !self.misreads_values => {
@@ -145,12 +146,12 @@ impl Remote {
                     scim_lacks";
                 Err(failure)
             }
-            (failure, _) => Err(failure.unwrap_or_else(stays_member)),
+            (failure, _) => Err(failure.unwrap_or_else(still_member_error)),
         }
     }
 
-    /// A server that follows the RFC ignores the values, and removes all members. Those that it had
-    /// shown are added again.
+    /// Removes members by listing them as values. A server that follows the RFC ignores the values
+    /// and removes all members, so the others that it returned `before` are added again.
     async fn remove_by_value(
         &mut self,
         group: &str,
@@ -162,8 +163,8 @@ impl Remote {
         let (Some(before), Lookup::Found(after)) = (before, self.group(group).await?) else {
             return Ok(());
         };
-        let (had, has) = (before.members(), after.members());
-        let lost = had.difference(&has).map(String::as_str);
+        let (old_members, new_members) = (before.members(), after.members());
+        let lost = old_members.difference(&new_members).map(String::as_str);
         let lost: Vec<_> = lost.filter(|member| !users.contains(member)).collect();
         if !lost.is_empty() {
             self.misreads_values = true;
@@ -173,8 +174,8 @@ impl Remote {
             }
             return Ok(());
         }
-        if listed(&after, users) > 0 {
-            return Err(stays_member());
+        if count_members(&after, users) > 0 {
+            return Err(still_member_error());
         }
         self.lacks.insert(Feature::MemberFilter);
         Ok(())
@@ -193,7 +194,7 @@ impl Remote {
             || self.is_lacking(Feature::MemberList)
             || self.options.lacks.contains(Feature::Put)
         {
-            return Err(no_put());
+            return Err(unsafe_put_error());
         }
         Ok(())
     }
@@ -218,7 +219,7 @@ impl Remote {
             self.lacks.insert(Feature::Patch);
         }
         match self.group(&group.id).await? {
-            Lookup::Found(after) if is_added && listed(&after, users) < users.len() => {
+            Lookup::Found(after) if is_added && count_members(&after, users) < users.len() => {
                 if after.members().is_empty() {
                     self.lacks.insert(Feature::MemberList);
                 }
@@ -227,7 +228,7 @@ impl Remote {
                     "it accepts the member, but does not show that member in the group",
                 ))
             }
-            Lookup::Found(after) if !is_added && listed(&after, users) > 0 => Err(stays_member()),
+            Lookup::Found(after) if !is_added && count_members(&after, users) > 0 => Err(still_member_error()),
             Lookup::Found(_) | Lookup::Absent | Lookup::Unreadable => Ok(()),
         }
     }
@@ -263,12 +264,12 @@ impl Remote {
     /// Whether a refused `PATCH` of a group that exists means that there is no such method.
     fn lacks_patch(&self, failure: &Failure) -> bool {
         self.is_lacking(Feature::Patch)
-            || failure.is(StatusCode::METHOD_NOT_ALLOWED) && !self.proven.contains(Feature::Patch)
+            || (failure.is(StatusCode::METHOD_NOT_ALLOWED) && !self.proven.contains(Feature::Patch))
     }
 }
 
 /// Number of the users that a group shows as members.
-fn listed(group: &Resource, users: &[&str]) -> usize {
+fn count_members(group: &Resource, users: &[&str]) -> usize {
     let members = group.members();
     users.iter().filter(|user| members.contains(**user)).count()
 }
@@ -283,14 +284,14 @@ fn by_filter(users: &[&str]) -> Vec<Value> {
     users.iter().map(removal).collect()
 }
 
-fn stays_member() -> Failure {
+fn still_member_error() -> Failure {
     Failure::new(
         Blame::Object,
         "it accepts the removal, but shows the user as a member",
     )
 }
 
-pub(super) fn no_put() -> Failure {
+pub(super) fn unsafe_put_error() -> Failure {
     let why = "it does not accept PATCH for this change, and a PUT of the group could remove members that it does \
         not show";
     Failure::new(Blame::Object, why).with_status(StatusCode::METHOD_NOT_ALLOWED)

@@ -1,5 +1,4 @@
-//! Deactivates the users of a local user who has left, and deletes the resources of what was
-//! purged.
+//! Deactivates the accounts of a user who has left, and deletes the resources of purged objects.
 
 use http::{Method, StatusCode};
 use quorid_directory::{
@@ -20,7 +19,7 @@ use crate::provisioning::failure::{Blame, Failure};
 impl Sender<'_> {
     /// Deactivates a user's accounts, and records all others. Fails while one of them is active, or
     /// cannot be seen.
-    pub(super) async fn shut_out(
+    pub(super) async fn deprovision(
         &mut self,
         object: ObjectId,
         names: &[String],
@@ -28,31 +27,31 @@ impl Sender<'_> {
         copy: &mut RemoteCopy,
         is_repetition: bool,
     ) -> Result<(), Error> {
-        let mut searched = names.to_vec();
+        let mut search_names = names.to_vec();
         for name in copy.conflicts.iter().flat_map(SentNames::iter) {
-            if !searched.iter().any(|known| known == name) {
-                searched.push(name.to_owned());
+            if !search_names.iter().any(|known| known == name) {
+                search_names.push(name.to_owned());
             }
         }
         let mut filters = vec![Filter::ExternalId(object)];
-        filters.extend(searched.iter().map(|name| Filter::Name(name)));
+        filters.extend(search_names.iter().map(|name| Filter::Name(name)));
         let own_name = self.deactivate_stored(object, copy, &filters).await?;
         let mut found = Vec::new();
         if own_name.is_none() || is_repetition {
-            found = self.marked(Kind::User, object).await?;
+            found = self.find_by_external_id(Kind::User, object).await?;
         }
         if !copy.claim.is_empty() {
-            found.extend(self.remote.named(Kind::User, &copy.claim).await?);
+            found.extend(self.remote.find_by_name(Kind::User, &copy.claim).await?);
         }
         let is_deactivated = own_name.is_some();
         let known = copy.other_accounts();
         let own_name = own_name.unwrap_or_default();
         found.extend(
-            self.by_names(&searched, &own_name, !known.is_empty())
+            self.find_by_names(&search_names, &own_name, !known.is_empty())
                 .await?,
         );
         if copy.has_conflict {
-            found.extend(self.remote.shown(&filters).await?);
+            found.extend(self.remote.filter_list(&filters).await?);
         }
         let mut is_unseen = false;
         for id in &known {
@@ -71,18 +70,17 @@ impl Sender<'_> {
         let mut remaining = None;
         for user in found {
             copy.record(Observation::Names(&user.names()));
-            if self.is_of_other(object, &user)? {
+            if self.belongs_to_other(object, &user)? {
                 copy.record(Observation::Reassigned(&user.id));
                 continue;
             }
-            let has_her_name = names.iter().any(|name| user.has_name(Kind::User, name));
-            let is_adopted = adopts && user.is_active() && has_her_name;
-            let is_created = user.id == copy.id
-                || user.is_of(object)
-                || is_claimed(Kind::User, &user, copy)
-                    && user
-                        .addresses()
-                        .all(|shown| names.iter().any(|name| name.eq_ignore_ascii_case(&shown)));
+            let has_same_name = names.iter().any(|name| user.has_name(Kind::User, name));
+            let is_adopted = adopts && user.is_active() && has_same_name;
+            let matches_claim = is_claimed(Kind::User, &user, copy)
+                && user
+                    .addresses()
+                    .all(|shown| names.iter().any(|name| name.eq_ignore_ascii_case(&shown)));
+            let is_created = user.id == copy.id || user.belongs_to(object) || matches_claim;
             if is_created || is_adopted {
                 let id = user.id.clone();
                 if copy.id.is_empty() {
@@ -121,7 +119,7 @@ impl Sender<'_> {
             }
             Ok(Lookup::Found(user)) => Some(user),
             Ok(Lookup::Unreadable) => None,
-            // That the user cannot be read must not keep it active.
+            // Deactivate the user even if reading it failed.
             Err(failure) if failure.status.is_some() && failure.blame != Blame::Target => None,
             Err(failure) => return Err(failure.into()),
         };
@@ -129,7 +127,7 @@ impl Sender<'_> {
         match self.deactivate(&copy.id, current, filters).await {
             // The 404 may be about the method, so only the list can prove that the user is gone.
             Err(failure) if failure.is(StatusCode::NOT_FOUND) && name.is_none() => {
-                match self.remote.listed(&copy.id).await? {
+                match self.remote.find_in_list(&copy.id).await? {
                     Lookup::Absent => Ok(None),
                     Lookup::Found(_) => Err(failure.into()),
                     Lookup::Unreadable => Err(unseen().into()),
@@ -170,7 +168,7 @@ impl Sender<'_> {
         let mut ids = vec![copy.id.clone()];
         if copy.id.is_empty() || copy.state == CopyState::Unknown || copy.due.is_some() {
             ids.extend(
-                self.marked(kind, object)
+                self.find_by_external_id(kind, object)
                     .await?
                     .into_iter()
                     .map(|resource| resource.id),

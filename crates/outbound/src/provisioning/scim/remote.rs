@@ -27,8 +27,8 @@ pub(super) struct Remote {
     address: String,
     login: Login,
     pub(super) options: Options,
-    /// Features for which something else has worked instead. Requests that need them are tried
-    /// last.
+    /// Features that seem unsupported, because an alternative worked instead. Requests that need
+    /// them are tried last.
     pub(super) lacks: Features,
     /// Features that have worked since this task began.
     pub(super) proven: Features,
@@ -130,8 +130,8 @@ impl Remote {
         self.proven.insert(feature);
     }
 
-    /// Whether a failure may mean that the target lacks a feature. Some servers crash at what they
-    /// do not know.
+    /// Whether a failure may mean that the target lacks a feature. Some servers return 500 for
+    /// requests that they do not support.
     pub(super) fn may_lack(&self, feature: Feature, failure: &Failure) -> bool {
         failure.blame != Blame::Target
             && match failure.status.map(|status| status.as_u16()) {
@@ -169,7 +169,8 @@ impl Remote {
         self.request(Method::PATCH, path, Some(body)).await
     }
 
-    /// An answer without a body is `null`. So is one with a group that is too large to read.
+    /// Sends a request. Returns `null` if the response has no body, or is a group too large to
+    /// read.
     pub(super) async fn request(
         &mut self,
         method: Method,
@@ -178,7 +179,7 @@ impl Remote {
     ) -> Result<Value, Failure> {
         let body = body.map(|body| body.to_string()).unwrap_or_default();
         let mut sent = self.exchange(&method, path, &body).await;
-        // The token may have been revoked before its time.
+        // The token may have been revoked before its expiry.
         if let (Err(failure), Login::Oauth(tokens)) = (&sent, &mut self.login)
             && failure.is(StatusCode::UNAUTHORIZED)
         {
@@ -191,7 +192,7 @@ impl Remote {
             Ok(body) => serde_json::from_slice(&body)
                 .ok()
                 .filter(Value::is_object)
-                .ok_or_else(|| no_scim("is not a JSON object")),
+                .ok_or_else(|| invalid_response("is not a JSON object")),
             Err(Error::TooLarge) if path.starts_with("/Groups/") => Ok(Value::Null),
             Err(error) => Err(Failure::new(Blame::Unclear, error.to_string())),
         }
@@ -232,7 +233,7 @@ pub(super) fn encode(text: &str) -> String {
     utf8_percent_encode(text, RESERVED).to_string()
 }
 
-pub(super) fn no_scim(what: &str) -> Failure {
+pub(super) fn invalid_response(what: &str) -> Failure {
     Failure::new(
         Blame::Unclear,
         format!("its response {what}; check that the URL is the SCIM base URL"),

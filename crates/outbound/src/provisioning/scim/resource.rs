@@ -15,8 +15,8 @@ use super::remote::Kind;
 /// Maximum length of an id of the target, in bytes. Ids are stored.
 const ID_BYTES_MAX: usize = 256;
 
-/// The bit of a group's `RemoteCopy::unowned` that says that it may have members which are not from
-/// here.
+/// The bit of a group's `RemoteCopy::unowned` that means that it may have members that Quorid did
+/// not add.
 pub(super) const FOREIGN_MEMBERS: u32 = 1 << 11;
 
 /// A user or a group at the target.
@@ -72,7 +72,7 @@ impl Resource {
     }
 
     /// Whether it is marked as this object. GitLab takes the `externalId` as id, and hides it.
-    pub(super) fn is_of(&self, object: ObjectId) -> bool {
+    pub(super) fn belongs_to(&self, object: ObjectId) -> bool {
         [&self.get(Attribute::ExternalId), &self.id].contains(&&object.to_string())
     }
 
@@ -109,11 +109,11 @@ impl Resource {
     }
 
     pub(super) fn has_name(&self, kind: Kind, name: &str) -> bool {
-        is_same(&text(&self.value[kind.name_attribute()]), name)
+        eq_ignore_case(&text(&self.value[kind.name_attribute()]), name)
     }
 
     pub(super) fn has_address(&self, address: &str) -> bool {
-        self.addresses().any(|shown| is_same(&shown, address))
+        self.addresses().any(|shown| eq_ignore_case(&shown, address))
     }
 
     /// Ids of a group's members. Some servers never show them.
@@ -131,7 +131,7 @@ impl Resource {
         } else if edit.attribute == Attribute::Active {
             self.is_active().to_string() == edit.value
         } else {
-            is_same(&self.get(edit.attribute), &edit.value)
+            eq_ignore_case(&self.get(edit.attribute), &edit.value)
         }
     }
 
@@ -141,9 +141,9 @@ impl Resource {
         !self.shows(edit) && !self.get(edit.attribute).is_empty()
     }
 
-    /// Whether somebody at the target has changed a value that is from here.
+    /// Whether somebody at the target has changed a value that Quorid owns.
     pub(super) fn differs_from(&self, local_user: &ScimUser, unowned: u32) -> bool {
-        // Targets make these their own way.
+        // Targets derive or normalize these attributes themselves.
         let mut unowned = unowned
             | Attribute::FormattedName.bit()
             | Attribute::Language.bit()
@@ -154,7 +154,7 @@ impl Resource {
         let differs = |edit: &Edit| {
             !edit.value.is_empty() && unowned & edit.attribute.bit() == 0 && self.contradicts(edit)
         };
-        !self.is_active() || stated_values(local_user).iter().any(differs)
+        !self.is_active() || directory_values(local_user).iter().any(differs)
     }
 
     /// The body of a `PUT`: all that was read, with the edits.
@@ -253,7 +253,7 @@ impl Edit {
         }
     }
 
-    /// The addresses of a user after an edit of `Mail`. The target's own ones stay.
+    /// The addresses of a user after an edit of `Email`. Addresses added at the target are kept.
     fn addresses(&self, user: &Value) -> Value {
         let mut addresses = entries(&user["emails"]).to_vec();
         match own_address(user) {
@@ -273,8 +273,8 @@ impl Edit {
     }
 }
 
-/// The values that the directory has for a user. Those that it lacks are empty.
-fn stated_values(local_user: &ScimUser) -> [Edit; 9] {
+/// The values that the directory has for a user. Missing values are empty.
+fn directory_values(local_user: &ScimUser) -> [Edit; 9] {
     [
         Attribute::UserName.to(&local_user.user_name),
         Attribute::DisplayName.to(&local_user.display_name),
@@ -299,12 +299,12 @@ pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> 
             )
         })
         .filter(|(given, family)| {
-            let whole = [format!("{given} {family}"), format!("{family} {given}")];
+            let full_names = [format!("{given} {family}"), format!("{family} {given}")];
             let is_repeated = *given == local_user.display_name && given == family;
-            is_repeated || whole.contains(&local_user.display_name)
+            is_repeated || full_names.contains(&local_user.display_name)
         })
         .unwrap_or_else(|| name_parts(local_user));
-    let mut values = stated_values(local_user).to_vec();
+    let mut values = directory_values(local_user).to_vec();
     for part in [
         Attribute::GivenName.to(given),
         Attribute::FamilyName.to(family),
@@ -323,39 +323,39 @@ pub(super) fn user_values(local_user: &ScimUser, current: Option<&Resource>) -> 
 /// Splits the full name into a given and a family name: at a part that is stated, at a comma, or
 /// before the last word.
 fn name_parts(local_user: &ScimUser) -> (String, String) {
-    let whole = local_user.display_name.as_str();
+    let full_name = local_user.display_name.as_str();
     let (given, family) = (
         local_user.given_name.as_str(),
         local_user.family_name.as_str(),
     );
-    let after_given = whole
+    let after_given = full_name
         .strip_prefix(given)
         .and_then(|rest| rest.strip_prefix(' '));
-    let before_family = whole
+    let before_family = full_name
         .strip_suffix(family)
         .and_then(|rest| rest.strip_suffix(' '));
     let (given, family) = after_given
         .map(|family| (given, family))
         .or(before_family.map(|given| (given, family)))
-        .or(whole
+        .or(full_name
             .split_once(", ")
             .map(|(family, given)| (given, family)))
-        .or(whole.rsplit_once(' '))
-        .unwrap_or((whole, ""));
+        .or(full_name.rsplit_once(' '))
+        .unwrap_or((full_name, ""));
     (given.to_owned(), family.to_owned())
 }
 
-/// The values that a resource does not have yet. One that is empty here is removed only if it was
-/// sent from here.
+/// The values that a resource does not have yet. An attribute that is empty in the directory is
+/// removed only if Quorid set it.
 pub(super) fn edits(values: &[Edit], current: Option<&Resource>, unowned: u32) -> Vec<Edit> {
     let is_needed = |edit: &&Edit| {
         if edit.value.is_empty() && unowned & edit.attribute.bit() != 0 {
             return false;
         }
         // A change of case is sent too, except in an address.
-        let is_exact = ![Attribute::Active, Attribute::Email].contains(&edit.attribute);
+        let is_case_sensitive = ![Attribute::Active, Attribute::Email].contains(&edit.attribute);
         current.is_none_or(|current| {
-            !current.shows(edit) || is_exact && current.get(edit.attribute) != edit.value
+            !current.shows(edit) || (is_case_sensitive && current.get(edit.attribute) != edit.value)
         })
     };
     values.iter().filter(is_needed).cloned().collect()
@@ -381,9 +381,9 @@ pub(super) fn digest(value: &str) -> u64 {
     u64::from_be_bytes(std::array::from_fn(|at| hash[at]))
 }
 
-/// Whether the target has chosen its own value for an edit's attribute, and keeps it. It does until
-/// the value changes here. A username that it takes from the address is never replaced, because
-/// that could replace the address.
+/// Whether the target has its own value for the attribute, which should be left alone. That holds
+/// until the directory's value changes. A username that the target derives from the email address
+/// is never replaced, because that could also replace the address.
 pub(super) fn is_targets_choice(edit: &Edit, current: &Resource, copy: &RemoteCopy) -> bool {
     let is_unchanged = copy.sent.get(edit.attribute as usize) == Some(&digest(&edit.value));
     let is_address = edit.attribute == Attribute::UserName
@@ -397,12 +397,13 @@ pub(super) fn is_targets_choice(edit: &Edit, current: &Resource, copy: &RemoteCo
 /// A resource with these values alone.
 pub(super) fn compose(kind: Kind, values: &[Edit]) -> Value {
     let mut resource = json!({"schemas": [kind.schema()]});
-    let present = values.iter().filter(|edit| !edit.value.is_empty());
-    present.for_each(|edit| edit.apply(&mut resource));
+    let non_empty = values.iter().filter(|edit| !edit.value.is_empty());
+    non_empty.for_each(|edit| edit.apply(&mut resource));
     resource
 }
 
-/// Position of the address that is from here: the one for work, or one without a type.
+/// Index of the email address that Quorid manages: the one of type `work`, or else one without a
+/// type.
 fn own_address(user: &Value) -> Option<usize> {
     let addresses = entries(&user["emails"]);
     let is_plain = |entry: &Value| entry.is_object() && text(&entry["type"]).is_empty();
@@ -438,7 +439,7 @@ pub(super) fn text(value: &Value) -> String {
     }
 }
 
-fn is_same(one: &str, other: &str) -> bool {
+fn eq_ignore_case(one: &str, other: &str) -> bool {
     one.to_lowercase() == other.to_lowercase()
 }
 

@@ -1,8 +1,8 @@
 //! A round: some objects are announced, sent, and stored with their results.
 //!
-//! The announcement stores their copies as unknown. Whoever finds such a copy later cannot tell
-//! whether a request for it is still on its way. So the item is sent at once, and again after a
-//! while, when a late request has arrived.
+//! Announcing stores their copies as unknown. A task that finds such a copy later cannot know
+//! whether a request for it is still in flight. So it sends the item immediately, and again after a
+//! delay, by which time a late request has arrived.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -45,14 +45,14 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(30);
 const SUSPECTS_MAX: usize = 3;
 /// Time after which an urgent change no longer waits for the answer to a request about another
 /// object.
-const PATIENCE: Duration = Duration::from_secs(2);
+const INTERRUPT_AFTER: Duration = Duration::from_secs(2);
 
 /// Sends the rounds of one target.
 pub(super) struct Sender<'a> {
     pub(super) worker: Worker,
     pub(super) remote: Remote,
     /// Urgent changes. They end a round early.
-    pub(super) overtaking: &'a mut mpsc::Receiver<Arc<ChangeRecord>>,
+    pub(super) urgent_changes: &'a mut mpsc::Receiver<Arc<ChangeRecord>>,
     pub(super) repeat_after: Duration,
     /// Whether a comparison must follow: a group has got a new id, or a user waits for the
     /// threshold's decision.
@@ -68,7 +68,7 @@ struct Round {
     open: BTreeMap<Item, Step>,
     results: BTreeMap<Item, Option<RemoteCopy>>,
     /// Objects whose other items must follow.
-    again: Vec<ObjectId>,
+    requeue: Vec<ObjectId>,
     /// Revision from before the first request.
     revision: Revision,
 }
@@ -77,13 +77,13 @@ impl<'a> Sender<'a> {
     pub(super) fn new(
         worker: Worker,
         remote: Remote,
-        overtaking: &'a mut mpsc::Receiver<Arc<ChangeRecord>>,
+        urgent_changes: &'a mut mpsc::Receiver<Arc<ChangeRecord>>,
         repeat_after: Duration,
     ) -> Self {
         Self {
             worker,
             remote,
-            overtaking,
+            urgent_changes,
             repeat_after,
             needs_comparison: false,
             creations: Creations::default(),
@@ -98,7 +98,7 @@ impl<'a> Sender<'a> {
 
     /// Whether the target must not get a request now, or more urgent work waits.
     pub(super) fn must_yield(&self, is_urgent: bool) -> bool {
-        self.worker.is_paused() || !is_urgent && !self.overtaking.is_empty()
+        self.worker.is_paused() || (!is_urgent && !self.urgent_changes.is_empty())
     }
 
     /// Sends the first objects of a queue. Those that the round does not reach stay in it.
@@ -106,7 +106,8 @@ impl<'a> Sender<'a> {
         if queue.is_empty() || self.must_yield(is_urgent) {
             return Ok(());
         }
-        let (mut tasks, mut round) = (Vec::new(), Round::default());
+        let mut tasks = Vec::new();
+        let mut round = Round::default();
         let first: Vec<_> = queue.iter().take(OBJECTS_MAX).copied().collect();
         for (task, steps) in first.iter().zip(self.needed(&first)?) {
             if round.open.len() < ITEMS_MAX {
@@ -131,7 +132,7 @@ impl<'a> Sender<'a> {
         self.postpone_members(&mut round);
         self.remote.save(&mut self.worker.progress);
         let is_open = |task: &&Task| {
-            round.again.contains(&task.id) || round.open.keys().any(|item| item.object == task.id)
+            round.requeue.contains(&task.id) || round.open.keys().any(|item| item.object == task.id)
         };
         tasks
             .iter()
@@ -163,20 +164,20 @@ impl<'a> Sender<'a> {
                 self.needs_comparison = true;
                 self.worker.progress.is_comparing = true;
             }
-            let is_allowed =
-                task.is_exempt || !(plan.is_outside || plan.is_for_receipt || is_held_back);
+            let is_for_comparison = plan.is_outside || plan.is_for_receipt || is_held_back;
+            let is_allowed = task.is_exempt || !is_for_comparison;
             let needs_evidence = task.is_exempt && plan.lacks_evidence();
             plan.steps.retain(|step| {
                 is_allowed
-                    && (step.is_needed(view.now) || needs_evidence && step.item.group.is_none())
+                    && (step.is_needed(view.now) || (needs_evidence && step.item.group.is_none()))
             });
             needed.push(plan.steps);
         }
         Ok(needed)
     }
 
-    /// Stores the copies as unknown, and decides again. So a deprovisioning status that was read
-    /// before has seen no older state than the one that is sent.
+    /// Stores the copies as unknown, then recomputes the plan. This ensures that the state being
+    /// sent is at least as recent as any deprovisioning status that was read earlier.
     async fn announce(&mut self, tasks: &[Task], round: &mut Round) -> Result<(), Stop> {
         let due = Some(self.worker.now());
         let unknown = |step: &Step| CopyChange {
@@ -184,7 +185,7 @@ impl<'a> Sender<'a> {
             copy: Some(RemoteCopy {
                 state: CopyState::Unknown,
                 due,
-                ..identified(step)
+                ..copy_with_ids(step)
             }),
         };
         self.worker
@@ -216,19 +217,19 @@ impl<'a> Sender<'a> {
             .cloned()
             .collect();
         steps.sort_by_key(|step| !step.revokes());
-        let mut left = steps.len();
+        let mut remaining = steps.len();
         for step in steps {
-            left -= 1;
+            remaining -= 1;
             if !self.may_send(is_urgent).await? {
                 break;
             }
-            let mut copy = identified(&step);
-            let known = copy.id.clone();
-            let overtaken = self.overtaken(is_urgent && left > 0);
+            let mut copy = copy_with_ids(&step);
+            let previous_id = copy.id.clone();
+            let interruption = self.interruption(is_urgent && remaining > 0);
             let sent = tokio::select! {
                 biased;
                 sent = self.send_object(&step, &mut copy) => sent,
-                () = overtaken => Err(Error::Failed(too_slow())),
+                () = interruption => Err(Error::Failed(interrupted_error())),
             };
             let sent = match sent {
                 Ok(()) => Ok(()),
@@ -239,15 +240,16 @@ impl<'a> Sender<'a> {
             {
                 self.check_groups().await;
             }
-            let sent = self.judge(&step, sent, is_urgent).await;
-            let is_new = copy.id != known && !copy.id.is_empty();
+            let sent = self.assign_blame(&step, sent, is_urgent).await;
+            let is_new = copy.id != previous_id && !copy.id.is_empty();
             if is_new && copy.is_group {
-                (self.needs_comparison, self.worker.progress.is_comparing) = (true, true);
-            } else if is_new && !known.is_empty() {
-                // The memberships name the former id. The repetition finds them if this task ends
-                // first.
-                copy.due = Some(self.repetition());
-                round.again.push(step.item.object);
+                self.needs_comparison = true;
+                self.worker.progress.is_comparing = true;
+            } else if is_new && !previous_id.is_empty() {
+                // The memberships still refer to the old id. If this task stops before updating
+                // them, the scheduled repeat does.
+                copy.due = Some(self.repeat_time());
+                round.requeue.push(step.item.object);
             }
             self.creations.note(step.item.object, &copy);
             self.finish(round, &step, copy, sent);
@@ -255,9 +257,9 @@ impl<'a> Sender<'a> {
         Ok(())
     }
 
-    /// Completes when a request has taken long, and urgent work waits. `is_waiting` says that some
-    /// does already.
-    fn overtaken(&self, is_waiting: bool) -> impl Future<Output = ()> + use<> {
+    /// Completes when the current request is slow and urgent work is waiting. `is_waiting` means
+    /// that urgent work is already waiting.
+    fn interruption(&self, is_waiting: bool) -> impl Future<Output = ()> + use<> {
         let urgent = self.worker.next_urgent();
         let mut last_request = self.remote.last_request.subscribe();
         async move {
@@ -265,9 +267,9 @@ impl<'a> Sender<'a> {
                 urgent.await;
             }
             loop {
-                let began = *last_request.borrow_and_update();
-                sleep_until(began + PATIENCE).await;
-                if *last_request.borrow() == began {
+                let sent_at = *last_request.borrow_and_update();
+                sleep_until(sent_at + INTERRUPT_AFTER).await;
+                if *last_request.borrow() == sent_at {
                     return;
                 }
             }
@@ -283,8 +285,8 @@ impl<'a> Sender<'a> {
         }
     }
 
-    /// The memberships of a user who has failed wait with her, so that her task leaves the front of
-    /// its queue.
+    /// Postpones the memberships of a user who failed to sync until that user's retry, so that the
+    /// task does not block the front of the queue.
     fn postpone_members(&self, round: &mut Round) {
         for step in round.open.values().cloned().collect::<Vec<_>>() {
             let user = round.results.get(&Item::from(step.item.object));
@@ -321,7 +323,7 @@ impl<'a> Sender<'a> {
             if let (Wanted::Member(_, id), false) = (&mut step.wanted, user.id.is_empty()) {
                 id.clone_from(&user.id);
             }
-            let mut copy = identified(&step);
+            let mut copy = copy_with_ids(&step);
             if copy.id.is_empty() {
                 copy.id.clone_from(&user.id);
             }
@@ -369,16 +371,16 @@ impl<'a> Sender<'a> {
                         .transpose()?
                         .flatten()
                         .is_some_and(|copy| copy.unowned & FOREIGN_MEMBERS != 0);
-                    let overtaken = self.overtaken(false);
+                    let interruption = self.interruption(false);
                     tokio::select! {
                         biased;
                         sent = self.remote.add_members(&group, &ids, is_adopted) => sent,
-                        () = overtaken => Err(too_slow()),
+                        () = interruption => Err(interrupted_error()),
                     }
                 } else {
                     self.remote.remove_members(&group, &ids).await
                 };
-                let sent = self.judge(&chunk[0].0, sent, is_urgent).await;
+                let sent = self.assign_blame(&chunk[0].0, sent, is_urgent).await;
                 if chunk.len() > 1
                     && sent.as_ref().is_err_and(|failure| {
                         failure.blame != Blame::Target
@@ -405,9 +407,9 @@ impl<'a> Sender<'a> {
         Ok(!self.must_yield(is_urgent))
     }
 
-    /// Decides whose failure it is. It is the object's until a search fails too, or several objects
-    /// do.
-    async fn judge(
+    /// Decides whether the object or the target is at fault. An unclear failure is blamed on the
+    /// object, unless a probe also fails or several objects fail in a row.
+    async fn assign_blame(
         &mut self,
         step: &Step,
         sent: Result<(), Failure>,
@@ -440,7 +442,7 @@ impl<'a> Sender<'a> {
                     }
                     return Err(failure);
                 }
-                // It may ask for a pause.
+                // Prefer the probe's failure, which may have a `Retry-After`.
                 Err(probed) if probed.blame == Blame::Target => failure = probed,
                 Err(_) => failure.blame = Blame::Target,
             }
@@ -466,50 +468,51 @@ impl<'a> Sender<'a> {
             Ok(()) => {
                 let repeats = was_unknown && !is_planted(PlantedBug::LateRequestStays);
                 copy.due = if repeats {
-                    Some(self.repetition())
+                    Some(self.repeat_time())
                 } else {
                     copy.due.filter(|due| *due > now)
                 };
-                (copy.state, copy.failures, copy.error) = (step.wanted.state(), 0, String::new());
-                let is_out = matches!(step.wanted, Wanted::Inactive { .. });
-                copy.checked = if is_out { round.revision } else { Revision(0) };
+                copy.state = step.wanted.state();
+                copy.failures = 0;
+                copy.error = String::new();
+                let is_deactivated = matches!(step.wanted, Wanted::Inactive { .. });
+                copy.checked = if is_deactivated { round.revision } else { Revision(0) };
             }
             Err(failure) => {
-                let is_of_object = failure.blame != Blame::Target;
-                if is_of_object && copy.error != failure.text {
-                    let (app, id, why) = (
-                        &self.worker.app,
-                        step.item.object.to_string(),
-                        &failure.text,
-                    );
+                let blames_object = failure.blame != Blame::Target;
+                if blames_object && copy.error != failure.text {
+                    let app = &self.worker.app;
+                    let id = step.item.object.to_string();
+                    let why = &failure.text;
                     warn!(
                         event = "object_refused",
                         app, id, why, "{app} rejected {id}: {why}"
                     );
                 }
                 copy.failures += 1;
-                let longest = if is_of_object && failure.is_refusal() {
+                let longest = if blames_object && failure.is_refusal() {
                     LONGEST_REFUSAL_PAUSE
                 } else {
                     LONGEST_PAUSE
                 };
                 copy.due = Some(after(now, backoff(FIRST_PAUSE, copy.failures, longest)));
-                (copy.state, copy.error) = (CopyState::Unknown, failure.text);
+                copy.state = CopyState::Unknown;
+                copy.error = failure.text;
             }
         }
-        let is_over = step.wanted == Wanted::Unmanaged
-            || copy.due.is_none() && matches!(step.wanted, Wanted::NoMember | Wanted::Gone);
+        let is_obsolete = step.wanted == Wanted::Unmanaged
+            || (copy.due.is_none() && matches!(step.wanted, Wanted::NoMember | Wanted::Gone));
         round.open.remove(&step.item);
-        round.results.insert(step.item, (!is_over).then_some(copy));
+        round.results.insert(step.item, (!is_obsolete).then_some(copy));
     }
 
-    fn repetition(&self) -> Time {
+    fn repeat_time(&self) -> Time {
         after(self.worker.now(), self.repeat_after)
     }
 }
 
 /// The copy of a step, or a new one, with the ids that its request will name.
-fn identified(step: &Step) -> RemoteCopy {
+fn copy_with_ids(step: &Step) -> RemoteCopy {
     let mut copy = step.copy.clone().unwrap_or_default();
     copy.is_group |= matches!(step.wanted, Wanted::Group(_));
     if let Wanted::Member(group, user) = &step.wanted {
@@ -518,7 +521,7 @@ fn identified(step: &Step) -> RemoteCopy {
     copy
 }
 
-fn too_slow() -> Failure {
+fn interrupted_error() -> Failure {
     Failure::new(
         Blame::Interrupted,
         "the request was interrupted by a more urgent change",

@@ -5,7 +5,7 @@ use quorid_directory::{ObjectId, provisioning::Feature};
 use serde_json::json;
 
 use super::{
-    remote::{Kind, Remote, encode, no_scim},
+    remote::{Kind, Remote, encode, invalid_response},
     resource::{Resource, entries, text},
 };
 use crate::provisioning::failure::{Blame, Failure};
@@ -15,7 +15,7 @@ const PAGE: usize = 100;
 /// Maximum number of resources that are read from a list.
 const LISTED_MAX: u64 = 10_000_000;
 /// Number of users that are read in place of a search by address.
-const GLANCED_MAX: u64 = 500;
+const SAMPLED_MAX: u64 = 500;
 /// A value that no resource has.
 pub(super) const NOBODY: &str = "00000000-0000-0000-0000-000000000000";
 
@@ -36,7 +36,7 @@ pub(super) enum Filter<'a> {
     Address(&'a str),
 }
 
-/// A reading of all users or groups, page by page.
+/// A paginated listing of all users or groups.
 pub(super) struct Listing {
     kind: Kind,
     count: u64,
@@ -44,7 +44,7 @@ pub(super) struct Listing {
     first: String,
     /// Position for a server that pages by cursors (RFC 9865).
     cursor: Option<String>,
-    pub(super) is_over: bool,
+    pub(super) is_done: bool,
     /// Whether all resources were shown.
     pub(super) is_whole: bool,
 }
@@ -78,10 +78,10 @@ impl Filter<'_> {
         )
     }
 
-    /// Some servers find a user by her address when they are asked for that name.
+    /// Some servers also match email addresses in a search by name.
     pub(super) fn matches(self, kind: Kind, resource: &Resource) -> bool {
         match self {
-            Self::ExternalId(id) => resource.is_of(id),
+            Self::ExternalId(id) => resource.belongs_to(id),
             Self::Name(name) => resource.has_name(kind, name) || resource.has_address(name),
             Self::Address(address) => resource.has_address(address),
         }
@@ -120,8 +120,9 @@ impl Remote {
         Ok(true)
     }
 
-    /// Reads a resource. `filters` find it where `GET` does not. A 404 counts only if it comes
-    /// again after a search has worked, and for a user only if the target has shown another by id.
+    /// Reads a resource. Falls back to `filters` if `GET` does not return it. A 404 is trusted only
+    /// if it repeats after a successful search and, for a user, only if the target has returned
+    /// another user by id.
     pub(super) async fn lookup(
         &mut self,
         kind: Kind,
@@ -191,15 +192,15 @@ impl Remote {
         filters: &[Filter<'_>],
     ) -> Result<Lookup, Failure> {
         match self.lookup(Kind::User, id, filters).await? {
-            Lookup::Unreadable => self.listed(id).await,
+            Lookup::Unreadable => self.find_in_list(id).await,
             read @ (Lookup::Found(_) | Lookup::Absent) => Ok(read),
         }
     }
 
     /// Looks for a user in the whole list, at a target that cannot show it by id.
-    pub(super) async fn listed(&mut self, id: &str) -> Result<Lookup, Failure> {
+    pub(super) async fn find_in_list(&mut self, id: &str) -> Result<Lookup, Failure> {
         let mut listing = Listing::new(Kind::User);
-        while !listing.is_over {
+        while !listing.is_done {
             let mut page = listing.next(self).await?.into_iter();
             if let Some(user) = page.find(|user| user.id == id) {
                 return Ok(Lookup::Found(user));
@@ -213,7 +214,7 @@ impl Remote {
     }
 
     /// The users that match one of the filters, in as much of the list as the target shows.
-    pub(super) async fn shown(&mut self, filters: &[Filter<'_>]) -> Result<Vec<Resource>, Failure> {
+    pub(super) async fn filter_list(&mut self, filters: &[Filter<'_>]) -> Result<Vec<Resource>, Failure> {
         let mut listing = Listing::new(Kind::User);
         listing.matching(self, filters, LISTED_MAX).await
     }
@@ -227,7 +228,7 @@ impl Remote {
         let feature = filter.feature();
         // Groups often have fewer filters than users, so only those of users are remembered.
         let is_user = kind == Kind::User;
-        // A search by name follows this one, so a wrong memory costs nothing.
+        // A search by name follows this one, so skipping it wrongly is harmless.
         let is_skipped =
             is_user && feature == Feature::ExternalIdFilter && self.is_lacking(feature);
         if is_skipped || self.options.lacks.contains(feature) {
@@ -242,12 +243,13 @@ impl Remote {
         };
         let may_lack = |remote: &Self, failure: &Failure| {
             remote.may_lack(feature, failure)
-                || !is_user && failure.is(StatusCode::INTERNAL_SERVER_ERROR)
+                || (!is_user && failure.is(StatusCode::INTERNAL_SERVER_ERROR))
         };
-        // The cause may have been chance, or the parameter for groups.
+        let is_known_missing = is_user && self.is_lacking(feature);
+        // Retry once: the failure may be transient, or caused by `excludedAttributes` for groups.
         if searched
             .as_ref()
-            .is_err_and(|failure| may_lack(self, failure) && !(is_user && self.is_lacking(feature)))
+            .is_err_and(|failure| may_lack(self, failure) && !is_known_missing)
         {
             searched = self.page(&query).await;
         }
@@ -267,7 +269,8 @@ impl Remote {
                     return Ok(Some(page.resources));
                 }
             }
-            // No evidence may rest on a refusal of what has worked before.
+            // This filter has worked before, so its rejection must not count as evidence that
+            // nothing matches.
             Err(failure)
                 if is_user
                     && self.proven.contains(feature)
@@ -286,7 +289,7 @@ impl Remote {
     }
 
     /// The resources with a name, from the whole list if there is no filter.
-    pub(super) async fn named(&mut self, kind: Kind, name: &str) -> Result<Vec<Resource>, Failure> {
+    pub(super) async fn find_by_name(&mut self, kind: Kind, name: &str) -> Result<Vec<Resource>, Failure> {
         match self.search(kind, Filter::Name(name)).await? {
             Some(found) => Ok(found),
             None => self.scan(kind, &[Filter::Name(name)]).await,
@@ -310,10 +313,10 @@ impl Remote {
         Ok(found)
     }
 
-    /// The users with an address. Without a filter, the whole list is read if one `is_expected`.
-    /// Otherwise only its beginning is, because the refusal may have come by chance, or nothing if
-    /// the admin has stated the lack.
-    pub(super) async fn addressed(
+    /// The users with an email address. If the target cannot filter by address, reads the whole
+    /// list if a match `is_expected`. Otherwise reads only its start, because the rejection may be
+    /// transient, or nothing if the admin has declared the filter unsupported.
+    pub(super) async fn find_by_address(
         &mut self,
         address: &str,
         is_expected: bool,
@@ -321,11 +324,11 @@ impl Remote {
         let filter = Filter::Address(address);
         match self.search(Kind::User, filter).await? {
             Some(found) => Ok(found),
-            None if is_expected => self.shown(&[filter]).await,
+            None if is_expected => self.filter_list(&[filter]).await,
             None if self.options.lacks.contains(Feature::MailFilter) => Ok(Vec::new()),
             None => {
                 Listing::new(Kind::User)
-                    .matching(self, &[filter], GLANCED_MAX)
+                    .matching(self, &[filter], SAMPLED_MAX)
                     .await
             }
         }
@@ -334,11 +337,11 @@ impl Remote {
     async fn page(&mut self, path: &str) -> Result<Page, Failure> {
         let list = self.get(path).await?;
         let total = list["totalResults"].as_u64();
-        // Names of attributes have no case (RFC 7643, section 2.1), and Google's manual makes use
-        // of that.
+        // Attribute names are case-insensitive (RFC 7643, section 2.1), and Google's documentation
+        // relies on that.
         let listed = list.get("Resources").unwrap_or(&list["resources"]);
         if total.is_none() && !listed.is_array() {
-            return Err(no_scim("has no totalResults"));
+            return Err(invalid_response("has no totalResults"));
         }
         let resources: Vec<_> = entries(listed)
             .iter()
@@ -346,7 +349,7 @@ impl Remote {
             .filter_map(Resource::new)
             .collect();
         if resources.is_empty() && total > Some(0) && path.contains("?filter=") {
-            return Err(no_scim(
+            return Err(invalid_response(
                 "reports matching resources, but contains none with an id",
             ));
         }
@@ -366,20 +369,20 @@ impl Listing {
             count: 0,
             first: String::new(),
             cursor: None,
-            is_over: false,
+            is_done: false,
             is_whole: false,
         }
     }
 
-    /// The resources that match one of the filters, among the first `most`.
+    /// The resources that match one of the filters, among the first `limit`.
     async fn matching(
         &mut self,
         remote: &mut Remote,
         filters: &[Filter<'_>],
-        most: u64,
+        limit: u64,
     ) -> Result<Vec<Resource>, Failure> {
         let mut found = Vec::new();
-        while !self.is_over && self.count < most {
+        while !self.is_done && self.count < limit {
             let page = self.next(remote).await?.into_iter();
             found.extend(page.filter(|resource| {
                 filters
@@ -403,7 +406,7 @@ impl Listing {
             Ok(page) => page,
             // The target has no list without a filter.
             Err(failure) if failure.blame == Blame::Object => {
-                self.is_over = true;
+                self.is_done = true;
                 return Ok(Vec::new());
             }
             Err(failure) => return Err(failure),
@@ -415,10 +418,10 @@ impl Listing {
             .unwrap_or_default();
         // A server that ignores the position repeats its first page.
         if !first.is_empty() && first == self.first {
-            let is_over = self.cursor.is_some();
+            let is_done = self.cursor.is_some();
             *self = Self {
                 cursor: Some(String::new()),
-                is_over,
+                is_done,
                 ..Self::new(self.kind)
             };
             return Ok(Vec::new());
@@ -427,16 +430,16 @@ impl Listing {
         self.count += page.resources.len() as u64;
         let has_all = page.total.is_none_or(|total| self.count >= total);
         // Some servers give the size of a full page as the total.
-        let may_go_on = page.resources.len() == PAGE || page.total.is_none();
+        let may_have_more = page.resources.len() == PAGE || page.total.is_none();
         if !page.next_cursor.is_empty() {
             // A server that gives nothing but cursors would be asked for ever.
-            self.is_over = page.resources.is_empty();
+            self.is_done = page.resources.is_empty();
             self.cursor = Some(page.next_cursor);
-        } else if self.cursor.is_some() || page.resources.is_empty() || has_all && !may_go_on {
-            self.is_over = true;
+        } else if self.cursor.is_some() || page.resources.is_empty() || (has_all && !may_have_more) {
+            self.is_done = true;
             self.is_whole = has_all;
         }
-        self.is_over |= self.count >= LISTED_MAX;
+        self.is_done |= self.count >= LISTED_MAX;
         Ok(page.resources)
     }
 }

@@ -44,9 +44,9 @@ pub(super) enum Kind {
 impl Message {
     pub(super) fn change(previous: Revision, change: &VisibleChange) -> Self {
         let (name, mut data) = match &change.record {
-            HistoryRecord::Object(record) => of_object(record, change),
+            HistoryRecord::Object(record) => object_event(record, change),
             HistoryRecord::Directory(record) => {
-                ("directory.changed".to_owned(), of_directory(&record.change))
+                ("directory.changed".to_owned(), directory_event(&record.change))
             }
         };
         let stamp = change.record.stamp();
@@ -61,7 +61,7 @@ impl Message {
             id: change.revision.to_string(),
             revision: change.revision,
             kind,
-            body: chained(&name, stamp.time, previous, change.revision, data),
+            body: chained_body(&name, stamp.time, previous, change.revision, data),
         }
     }
 
@@ -70,11 +70,11 @@ impl Message {
             id: format!("gap_{previous}_{revision}"),
             revision,
             kind: Kind::Gap,
-            body: chained("gap", now, previous, revision, json!({})),
+            body: chained_body("gap", now, previous, revision, json!({})),
         }
     }
 
-    /// A message outside the chain.
+    /// A test message, which is not part of the chain of revisions.
     pub(super) fn test(number: u64, now: Time) -> Self {
         Self {
             id: format!("test_{number}"),
@@ -85,7 +85,7 @@ impl Message {
     }
 }
 
-fn chained(name: &str, time: Time, previous: Revision, revision: Revision, data: Value) -> String {
+fn chained_body(name: &str, time: Time, previous: Revision, revision: Revision, data: Value) -> String {
     let (time, previous, revision) = (time.to_string(), previous.0, revision.0);
     let mut message =
         json!({"type": name, "timestamp": time, "revision": revision, "previous": previous});
@@ -120,8 +120,8 @@ fn omit_largest_list(data: &mut Value) -> bool {
     true
 }
 
-fn of_object(record: &ChangeRecord, change: &VisibleChange) -> (String, Value) {
-    let done = match record.done {
+fn object_event(record: &ChangeRecord, change: &VisibleChange) -> (String, Value) {
+    let action = match record.done {
         ObjectChangeKind::Created => "created",
         ObjectChangeKind::Changed => "changed",
         ObjectChangeKind::Deleted => "deleted",
@@ -164,10 +164,10 @@ fn of_object(record: &ChangeRecord, change: &VisibleChange) -> (String, Value) {
         "reason": record.reason,
         "reverts": record.reverts.map(|revision| revision.0),
     });
-    (format!("{}.{done}", kind(record.kind)), data)
+    (format!("{}.{action}", kind(record.kind)), data)
 }
 
-fn of_directory(change: &DirectoryWideChange) -> Value {
+fn directory_event(change: &DirectoryWideChange) -> Value {
     let name = match change {
         DirectoryWideChange::Settings(_) => "settings",
         DirectoryWideChange::AttributeDefined(_) => "schema",
@@ -208,11 +208,11 @@ mod tests {
             before: FeatureLevel::BASE,
             after: FeatureLevel::SUPPORTED,
         };
-        assert_eq!(of_directory(&raised), json!({"name": "level"}));
+        assert_eq!(directory_event(&raised), json!({"name": "level"}));
     }
 
     fn body(data: &Value) -> String {
-        chained(
+        chained_body(
             "group.changed",
             Time(0),
             Revision(1),

@@ -1,7 +1,7 @@
 //! Decides whether the dates in an archive can be trusted to place a time between two revisions.
 //!
-//! The dates come from the clocks of the servers. A clock that was wrong shows only once it is
-//! corrected, as dates that are out of order.
+//! The dates come from the servers' clocks. A wrong clock can be detected only after it is
+//! corrected, when dates appear out of order.
 
 use std::ops::RangeInclusive;
 
@@ -9,35 +9,35 @@ use quorid_directory::Time;
 
 use crate::backup::{archive::Lineage, names::Point};
 
-/// Difference between the clocks of two servers that does not count as disorder.
+/// Tolerated clock skew between servers.
 const TOLERANCE_MS: u64 = 5000;
 
-/// The dates in the names of a lineage, as seen from one target time.
+/// The dates in the file names of a lineage, evaluated for one target time.
 pub(super) struct Dates {
     target: Time,
-    /// The dates that can be right. The others are before the archive began, or in the future.
+    /// Range of plausible dates. All others are before the start of the archive, or in the future.
     credible: RangeInclusive<Time>,
-    /// Sorted by revision.
-    names: Vec<Point>,
+    /// The points in the file names, sorted by revision.
+    named_points: Vec<Point>,
 }
 
 impl Dates {
-    /// `now` is the time of the restoring host. It says nothing if it is before the target.
+    /// `now` is the time of the restoring host. It is ignored if it is before the target.
     pub(super) fn new(lineage: &Lineage, target: Time, now: Time) -> Self {
         let latest = if now >= target { now } else { Time(u64::MAX) };
-        let mut times = lineage.backups.iter().map(|made| made.time);
+        let mut times = lineage.backups.iter().map(|backup| backup.time);
         let earliest = times.find(|time| *time <= latest).unwrap_or_default();
         let credible = Time(earliest.0.saturating_sub(TOLERANCE_MS))..=latest.after(TOLERANCE_MS);
         let start = lineage.start().revision;
-        let mut names: Vec<_> = lineage
+        let mut named_points: Vec<_> = lineage
             .points()
             .filter(|point| point.revision >= start && point.time.0 > 0)
             .collect();
-        names.sort();
+        named_points.sort();
         Self {
             target,
             credible,
-            names,
+            named_points,
         }
     }
 
@@ -45,52 +45,53 @@ impl Dates {
         self.credible.contains(&time)
     }
 
-    /// The last point that was archived well before the target. Whatever date a command up to
-    /// there has, it came before the target.
+    /// The last point that was archived well before the target. All commands up to that point
+    /// happened before the target, regardless of their dates.
     pub(super) fn floor(&self) -> Point {
         let is_before = |point: &&Point| {
             self.is_credible(point.time) && point.time.after(TOLERANCE_MS) <= self.target
         };
-        let last = self.names.iter().rfind(is_before);
+        let last = self.named_points.iter().rfind(is_before);
         last.copied().unwrap_or_default()
     }
 
-    /// Whether the names after this point give no reason to doubt its date.
+    /// Whether the date of `point` can be trusted: later file names show no sign of a wrong clock.
     pub(super) fn is_final(&self, point: Point) -> bool {
-        self.set_back_after(&[point]).is_none()
+        self.revision_before_clock_reset(&[point]).is_none()
     }
 
     /// The revisions that may lie on either side of the target, for a replay that has stopped.
     ///
-    /// `applied` are its backup and the commands since the floor. `rest` are the following commands
-    /// that it has read, or else the date that proves that none followed.
-    pub(super) fn doubt(&self, applied: &[Point], rest: &[Point]) -> Option<RangeInclusive<u64>> {
+    /// `applied` holds the points of the replay's backup and of the commands after the floor.
+    /// `rest` holds the following commands that were read, or else a date that proves that none
+    /// followed.
+    pub(super) fn ambiguous_revisions(&self, applied: &[Point], rest: &[Point]) -> Option<RangeInclusive<u64>> {
         let floor = self.floor();
         let last = floor.max(*applied.last()?);
         let is_earlier = |at: &&Point| at.revision < last.revision || **at == floor;
-        let earlier = self.names.iter().filter(is_earlier);
+        let earlier = self.named_points.iter().filter(is_earlier);
         let mut before: Vec<_> = earlier.chain(applied).copied().collect();
         before.sort();
         let is_late =
             |at: &Point| self.is_credible(at.time) && at.time > self.target.after(TOLERANCE_MS);
-        let is_ancient = |at: &Point| at.time < *self.credible.start();
-        let ancient_from = before.iter().rposition(|at| !is_ancient(at));
-        let ancient_from = ancient_from
+        let is_too_old = |at: &Point| at.time < *self.credible.start();
+        let too_old_from = before.iter().rposition(|at| !is_too_old(at));
+        let too_old_from = too_old_from
             .map(|at| at + 1)
             .filter(|at| *at < before.len());
-        let first = match before.iter().position(is_late).or(ancient_from) {
+        let first = match before.iter().position(is_late).or(too_old_from) {
             Some(at) => before[at.saturating_sub(1)].revision + 1,
             None => last.revision + 1,
         };
-        let end = self.set_back_after(rest).unwrap_or(last.revision);
+        let end = self.revision_before_clock_reset(rest).unwrap_or(last.revision);
         (first <= end).then_some(first..=end)
     }
 
-    /// The last revision before the clock was set back. It may have been ahead for long, so that
-    /// the first of `rest` is really older than the target.
-    fn set_back_after(&self, rest: &[Point]) -> Option<u64> {
+    /// Returns the last revision before the clock was set back, if it was. The clock may have been
+    /// ahead for a long time, so the first point in `rest` may really be older than the target.
+    fn revision_before_clock_reset(&self, rest: &[Point]) -> Option<u64> {
         let (next, read_until) = (*rest.first()?, rest.last()?.revision);
-        let named = self.names.iter().filter(|at| at.revision > read_until);
+        let named = self.named_points.iter().filter(|at| at.revision > read_until);
         let mut later: Vec<_> = rest.iter().chain(named).copied().collect();
         later.retain(|at| at.time >= *self.credible.start());
         let mut pauses = Vec::new();
@@ -122,7 +123,7 @@ mod tests {
     const HOUR: u64 = 3600;
 
     /// Each revision has a command with this date in seconds. The target is second 10,000.
-    fn doubt(seconds: &[u64]) -> Option<RangeInclusive<u64>> {
+    fn ambiguous_revisions(seconds: &[u64]) -> Option<RangeInclusive<u64>> {
         let point = |(revision, second): (u64, &u64)| Point {
             revision,
             time: Time(second * 1000),
@@ -131,11 +132,11 @@ mod tests {
         let dates = Dates {
             target: Time(10_000_000),
             credible: Time(5_000_000)..=Time(50_000_000),
-            names: Vec::new(),
+            named_points: Vec::new(),
         };
         let cut = points.iter().rposition(|at| at.time <= dates.target);
         let (applied, rest) = points.split_at(cut.unwrap() + 1);
-        dates.doubt(applied, rest)
+        dates.ambiguous_revisions(applied, rest)
     }
 
     #[test]
@@ -164,7 +165,7 @@ mod tests {
             (&[9_000, 10_300, 11_000, 45_000, 44_400], Some(2..=3)),
             (&[9_000, 11_000, 45_000, 44_400], None),
         ] {
-            assert_eq!(doubt(seconds), expected, "{seconds:?}");
+            assert_eq!(ambiguous_revisions(seconds), expected, "{seconds:?}");
         }
     }
 
@@ -178,16 +179,16 @@ mod tests {
         let dates = |later: &[Point]| Dates {
             target: Time(10_000_000),
             credible: Time(5_000_000)..=Time(50_000_000),
-            names: [&[backup, point(5000, 9_000)], later].concat(),
+            named_points: [&[backup, point(5000, 9_000)], later].concat(),
         };
-        assert_eq!(dates(&[]).doubt(&[backup], &[]), None);
+        assert_eq!(dates(&[]).ambiguous_revisions(&[backup], &[]), None);
 
         let twice = dates(&[point(5010, 10_060), point(5011, 8_000)]);
-        assert_eq!(twice.doubt(&[backup], &[]), Some(5001..=5011));
+        assert_eq!(twice.ambiguous_revisions(&[backup], &[]), Some(5001..=5011));
 
         let ahead = point(5001, 99_000);
         let dates = dates(&[ahead]);
-        assert_eq!(dates.doubt(&[backup], &[ahead]), Some(5001..=5001));
+        assert_eq!(dates.ambiguous_revisions(&[backup], &[ahead]), Some(5001..=5001));
         assert!(!dates.is_final(ahead));
     }
 }

@@ -57,7 +57,7 @@ impl Fixture {
     }
 
     fn backup_path(&self, revision: u64) -> PathBuf {
-        self.path(&Made::at(time_of(revision), revision, BEGINNING).name)
+        self.path(&Backup::at(time_of(revision), revision, BEGINNING).name)
     }
 
     fn segment_path(&self, first: u64, last: u64) -> PathBuf {
@@ -313,7 +313,7 @@ fn a_file_that_cannot_be_read_now_is_no_reason_to_give_up_changes() {
 fn a_backup_from_a_clock_that_was_behind_is_no_base_for_an_earlier_time() {
     let fixture = Fixture::new();
     fixture.write_backup(40);
-    let ancient = Made::at(Time(1000), 40, BEGINNING).name;
+    let ancient = Backup::at(Time(1000), 40, BEGINNING).name;
     fs::rename(fixture.backup_path(40), fixture.path(&ancient)).unwrap();
     assert_eq!(fixture.rebuild(Until::Time(time_of(25))).unwrap(), (15, 25));
     assert_eq!(fixture.rebuild(Until::Latest).unwrap(), (40, 40));

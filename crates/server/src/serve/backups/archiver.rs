@@ -19,23 +19,23 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use super::{
-    AGAIN, Job, Link, Place, Result, ScheduledBackupTask, TICK, read_barrier,
+    RETRY_INTERVAL, Job, Link, Place, Result, ScheduledBackupTask, TICK, read_barrier,
     segments::SegmentStore,
-    survey::{Kinship, file_at},
+    survey::{Ancestry, file_at},
 };
 use crate::backup::{
-    names::{Made, Point, SegmentName, reach},
+    names::{Backup, Point, SegmentName, reach},
     segment::{ENTRY_BYTES, Segment},
 };
 
 /// Interval between uploads. With a failover, a change is archived within 15 s.
 const UPLOAD_EVERY: Duration = Duration::from_secs(8);
-/// Number of entries from which an upload does not wait, so that the log still has them.
+/// With this many pending entries, upload immediately, before the log is truncated.
 const WAITING_ENTRIES_MAX: u64 = 50_000;
 /// Pause after a failure.
 const RETRY_AFTER: Duration = Duration::from_secs(5);
-/// Interval between scans of a directory, and of a bucket while a gap is open. They notice lost
-/// segments, an outage of the place, and its end.
+/// Interval between scans of a directory, and of a bucket while a gap is open. Scans detect lost
+/// segments, and when an outage of the place starts or ends.
 const SCAN_EVERY: Duration = Duration::from_secs(30);
 /// Time for which a stopping server tries to archive the rest of its log.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -57,9 +57,10 @@ struct Archiver {
     next_scan: Instant,
     next_upload: Instant,
     has_failed: bool,
-    /// Whether it has asked for a backup, because it has none to continue.
+    /// Whether a full backup was requested, because there is none for the segments to continue.
     awaits_backup: bool,
-    /// A stopping server may have no majority, so it does not ask whether its log is complete.
+    /// A stopping server may have no majority, so it skips the read barrier that confirms that its
+    /// log is complete.
     is_stopping: bool,
     error: String,
     store: Option<SegmentStore>,
@@ -76,7 +77,8 @@ impl ScheduledBackupTask {
             let wanted = self.archive_job(kind, &frontend);
             let epoch = wanted.as_ref().map(|(_, epoch)| *epoch);
             if known_epoch.is_some() && epoch.is_some() && epoch != known_epoch {
-                // The newest backup alone should have the current keys and feature level.
+                // Request a full backup, so that the newest backup has the current keys and feature
+                // level without a log replay.
                 link.due.fetch_max(self.node.written().0, Ordering::Relaxed);
             }
             known_epoch = epoch;
@@ -96,8 +98,8 @@ impl ScheduledBackupTask {
                         .is_some_and(|(now, _)| now.has_destination_of(&job))
                 };
                 frontend.note_archive(kind, Some(archiver.status()));
-                let stepped = Box::pin(archiver.step(&place, is_current)).await;
-                pause = archiver.record(stepped, &place);
+                let result = Box::pin(archiver.step(&place, is_current)).await;
+                pause = archiver.record(result, &place);
             }
             frontend.note_archive(kind, archiver.as_ref().map(Archiver::status));
             drop(frontend);
@@ -189,12 +191,12 @@ impl Archiver {
         if self.next_upload > Instant::now() && waiting < WAITING_ENTRIES_MAX {
             return Ok(false);
         }
-        let began = Instant::now();
-        // Another writer may have been here: an earlier leader, or this very process before its
-        // virtual machine was reverted.
+        let started = Instant::now();
+        // Another writer may have added segments: an earlier leader, or this same process before
+        // its VM was reverted to a snapshot.
         let unproven = place.proven(self.timeline) + 1;
         if !self.store().list(unproven).await?.is_empty() {
-            self.next_scan = began;
+            self.next_scan = started;
             return Ok(true);
         }
         now = place.frontend.clock.now();
@@ -221,7 +223,7 @@ impl Archiver {
         segment.time_ms = segment.time_ms.max(end.time.0).min(now.0);
         self.upload(place, segment, history).await?;
         if is_complete {
-            self.next_upload = began + UPLOAD_EVERY;
+            self.next_upload = started + UPLOAD_EVERY;
         }
         Ok(!is_complete)
     }
@@ -240,15 +242,15 @@ impl Archiver {
             self.end = None;
             self.gap = None;
         }
-        let backups = if survey.is_doubtful {
+        let backups = if survey.may_have_diverged {
             None
         } else {
             survey.current().split_last()
         };
         let Some((base, earlier)) = backups else {
-            // The task for full backups sees an empty place by itself.
-            let is_news = !survey.backups.is_empty();
-            if is_news && !std::mem::replace(&mut self.awaits_backup, true) {
+            // The full backup task detects an empty place by itself.
+            let must_wake = !survey.backups.is_empty();
+            if must_wake && !std::mem::replace(&mut self.awaits_backup, true) {
                 place.link.wakeups.fetch_add(1, Ordering::Relaxed);
             }
             self.end = None;
@@ -268,7 +270,7 @@ impl Archiver {
             if let Some(own) = self.end {
                 end = end.min(own);
             } else if let Some(earlier) = earlier.last() {
-                end = end.min(self.own_reach(place, earlier).await?.unwrap_or(end));
+                end = end.min(self.own_log_end(place, earlier).await?.unwrap_or(end));
             }
         }
         self.recoverable = reached;
@@ -278,19 +280,19 @@ impl Archiver {
         }
         // Listing a day's segments takes many requests to a bucket.
         let is_costly = self.job.bucket.is_some() && self.gap.is_none();
-        self.next_scan = Instant::now() + if is_costly { AGAIN } else { SCAN_EVERY };
+        self.next_scan = Instant::now() + if is_costly { RETRY_INTERVAL } else { SCAN_EVERY };
         Ok(())
     }
 
-    /// The end of the segments that follow a backup, if it is part of this server's history. Files
-    /// from before an upgrade cannot prove that, and get the benefit of the doubt: the reported
-    /// point rests on a later backup.
-    async fn own_reach(&self, place: &Place<'_>, backup: &Made) -> Result<Option<Point>> {
+    /// The end of the segments after `backup`, if it belongs to this server's history. Files from
+    /// before an upgrade cannot prove that, but are accepted, because the reported recovery point
+    /// is based on a later backup.
+    async fn own_log_end(&self, place: &Place<'_>, backup: &Backup) -> Result<Option<Point>> {
         let segments = self.store().list(backup.revision).await?;
         let end = reach(backup.point(), &segments);
         let path = file_at(end.revision, backup, &segments);
-        let kinship = place.kinship(end.revision, &path).await?;
-        Ok(matches!(kinship, Kinship::Own | Kinship::Unnamed).then_some(end))
+        let ancestry = place.ancestry(end.revision, &path).await?;
+        Ok(matches!(ancestry, Ancestry::Own | Ancestry::Unnamed).then_some(end))
     }
 
     /// Resumes at a backup that bridges the gap. Without one, requests a full backup and resumes
@@ -321,14 +323,14 @@ impl Archiver {
     ) -> Result<()> {
         let last = segment.last();
         let time = Time(segment.time_ms);
-        let name = SegmentName::format(&place.beginning(self.timeline), segment.first, last, time);
+        let name = SegmentName::format(&place.name_prefix(self.timeline), segment.first, last, time);
         let recipients = self.job.recipients.clone();
         let threads = Arc::clone(&place.frontend.threads);
         let sealed = threads
             .run_in_pool(move || segment.seal(&recipients, history))
             .await??;
         self.store().put(name, sealed).await?;
-        place.prove(self.timeline, last);
+        place.mark_proven(self.timeline, last);
         self.advance(last, time);
         Ok(())
     }
@@ -346,15 +348,15 @@ impl Archiver {
     }
 
     /// Logs a change of the error. Returns the pause before the next step.
-    fn record(&mut self, stepped: Result<bool>, place: &Place<'_>) -> Duration {
-        if (self.gap.is_some() || self.end.is_none()) && stepped.is_ok() && self.has_failed {
+    fn record(&mut self, result: Result<bool>, place: &Place<'_>) -> Duration {
+        if (self.gap.is_some() || self.end.is_none()) && result.is_ok() && self.has_failed {
             place.link.wakeups.fetch_add(1, Ordering::Relaxed);
         }
-        self.has_failed = stepped.is_err();
-        let waiting = self.gap.map_or("", |_| BRIDGING).to_owned();
-        let (error, pause) = match stepped {
-            Ok(true) => (waiting, Duration::ZERO),
-            Ok(false) => (waiting, TICK),
+        self.has_failed = result.is_err();
+        let gap_error = self.gap.map_or("", |_| BRIDGING).to_owned();
+        let (error, pause) = match result {
+            Ok(true) => (gap_error, Duration::ZERO),
+            Ok(false) => (gap_error, TICK),
             Err(error) => (error.to_string(), RETRY_AFTER),
         };
         let location = place.location();

@@ -1,7 +1,7 @@
 //! Scheduled backups in an S3 bucket.
 //!
-//! A backup is written to a local file first, so that a slow bucket does not hold the state. It
-//! counts once its *mark*, an empty object, says that it was read back.
+//! A backup is written to a local file first, so that a slow bucket does not keep a view of the
+//! state open. It only counts once it has a *marker*, an empty object written after verification.
 
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -15,10 +15,10 @@ use super::{
     Result, ScheduledBackupFailure,
     folder::{Folder, NewBackup},
 };
-use crate::backup::names::{MARK, Made};
+use crate::backup::names::{VERIFIED_SUFFIX, Backup};
 
 /// Name of the local file.
-const SPOOLED: &str = "next.backup";
+const SPOOL_FILE: &str = "next.backup";
 
 /// Creates a client with the site's credentials.
 pub(super) fn connect(settings: &Bucket, frontend: &Frontend) -> Result<Client> {
@@ -37,7 +37,7 @@ pub(super) fn connect(settings: &Bucket, frontend: &Frontend) -> Result<Client> 
 /// Removes the local file that a killed process has left. The next backup reports any problem.
 pub(super) async fn clear_spool(spool: &Folder) {
     if let Ok(names) = spool.names().await {
-        let spooled = names.into_iter().filter(|name| name.starts_with(SPOOLED));
+        let spooled = names.into_iter().filter(|name| name.starts_with(SPOOL_FILE));
         let _ = spool.remove(spooled.collect()).await;
     }
 }
@@ -53,57 +53,57 @@ impl<'a> BucketStore<'a> {
         Ok(Self { client, spool })
     }
 
-    /// Returns name and size of the backups that have a mark.
-    pub(super) async fn list(&self, beginning: &str) -> Result<Vec<(String, u64)>> {
-        let (marked, _) = self.marked_and_others(beginning).await?;
-        Ok(marked
+    /// Returns name and size of the backups that have a marker.
+    pub(super) async fn list(&self, name_prefix: &str) -> Result<Vec<(String, u64)>> {
+        let (verified, _) = self.verified_and_unverified(name_prefix).await?;
+        Ok(verified
             .into_iter()
-            .map(|made| (made.name, made.bytes))
+            .map(|backup| (backup.name, backup.bytes))
             .collect())
     }
 
-    /// Reads the beginning of an object.
+    /// Reads the first bytes of an object.
     pub(super) async fn read_header(&self, path: &str) -> Result<Vec<u8>> {
         Ok(self.client.range(path, 0).await?)
     }
 
-    async fn marked_and_others(&self, beginning: &str) -> Result<(Vec<Made>, Vec<Made>)> {
-        let objects = self.client.list(beginning, "").await?;
-        let marked: BTreeSet<_> = objects
+    async fn verified_and_unverified(&self, name_prefix: &str) -> Result<(Vec<Backup>, Vec<Backup>)> {
+        let objects = self.client.list(name_prefix, "").await?;
+        let verified: BTreeSet<_> = objects
             .iter()
-            .filter_map(|(name, _)| name.strip_suffix(MARK))
+            .filter_map(|(name, _)| name.strip_suffix(VERIFIED_SUFFIX))
             .collect();
         let mut all: Vec<_> = objects
             .iter()
-            .filter_map(|(name, bytes)| Made::named(name, *bytes))
-            .filter_map(|(origin, made)| origin.is_bucket().then_some(made))
+            .filter_map(|(name, bytes)| Backup::named(name, *bytes))
+            .filter_map(|(origin, backup)| origin.is_bucket().then_some(backup))
             .collect();
         all.sort();
         Ok(all
             .into_iter()
-            .partition(|made| marked.contains(made.name.as_str())))
+            .partition(|backup| verified.contains(backup.name.as_str())))
     }
 
-    /// Stores a backup and its mark. Returns its size.
+    /// Stores a backup and its marker. Returns its size.
     pub(super) async fn write(&self, name: &str, backup: NewBackup) -> Result<u64> {
-        let bytes = self.spool.write(SPOOLED, backup).await?;
+        let bytes = self.spool.write(SPOOL_FILE, backup).await?;
         let stored = async {
             self.send(name, bytes).await?;
-            self.compare(name, bytes).await?;
+            self.verify(name, bytes).await?;
             self.client
-                .put(&format!("{name}{MARK}"), Bytes::new())
+                .put(&format!("{name}{VERIFIED_SUFFIX}"), Bytes::new())
                 .await?;
             Ok(bytes)
         };
         let stored = stored.await;
-        self.spool.remove(vec![SPOOLED.to_owned()]).await?;
+        self.spool.remove(vec![SPOOL_FILE.to_owned()]).await?;
         stored
     }
 
     async fn send(&self, name: &str, bytes: u64) -> Result<()> {
         let part = async |offset| {
             self.spool
-                .read(SPOOLED, offset, PART_BYTES)
+                .read(SPOOL_FILE, offset, PART_BYTES)
                 .await
                 .map(Bytes::from)
         };
@@ -119,16 +119,16 @@ impl<'a> BucketStore<'a> {
         };
         let sent = sent.await;
         if sent.is_err() {
-            // The first error says more.
+            // Report the upload error rather than a failure to abort.
             let _ = upload.abort().await;
         }
         sent
     }
 
-    async fn compare(&self, name: &str, bytes: u64) -> Result<()> {
+    async fn verify(&self, name: &str, bytes: u64) -> Result<()> {
         for offset in (0..bytes).step_by(RANGE_BYTES) {
             if self.client.range(name, offset).await?
-                != self.spool.read(SPOOLED, offset, RANGE_BYTES).await?
+                != self.spool.read(SPOOL_FILE, offset, RANGE_BYTES).await?
             {
                 return Err(Error::Differs.into());
             }
@@ -136,29 +136,30 @@ impl<'a> BucketStore<'a> {
         Ok(())
     }
 
-    /// Removes what failed attempts have left: incomplete uploads, and backups without a mark.
-    pub(super) async fn clean_up(&self, beginning: &str) -> Result<()> {
-        // Not every key or server can list uploads. A lifecycle rule removes them there.
-        let _ = self.client.abort_uploads(beginning).await;
-        let (marked, others) = self.marked_and_others(beginning).await?;
-        for other in others.iter().rev() {
-            if self.client.delete(&other.name).await? {
+    /// Removes what failed attempts have left: incomplete uploads, and backups without a marker.
+    pub(super) async fn clean_up(&self, name_prefix: &str) -> Result<()> {
+        // Some access keys and providers cannot list uploads. There, a lifecycle rule must remove
+        // them.
+        let _ = self.client.abort_uploads(name_prefix).await;
+        let (verified, unverified) = self.verified_and_unverified(name_prefix).await?;
+        for backup in unverified.iter().rev() {
+            if self.client.delete(&backup.name).await? {
                 continue;
             }
             // This read is a probe. Its failure cancels the upload, so that copies which can be
             // neither verified nor deleted do not pile up.
-            if marked.last() < Some(other) {
-                self.client.range(&other.name, 0).await?;
+            if verified.last() < Some(backup) {
+                self.client.range(&backup.name, 0).await?;
             }
             break;
         }
         Ok(())
     }
 
-    /// Removes these backups, if the key is allowed to.
+    /// Removes these backups, if the access key has permission.
     pub(super) async fn remove(&self, names: Vec<String>) -> Result<()> {
         for name in names {
-            if !self.client.delete(&format!("{name}{MARK}")).await? {
+            if !self.client.delete(&format!("{name}{VERIFIED_SUFFIX}")).await? {
                 break;
             }
             self.client.delete(&name).await?;

@@ -29,7 +29,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 const CHECK_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
 /// The file systems of network shares, by `statfs(2)`: NFS, SMB, CIFS, SMB2 and Ceph.
-const SHARES: [u32; 5] = [0x6969, 0x517b, 0xff53_4d42, 0xfe53_4d42, 0x00c3_6400];
+const NETWORK_FILE_SYSTEMS: [u32; 5] = [0x6969, 0x517b, 0xff53_4d42, 0xfe53_4d42, 0x00c3_6400];
 
 /// The directory of scheduled backups.
 pub(super) struct Folder {
@@ -37,8 +37,8 @@ pub(super) struct Folder {
     threads: Arc<dyn Executor>,
     /// Writing fails once the disk has less free space.
     free_bytes_min: u64,
-    /// Locked while a thread uses the directory. One that hangs cannot be ended, so no second one
-    /// follows it.
+    /// Locked while a thread uses the directory. A hung thread cannot be cancelled, so this keeps
+    /// more threads from piling up behind it.
     in_use: Arc<Mutex<()>>,
 }
 
@@ -49,7 +49,8 @@ pub(super) struct NewBackup {
     pub(super) parts: BoxStream<'static, std::result::Result<BackupPart, Fault>>,
 }
 
-/// A file between two steps. Dropping it removes the file, which must happen in the pool too.
+/// A partly written backup file. Dropping it removes the file, which must also happen in the thread
+/// pool.
 struct Unfinished {
     writer: Option<BackupWriter<AtomicFileWriter>>,
     threads: Arc<dyn Executor>,
@@ -88,13 +89,13 @@ impl Folder {
         &self.path
     }
 
-    /// Whether the directory is known to be on another machine.
+    /// Whether the directory is known to be a network share.
     pub(super) async fn is_share(&self) -> bool {
-        let found = self.step(|path| Ok(rustix::fs::statfs(path)?)).await;
-        found.is_ok_and(|found| {
-            SHARES
+        let stats = self.step(|path| Ok(rustix::fs::statfs(path)?)).await;
+        stats.is_ok_and(|stats| {
+            NETWORK_FILE_SYSTEMS
                 .iter()
-                .any(|share| i128::from(*share) == i128::from(found.f_type))
+                .any(|share| i128::from(*share) == i128::from(stats.f_type))
         })
     }
 
@@ -114,7 +115,7 @@ impl Folder {
         .await
     }
 
-    /// Returns those of the entries that are regular files, with their sizes.
+    /// Returns name and size of the regular files among `names`.
     pub(super) async fn sizes(&self, names: Vec<String>) -> Result<Vec<(String, u64)>> {
         self.step(move |path| {
             let mut files = Vec::new();
@@ -131,7 +132,7 @@ impl Folder {
     }
 
     /// Removes the partial files among `names` that no process writes any more. `is_own` gets the
-    /// name that the finished file would have. One that cannot be removed is tried again next time.
+    /// name that the finished file would have. Failed removals are retried next time.
     pub(super) async fn remove_unfinished(&self, names: &[String], is_own: impl Fn(&str) -> bool) {
         let unfinished = names.iter().filter_map(|name| name.strip_suffix(PARTIAL));
         let own = unfinished.filter(|name| is_own(name)).map(str::to_owned);
@@ -232,17 +233,17 @@ impl Folder {
     ) -> Result<T> {
         let guard = Arc::clone(&self.in_use)
             .try_lock_owned()
-            .map_err(|_| self.hangs())?;
+            .map_err(|_| self.unresponsive_error())?;
         let work = move || {
             let _guard = guard;
             work()
         };
         let done = timeout(limit, self.threads.run_in_pool(work)).await;
-        done.map_err(|_| self.hangs())??
+        done.map_err(|_| self.unresponsive_error())??
     }
 
-    fn hangs(&self) -> ScheduledBackupFailure {
-        ScheduledBackupFailure::Hangs(self.path.clone())
+    fn unresponsive_error(&self) -> ScheduledBackupFailure {
+        ScheduledBackupFailure::Unresponsive(self.path.clone())
     }
 }
 
@@ -291,7 +292,7 @@ mod tests {
         for _ in 0..3 {
             assert!(matches!(
                 folder.create().await,
-                Err(ScheduledBackupFailure::Hangs(_))
+                Err(ScheduledBackupFailure::Unresponsive(_))
             ));
         }
         held.try_recv().unwrap()();

@@ -7,13 +7,13 @@ use quorid_outbound::bucket::Client;
 use super::{Place, Result, bucket, folder::Folder};
 use crate::backup::names::SegmentName;
 
-/// Time after which a request to the bucket is repeated. Waiting longer would lose changes.
+/// Timeout after which a request to the bucket is retried. Waiting longer would lose changes.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// Number of files that one step removes, so that it ends in time on a network share.
-const REMOVED_AT_ONCE: usize = 500;
+const REMOVE_BATCH_SIZE: usize = 500;
 
 pub(super) struct SegmentStore {
-    beginning: String,
+    name_prefix: String,
     backend: Backend,
 }
 
@@ -24,40 +24,40 @@ enum Backend {
 
 impl SegmentStore {
     pub(super) fn new(place: &Place<'_>, timeline: u32) -> Result<Self> {
-        let beginning = place.beginning(timeline);
+        let name_prefix = place.name_prefix(timeline);
         let backend = match &place.job.bucket {
             Some(settings) => {
                 let client = bucket::connect(settings, place.frontend)?;
                 Backend::Bucket(Box::new(client.with_timeout(REQUEST_TIMEOUT)))
             }
-            None => Backend::Directory(place.folder.subfolder(&SegmentName::folder(&beginning))),
+            None => Backend::Directory(place.folder.subfolder(&SegmentName::folder(&name_prefix))),
         };
-        Ok(Self { beginning, backend })
+        Ok(Self { name_prefix, backend })
     }
 
     /// Returns the segments that end at this revision or later, sorted by their first revision.
     pub(super) async fn list(&self, revision: u64) -> Result<Vec<SegmentName>> {
         let names = match &self.backend {
             Backend::Bucket(client) => {
-                let beginning = self.path(&self.beginning);
+                let name_prefix = self.path(&self.name_prefix);
                 let listed = client
-                    .list(&beginning, &SegmentName::start(&beginning, revision))
+                    .list(&name_prefix, &SegmentName::start(&name_prefix, revision))
                     .await?;
                 let names = listed.iter().filter_map(|(name, _)| name.rsplit_once('/'));
                 names.map(|(_, name)| name.to_owned()).collect()
             }
             Backend::Directory(folder) => {
                 let mut names = folder.names().await?;
-                let is_own = |name: &str| SegmentName::parse(name, &self.beginning, 0).is_some();
+                let is_own = |name: &str| SegmentName::parse(name, &self.name_prefix, 0).is_some();
                 folder.remove_unfinished(&names, is_own).await;
-                let start = SegmentName::start(&self.beginning, revision);
+                let start = SegmentName::start(&self.name_prefix, revision);
                 names.retain(|name| *name > start);
                 names
             }
         };
         let segments = names
             .iter()
-            .filter_map(|name| SegmentName::parse(name, &self.beginning, 0));
+            .filter_map(|name| SegmentName::parse(name, &self.name_prefix, 0));
         let mut segments: Vec<_> = segments
             .filter(|segment| segment.last >= revision)
             .collect();
@@ -83,8 +83,8 @@ impl SegmentStore {
         }
     }
 
-    /// Removes the segments that a backup of this revision makes unnecessary. One that ends at
-    /// that revision stays, so that a server whose memory was reverted finds it.
+    /// Removes the segments that a backup of this revision makes unnecessary. A segment that ends
+    /// exactly at that revision is kept, so that a server reverted to a VM snapshot finds it.
     pub(super) async fn remove_until(&self, revision: u64) -> Result<()> {
         let old = self
             .list(0)
@@ -101,7 +101,7 @@ impl SegmentStore {
                 }
             }
             Backend::Directory(folder) => {
-                for names in names.chunks(REMOVED_AT_ONCE) {
+                for names in names.chunks(REMOVE_BATCH_SIZE) {
                     folder.remove(names.to_vec()).await?;
                 }
             }
@@ -110,6 +110,6 @@ impl SegmentStore {
     }
 
     fn path(&self, name: &str) -> String {
-        format!("{}/{name}", SegmentName::folder(&self.beginning))
+        format!("{}/{name}", SegmentName::folder(&self.name_prefix))
     }
 }

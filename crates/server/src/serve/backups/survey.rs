@@ -11,7 +11,7 @@ use tracing::warn;
 use super::{Place, Result, ScheduledBackupFailure, read_barrier, segments::SegmentStore};
 use crate::backup::{
     header,
-    names::{FIRST_TIMELINE, Made, SegmentName},
+    names::{FIRST_TIMELINE, Backup, SegmentName},
 };
 
 /// The content of a place.
@@ -20,11 +20,12 @@ pub(super) struct Survey {
     /// The timeline in which this server writes.
     pub(super) timeline: u32,
     /// This writer's backups of all timelines, the oldest first.
-    pub(super) backups: Vec<Made>,
+    pub(super) backups: Vec<Backup>,
     /// The segments from the timeline's newest backup on, sorted by their first revision.
     pub(super) segments: Vec<SegmentName>,
-    /// Whether the timeline may end in another history. A full backup settles that.
-    pub(super) is_doubtful: bool,
+    /// Whether the last file of the timeline may be from a different history. A full backup
+    /// resolves that.
+    pub(super) may_have_diverged: bool,
 }
 
 /// The last revision that is known to be this server's own, in one timeline of one place.
@@ -36,20 +37,20 @@ pub(super) struct Proven {
 }
 
 /// How a file relates to this server's history.
-pub(super) enum Kinship {
+pub(super) enum Ancestry {
     Own,
     /// The cluster's data was rolled back after the file was written.
     Abandoned,
-    /// The file names no history, as those of version 0.5 do.
+    /// The file has no history checksum, like files from version 0.5.
     Unnamed,
-    /// The log was truncated since.
+    /// The log has been truncated, so the file cannot be compared with it.
     Unknown,
 }
 
 impl Survey {
     /// The backups of the current timeline, the oldest first.
-    pub(super) fn current(&self) -> &[Made] {
-        let earlier = |made: &Made| made.timeline < self.timeline;
+    pub(super) fn current(&self) -> &[Backup] {
+        let earlier = |backup: &Backup| backup.timeline < self.timeline;
         &self.backups[self.backups.partition_point(earlier)..]
     }
 }
@@ -57,10 +58,10 @@ impl Survey {
 impl Place<'_> {
     /// Lists the place. Begins the next timeline if the cluster has abandoned the last one.
     pub(super) async fn survey(&self) -> Result<Survey> {
-        let (backups, of_others) = self.list().await?;
-        let listed = backups.iter().chain(&of_others).map(|made| made.timeline);
-        let least = self.link.timeline.load(Ordering::Relaxed);
-        let timeline = listed.fold(least.max(FIRST_TIMELINE), u32::max);
+        let (backups, other_servers) = self.list().await?;
+        let listed = backups.iter().chain(&other_servers).map(|backup| backup.timeline);
+        let lowest_timeline = self.link.timeline.load(Ordering::Relaxed);
+        let timeline = listed.fold(lowest_timeline.max(FIRST_TIMELINE), u32::max);
         let mut survey = Survey {
             timeline,
             backups,
@@ -72,7 +73,7 @@ impl Place<'_> {
             let ends = survey.segments.iter().map(|segment| segment.last);
             let revision = ends.fold(base.revision, u64::max);
             (revision, file_at(revision, &base, &survey.segments))
-        } else if let Some(other) = of_others.last().filter(|made| made.timeline == timeline) {
+        } else if let Some(other) = other_servers.last().filter(|backup| backup.timeline == timeline) {
             // Servers that share a directory share its timelines, because a restore merges them.
             (other.revision, other.name.clone())
         } else {
@@ -81,10 +82,10 @@ impl Place<'_> {
         if revision <= self.proven(timeline) {
             return Ok(survey);
         }
-        match self.kinship(revision, &path).await? {
-            Kinship::Own => self.prove(timeline, revision),
-            Kinship::Unnamed | Kinship::Unknown => survey.is_doubtful = true,
-            Kinship::Abandoned => {
+        match self.ancestry(revision, &path).await? {
+            Ancestry::Own => self.mark_proven(timeline, revision),
+            Ancestry::Unnamed | Ancestry::Unknown => survey.may_have_diverged = true,
+            Ancestry::Abandoned => {
                 survey.timeline = timeline.saturating_add(1);
                 survey.segments.clear();
                 self.begin_timeline(survey.timeline, &path);
@@ -94,24 +95,24 @@ impl Place<'_> {
     }
 
     /// Compares a file that ends at this revision with this server's log.
-    pub(super) async fn kinship(&self, revision: u64, path: &str) -> Result<Kinship> {
+    pub(super) async fn ancestry(&self, revision: u64, path: &str) -> Result<Ancestry> {
         if revision > self.node.written().0 {
             let barrier = read_barrier(self.node).await;
             barrier.map_err(ScheduledBackupFailure::Stale)?;
             if revision > self.node.written().0 {
-                return Ok(Kinship::Abandoned);
+                return Ok(Ancestry::Abandoned);
             }
         }
         if is_planted(PlantedBug::ArchiveTrustsRevisions) {
-            return Ok(Kinship::Own);
+            return Ok(Ancestry::Own);
         }
         let Some(own) = self.node.history_at(Revision(revision)).await? else {
-            return Ok(Kinship::Unknown);
+            return Ok(Ancestry::Unknown);
         };
         Ok(match header::history_in(&self.read_header(path).await?) {
-            Some(named) if named == own => Kinship::Own,
-            Some(_) => Kinship::Abandoned,
-            None => Kinship::Unnamed,
+            Some(checksum) if checksum == own => Ancestry::Own,
+            Some(_) => Ancestry::Abandoned,
+            None => Ancestry::Unnamed,
         })
     }
 
@@ -122,7 +123,7 @@ impl Place<'_> {
         if applies { proven.revision } else { 0 }
     }
 
-    pub(super) fn prove(&self, timeline: u32, revision: u64) {
+    pub(super) fn mark_proven(&self, timeline: u32, revision: u64) {
         let revision = revision.max(self.proven(timeline));
         *self.link.proven.lock() = Proven {
             location: self.location(),
@@ -142,7 +143,7 @@ impl Place<'_> {
 }
 
 /// The path of the backup or segment that ends at this revision.
-pub(super) fn file_at(revision: u64, base: &Made, segments: &[SegmentName]) -> String {
+pub(super) fn file_at(revision: u64, base: &Backup, segments: &[SegmentName]) -> String {
     match segments.iter().find(|segment| segment.last == revision) {
         Some(segment) if revision > base.revision => segment.path.clone(),
         Some(_) | None => base.name.clone(),
