@@ -299,8 +299,8 @@ impl LeaderFinder {
         }
     }
 
-    /// Processes a `NOT_LEADER` error of the server `sender`, with the term and leader that the error
-    /// named.
+    /// Processes a `NOT_LEADER` error of the server `sender`, with the term and leader that the
+    /// error named.
     pub(crate) fn note_not_leader(
         &self,
         sender: &ServerConnectionPool,

@@ -86,8 +86,8 @@ pub struct RunningServer {
 }
 
 impl RunningServer {
-    /// Starts a server: opens its ports, calls `on_listening`, joins or forms the cluster, and starts to
-    /// serve clients. Waits for the other servers without a time limit.
+    /// Starts a server: opens its ports, calls `on_listening`, joins or forms the cluster, and
+    /// starts to serve clients. Waits for the other servers without a time limit.
     pub async fn start(
         config: ValidatedServerConfig,
         tls: &ServerTls,
