@@ -53,7 +53,7 @@ pub(crate) struct RecordedSimulationEvents {
     pub(crate) old_copy: SimDiskRollbackFaultPhase,
     /// Counters of events such as logins to apps, by their name in the report.
     pub(crate) counters: BTreeMap<&'static str, u64>,
-    /// Sessions for which the simulated app has accepted a back-channel back-channel logout.
+    /// Sessions for which the simulated app has accepted a back-channel logout.
     pub(crate) told: BTreeSet<String>,
     /// The last committed cluster membership, with its log index.
     pub(crate) membership: (u64, MembershipServerIds),

@@ -28,7 +28,7 @@ use crate::{
 pub(crate) const ISSUER: &str = "https://id.example.org";
 const USERS: [&str; 2] = ["sara", "tomas"];
 pub(crate) const PASSWORD: &str = "seventh-sesame";
-/// Port on which the simulated app receives back-channel back-channel logouts.
+/// Port on which the simulated app receives back-channel logouts.
 const APP_PORT: u16 = 80;
 /// Redirect URI of the simulated app, in plain and in URL-encoded form.
 const REDIRECT_URI: [&str; 2] = [
@@ -371,7 +371,7 @@ async fn edit(admin: &Client, user: &str, edit: AttributeEdit) -> Result<(), Err
     admin.update_account(change).await.map(drop)
 }
 
-/// Runs the simulated app's HTTP server, which receives back-channel back-channel logouts. It
+/// Runs the simulated app's HTTP server, which receives back-channel logouts. It
 /// refuses some of them at random.
 pub(crate) async fn receive_notices(seed: u64, observer: SimulationRunRecorder) -> turmoil::Result {
     let mut chance = SeededRandomGenerator::new(seed, APP_HOST);

@@ -211,8 +211,9 @@ impl Client {
             let lost = member(before, &expected.server_name);
             let gone =
                 lost.is_some_and(|lost| current.servers.iter().all(|server| server.id != lost.id));
-            gone && member(current, new_name)
-                .is_some_and(|new| has_addresses(new, &expected.client_address, &expected.peer_address))
+            gone && member(current, new_name).is_some_and(|new| {
+                has_addresses(new, &expected.client_address, &expected.peer_address)
+            })
         })
         .await
     }

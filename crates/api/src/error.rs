@@ -159,7 +159,9 @@ impl fmt::Display for Unavailable {
                 .tries
                 .iter()
                 .filter(|attempt| attempt.problem == *problem);
-            let servers: Vec<_> = same_problem.map(|attempt| attempt.server.as_str()).collect();
+            let servers: Vec<_> = same_problem
+                .map(|attempt| attempt.server.as_str())
+                .collect();
             write!(f, "; {}: {problem}", servers.join(", "))?;
         }
         Ok(())

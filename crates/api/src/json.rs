@@ -4,7 +4,10 @@ use prost_types::Timestamp;
 use serde::Serializer;
 
 /// Writes a time by RFC 3339, and an empty text for none.
-pub(crate) fn time<S: Serializer>(time: &Option<Timestamp>, serializer: S) -> Result<S::Ok, S::Error> {
+pub(crate) fn time<S: Serializer>(
+    time: &Option<Timestamp>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     match time {
         Some(time) => serializer.collect_str(time),
         None => serializer.serialize_str(""),

@@ -150,7 +150,8 @@ impl Client {
         let until = tokio::time::Instant::now() + wait;
         loop {
             let remaining = until.saturating_duration_since(tokio::time::Instant::now());
-            let wait_ms = u32::try_from(remaining.as_millis()).map_or(STEP_MS, |ms| ms.min(STEP_MS));
+            let wait_ms =
+                u32::try_from(remaining.as_millis()).map_or(STEP_MS, |ms| ms.min(STEP_MS));
             let request = GetReceiptRequest {
                 account: account.to_string(),
                 wait_ms,

@@ -140,7 +140,8 @@ impl RetryingRpcSender {
                     on_delay(&trail.unavailable(start, &self.finder));
                 }
                 let until = deadline.min(Instant::now() + backoff.next());
-                let has_new_leader = pause(plan, until, &mut leadership, &round, busy.as_deref()).await;
+                let has_new_leader =
+                    pause(plan, until, &mut leadership, &round, busy.as_deref()).await;
                 if Instant::now() >= deadline {
                     return Err(trail.error(start, &self.finder));
                 }
@@ -153,7 +154,8 @@ impl RetryingRpcSender {
             };
 
             let attempt = limits.next(&server.endpoint, deadline);
-            let response = self.try_server(plan, &server, &known, &mut leadership, attempt, message);
+            let response =
+                self.try_server(plan, &server, &known, &mut leadership, attempt, message);
             let failure = match response.await {
                 Ok(answer) => return Ok(answer),
                 Err(failure) => failure,
@@ -189,7 +191,9 @@ impl RetryingRpcSender {
                         return Err(refusal.into());
                     }
                     let unreachable = lost.obstacle == Obstacle::Unreachable;
-                    if (is_only_target && unreachable) || (trail.outcome_unknown && !plan.repeatable) {
+                    if (is_only_target && unreachable)
+                        || (trail.outcome_unknown && !plan.repeatable)
+                    {
                         return Err(trail.error(start, &self.finder));
                     }
                 }
@@ -335,7 +339,8 @@ async fn pause(
         let is_new = |leader: &ServerConnectionPool| {
             saw_no_leader || now.term > round.term || !leader.is_among(&round.tried)
         };
-        now.leader.as_deref().is_some_and(is_new) && !busy.is_some_and(|server| now.is_led_by(server))
+        now.leader.as_deref().is_some_and(is_new)
+            && !busy.is_some_and(|server| now.is_led_by(server))
     };
     matches!(
         time::timeout_at(until, leadership.wait_for(worth_a_try)).await,
@@ -411,7 +416,9 @@ impl FailedCallTries {
         let voters = finder.voters();
         let is_unreachable = |voter: &&Arc<ServerConnectionPool>| {
             let mut failures = self.failures.iter();
-            failures.any(|failure| failure.server.is(voter) && failure.obstacle == Obstacle::Unreachable)
+            failures.any(|failure| {
+                failure.server.is(voter) && failure.obstacle == Obstacle::Unreachable
+            })
         };
         if 2 * voters.iter().filter(is_unreachable).count() >= voters.len() {
             Obstacle::NoMajority

@@ -224,7 +224,8 @@ fn commands(cli: &Command, before: &[String], wrong: &[String]) -> Vec<String> {
         let path = noun
             .get_bin_name()
             .map_or_else(|| format!("quorid {noun_name}"), str::to_owned);
-        matching_verb.map(|verb| format!("{path} {}", verb.get_name()))
+        matching_verb
+            .map(|verb| format!("{path} {}", verb.get_name()))
             .into_iter()
             .collect()
     }

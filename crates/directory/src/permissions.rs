@@ -397,7 +397,8 @@ fn check_roles<O: ObjectView>(
                 return Err(denial(objects, &caller, target, Role::UserManager)?);
             }
             let is_rename = edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
-            if level == ObjectAccessLevel::Owner && is_rename && is_privileged(objects, &target.id)? {
+            if level == ObjectAccessLevel::Owner && is_rename && is_privileged(objects, &target.id)?
+            {
                 return Err(role_needed_for(schema.name(LOGIN_NAME), Role::Operator));
             }
             // Groups grant scopes and roles by service name. If clients identify a service by a URL
@@ -652,7 +653,9 @@ impl ClientWithRoles {
             Self::Account(id, _) if *id == target.id => return Ok(ObjectAccessLevel::Owner),
             Self::Anyone if is_user && !has_credential(target) => ObjectAccessLevel::Owner,
             Self::Account(..) if self.has(Role::UserManager) => ObjectAccessLevel::Manager,
-            Self::Account(..) if is_account && self.has(Role::HelpDesk) => ObjectAccessLevel::Password,
+            Self::Account(..) if is_account && self.has(Role::HelpDesk) => {
+                ObjectAccessLevel::Password
+            }
             Self::Anyone | Self::Account(..) => ObjectAccessLevel::Nothing,
         };
         if by_role > ObjectAccessLevel::Nothing && is_privileged()? {

@@ -288,7 +288,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let mut source = before.clone();
         match step {
-            SourceStep::Set(settings) => source.get_or_insert_with(new_source).configure(settings, now),
+            SourceStep::Set(settings) => source
+                .get_or_insert_with(new_source)
+                .configure(settings, now),
             SourceStep::Remove(_) => source = None,
             SourceStep::Request { request, .. } => {
                 if let Some(source) = source
@@ -303,7 +305,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             SourceStep::Record { is_file, run, .. } => {
                 source = source.or_else(|| is_file.then(new_source));
-                let kind_matches = |source: &&mut SyncSource| source.settings.ldap.is_none() == *is_file;
+                let kind_matches =
+                    |source: &&mut SyncSource| source.settings.ldap.is_none() == *is_file;
                 if let Some(source) = source.as_mut().filter(kind_matches) {
                     source.record(SourceRun {
                         ended: now,

@@ -359,7 +359,9 @@ impl<'s> ImportColumnRules<'s> {
 
     /// Whether the option `--ignore` names this column.
     pub fn ignores(&self, column: &str) -> bool {
-        self.ignored.iter().any(|ignored| same_column(ignored, column))
+        self.ignored
+            .iter()
+            .any(|ignored| same_column(ignored, column))
     }
 
     /// Account fields that a column of an import file provides. Empty for a column that is ignored,
@@ -669,7 +671,11 @@ impl<'s> ImportLineParser for ImportColumnRules<'s> {
                 has_skipped = true;
                 continue;
             };
-            if !self.skips(cell) && cells[..index].iter().any(|before| same_column(before, cell)) {
+            if !self.skips(cell)
+                && cells[..index]
+                    .iter()
+                    .any(|before| same_column(before, cell))
+            {
                 return Err(format!("the column `{cell}` appears twice"));
             }
             for field in read_as {

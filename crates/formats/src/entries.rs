@@ -279,7 +279,10 @@ impl<'e> ParsedLdifEntry<'e> {
         let mut values: Vec<(String, Vec<&[u8]>)> = Vec::new();
         for (name, value) in &entry.attributes {
             let name = usual_attribute_name(name).to_ascii_lowercase();
-            match values.iter_mut().find(|(known_name, _)| *known_name == name) {
+            match values
+                .iter_mut()
+                .find(|(known_name, _)| *known_name == name)
+            {
                 Some((_, known_values)) => known_values.push(value),
                 None => values.push((name, vec![value])),
             }
@@ -293,12 +296,18 @@ impl<'e> ParsedLdifEntry<'e> {
     }
 
     fn first(&self, name: &str) -> Option<&'e [u8]> {
-        let (_, values) = self.values.iter().find(|(known_name, _)| known_name == name)?;
+        let (_, values) = self
+            .values
+            .iter()
+            .find(|(known_name, _)| known_name == name)?;
         values.first().copied()
     }
 
     fn texts(&self, name: &str) -> impl Iterator<Item = &'e str> {
-        let values = self.values.iter().find(|(known_name, _)| known_name == name);
+        let values = self
+            .values
+            .iter()
+            .find(|(known_name, _)| known_name == name);
         let values = values.map_or(&[][..], |(_, values)| values.as_slice());
         values.iter().filter_map(|value| str::from_utf8(value).ok())
     }
@@ -319,7 +328,9 @@ impl<'e> ParsedLdifEntry<'e> {
             attribute == "ou" && value.eq_ignore_ascii_case("services")
         };
         let users = &PEOPLE[..3];
-        self.has_class(&["account"]) && !self.has_class(users) && self.parent_rdns.iter().any(is_unit)
+        self.has_class(&["account"])
+            && !self.has_class(users)
+            && self.parent_rdns.iter().any(is_unit)
     }
 
     /// Values of the LDIF attribute `name`. If the first component of the entry's DN has this
@@ -444,7 +455,8 @@ impl<'s> LdifImportConverter<'s> {
         };
         let named = ObjectNamedByDn::Group(name.clone());
         // A server returns a group twice if it also matches the filter for users.
-        if self.names.origin != Origin::File && self.dns.resolve(parsed.dn).as_ref() == Some(&named) {
+        if self.names.origin != Origin::File && self.dns.resolve(parsed.dn).as_ref() == Some(&named)
+        {
             return;
         }
         if let Err(why) = self.claim(position.line, parsed, named) {
@@ -497,7 +509,9 @@ impl<'s> LdifImportConverter<'s> {
                 }
                 line.attributes.insert(row.name.to_string(), values);
             }
-            Err(ImportTarget::Unknown) if !self.names.is_account_attribute(name) => self.unknown(name),
+            Err(ImportTarget::Unknown) if !self.names.is_account_attribute(name) => {
+                self.unknown(name)
+            }
             Err(_) => self.passed_over.value(format!("{name} of groups")),
         }
     }
@@ -583,7 +597,8 @@ impl<'s> LdifImportConverter<'s> {
             let key = number(group).map(|number| private_group_key(&line.group_name, &number));
             let is_owner = |name: &String| name.eq_ignore_ascii_case(&line.group_name);
             let only_owner = line.members.iter().all(is_owner) && line.member_groups.is_empty();
-            let is_private = only_owner && key.is_some_and(|key| self.private_groups.contains(&key));
+            let is_private =
+                only_owner && key.is_some_and(|key| self.private_groups.contains(&key));
             !is_private
         });
         for _ in self.groups.len()..before {

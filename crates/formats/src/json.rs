@@ -178,7 +178,9 @@ fn put_attributes(
             Some(_) | None => {
                 let values = texts(&key, &value)?;
                 if !values.is_empty() {
-                    line.account.attributes.push(Attribute { name: key, values });
+                    line.account
+                        .attributes
+                        .push(Attribute { name: key, values });
                 }
             }
         }
@@ -227,5 +229,10 @@ pub(super) fn bad_line(error: &serde_json::Error, line: u64) -> InvalidImportLin
         0 | 1 => "at column".to_owned(),
         relative_line => format!("at line {} column", line + relative_line as u64 - 1),
     };
-    InvalidImportLine::invalid("", error.to_string().replace(&relative_position, &file_position))
+    InvalidImportLine::invalid(
+        "",
+        error
+            .to_string()
+            .replace(&relative_position, &file_position),
+    )
 }

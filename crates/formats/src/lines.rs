@@ -556,7 +556,10 @@ fn read_header<R: BufRead, C: ImportLineParser>(
         let known = names.iter().filter(|name| is_column(name)).count();
         // A title or a value may be a word that also names a column, such as `Groups` or `active`.
         let may_be_data = filled_cells(&cells) == 1
-            || (known == 1 && unknown.iter().any(|other| filled_cells(other) >= filled_cells(&cells)));
+            || (known == 1
+                && unknown
+                    .iter()
+                    .any(|other| filled_cells(other) >= filled_cells(&cells)));
         if known > 0 && (!may_be_data || columns.of_header(&names).is_ok()) {
             return Ok((reader, cells, None));
         }

@@ -156,8 +156,10 @@ impl Frontend {
                     .map(sealed_key)
                     .collect::<Result<_, _>>()?;
             }
-            certificates.is_only_ca_key =
-                request.is_only_ca_key.unwrap_or(certificates.is_only_ca_key) && !certificates.ca_key.is_empty();
+            certificates.is_only_ca_key = request
+                .is_only_ca_key
+                .unwrap_or(certificates.is_only_ca_key)
+                && !certificates.ca_key.is_empty();
             if !request.ca_key.is_empty() {
                 self.check_ca_key(certificates)?;
             }
@@ -274,7 +276,10 @@ impl Frontend {
             ));
         }
         let recipients = self.site_backup_recipients()?;
-        if certificates.is_only_ca_key && !recipients.is_empty() && !certificates.is_sealed_to(&recipients) {
+        if certificates.is_only_ca_key
+            && !recipients.is_empty()
+            && !certificates.is_sealed_to(&recipients)
+        {
             return Err(invalid(
                 "ca_key",
                 "the only copy of the CA key must be encrypted to the current backup key",
@@ -311,7 +316,9 @@ impl Frontend {
         if self.has_renewals(stored_certificates, server.as_str(), first)? {
             return Ok(());
         }
-        let earlier = stored_certificates.renewals_of(server.as_str()).map(|stored| stored.signed);
+        let earlier = stored_certificates
+            .renewals_of(server.as_str())
+            .map(|stored| stored.signed);
         let revoked = self
             .service
             .certificates()
@@ -322,7 +329,9 @@ impl Frontend {
                 "this server already has more recent renewals; check the clocks",
             ));
         }
-        stored_certificates.renewals.retain(|stored| stored.server != server);
+        stored_certificates
+            .renewals
+            .retain(|stored| stored.server != server);
         stored_certificates.renewals.push(Renewals {
             server,
             signed,

@@ -56,7 +56,8 @@ impl ClusterStatusReport {
             .members
             .iter()
             .filter_map(|member| member.status_report.as_ref().ok());
-        reports.map(|report| report.status.committed_index)
+        reports
+            .map(|report| report.status.committed_index)
             .max()
             .unwrap_or(0)
     }

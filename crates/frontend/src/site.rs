@@ -216,7 +216,9 @@ enum TestError<E> {
     Timeout,
 }
 
-async fn with_test_timeout<E>(test: impl Future<Output = Result<(), E>>) -> Result<(), TestError<E>> {
+async fn with_test_timeout<E>(
+    test: impl Future<Output = Result<(), E>>,
+) -> Result<(), TestError<E>> {
     match timeout(TEST_TIMEOUT, test).await {
         Ok(tested) => tested.map_err(TestError::Failed),
         Err(_) => Err(TestError::Timeout),

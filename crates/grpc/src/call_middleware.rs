@@ -57,7 +57,9 @@ pub(super) async fn wrap(
         let refusal = || axum::Error::new(errors::too_many_requests());
         request = request.map(|body| remote.messages(body, refusal));
         if method.is_list() {
-            return remote.answer_at_length(long_answers, next.run(request)).await;
+            return remote
+                .answer_at_length(long_answers, next.run(request))
+                .await;
         }
         if !method.is_stream() {
             return next.run(request).await;
@@ -72,7 +74,8 @@ pub(super) async fn wrap(
     };
     let answer = async {
         let response = answer.await;
-        let malformed = error_status(&response).and_then(|status| errors::malformed_message(&status));
+        let malformed =
+            error_status(&response).and_then(|status| errors::malformed_message(&status));
         malformed.map_or(response, Status::into_http)
     };
     let error_response = |why| match why {
@@ -80,7 +83,8 @@ pub(super) async fn wrap(
         EnvelopeError::Overloaded(refusal) => errors::to_status(refusal.into()).into_http(),
         EnvelopeError::TimedOut => errors::deadline_exceeded(deadline).into_http(),
     };
-    let code = |response: &Response| error_status(response).map_or(Code::Ok, |status| status.code());
+    let code =
+        |response: &Response| error_status(response).map_or(Code::Ok, |status| status.code());
     let (mut response, permit) = envelope.run(answer, error_response, code).await;
     if !response.headers().contains_key(REVISION_HEADER) {
         let revision = frontend.service.revision();

@@ -296,10 +296,10 @@ fn revocations(all: &RevocationTimesByHolder) -> Revocations {
 
 fn settings(values: &[quorid_service::SettingValue]) -> Settings {
     let to_message = |quorid_service::SettingValue {
-                     setting,
-                     value,
-                     default,
-                 }: &_| proto::Setting {
+                          setting,
+                          value,
+                          default,
+                      }: &_| proto::Setting {
         name: setting.as_str().to_owned(),
         value: *value,
         unit: match setting.unit() {

@@ -5,7 +5,8 @@ use std::time::Duration;
 use quorid_api::proto::{
     self, ControlReceiverRequest, GetReceiptRequest, ListReceiversRequest, ListReceiversResponse,
     PreviewDeliveriesRequest, PreviewDeliveriesResponse, TestReceiverRequest, TestReceiverResponse,
-    TickOffRequest, control_receiver_request::Control as RequestedControl, deliveries_server::Deliveries,
+    TickOffRequest, control_receiver_request::Control as RequestedControl,
+    deliveries_server::Deliveries,
 };
 use quorid_directory::{
     Revision,

@@ -50,10 +50,14 @@ impl GrpcCall<'_> {
             name => Some(convert::account_name(name)?),
         };
         let service = self.service;
-        let page =
-            service
-                .tokens()
-                .list(self.caller, purpose, account.as_ref(), after, size, consistency);
+        let page = service.tokens().list(
+            self.caller,
+            purpose,
+            account.as_ref(),
+            after,
+            size,
+            consistency,
+        );
         Ok(page.await?.map(|mut page| {
             page.items
                 .retain(|item| item.token.is_ended_grant() == ended);

@@ -35,8 +35,9 @@ pub(super) fn entry_message(id: i32, entry: &LdapSearchResultEntry) -> Vec<u8> {
     let values_size = |attribute: &LdapPartialAttribute| -> usize {
         attribute.vals.iter().map(|value| size(value.len())).sum()
     };
-    let attribute =
-        |attribute: &LdapPartialAttribute| size(attribute.atype.len()) + size(values_size(attribute));
+    let attribute = |attribute: &LdapPartialAttribute| {
+        size(attribute.atype.len()) + size(values_size(attribute))
+    };
     let attributes = entry
         .attributes
         .iter()
@@ -56,7 +57,12 @@ pub(super) fn entry_message(id: i32, entry: &LdapSearchResultEntry) -> Vec<u8> {
     put(&mut bytes, SEQUENCE, attributes, &[]);
     for partial in &entry.attributes {
         put(&mut bytes, SEQUENCE, attribute(partial), &[]);
-        put(&mut bytes, OCTETS, partial.atype.len(), partial.atype.as_bytes());
+        put(
+            &mut bytes,
+            OCTETS,
+            partial.atype.len(),
+            partial.atype.as_bytes(),
+        );
         put(&mut bytes, SET, values_size(partial), &[]);
         for value in &partial.vals {
             put(&mut bytes, OCTETS, value.len(), value);

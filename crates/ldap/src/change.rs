@@ -44,7 +44,8 @@ impl LdapServerSession {
     ) -> Result<(LdapResult, Vec<LdapControl>), Failure> {
         let (tree, service) = (&self.ldap.settings.tree, &self.ldap.frontend.service);
         let (unit, own, changes) = self.new_entry(request)?;
-        let entry_changes = LdapEntryDraft::new(&self.reading().await?, tree, unit.kind()).apply_all(&changes)?;
+        let entry_changes =
+            LdapEntryDraft::new(&self.reading().await?, tree, unit.kind()).apply_all(&changes)?;
         let mut new = CreateRequest::new(unit.kind(), entry_changes.edits);
         for change in &entry_changes.members {
             // Some clients make an empty group its own member.
@@ -76,7 +77,8 @@ impl LdapServerSession {
     ) -> Result<(OrgUnit, ObjectSelector, Vec<LdapAttributeModification>), LdapError> {
         let tree = &self.ldap.settings.tree;
         let dn = parse(&request.dn)?;
-        let (DnTarget::Object(unit, selector), [own, ..]) = (tree.entry_kind(&dn), dn.parts()) else {
+        let (DnTarget::Object(unit, selector), [own, ..]) = (tree.entry_kind(&dn), dn.parts())
+        else {
             return Err(match tree.entry_kind(&dn.parent()) {
                 DnTarget::Nowhere { matched } => LdapError::no_such_object(matched),
                 DnTarget::Root
@@ -230,7 +232,8 @@ impl LdapServerSession {
         let replaces = |change: &LdapAttributeModification| {
             change.action == LdapModificationKind::Replace || change.values.is_empty()
         };
-        let needs_version = entry_changes.depends_on_version || entry_changes.members.iter().any(replaces);
+        let needs_version =
+            entry_changes.depends_on_version || entry_changes.members.iter().any(replaces);
         let group = entry_changes.primary_group.take();
         let change = ChangeRequest {
             expected_version: needs_version.then_some(object.version),
@@ -248,7 +251,8 @@ impl LdapServerSession {
         let (unit, selector) = self.resolve_dn(&request.dn).await?;
         let tree = &self.ldap.settings.tree;
         let new_parent = request.new_superior.as_deref().map(parse).transpose()?;
-        let keeps_parent = new_parent.is_none_or(|new_parent| tree.entry_kind(&new_parent) == DnTarget::Unit(unit));
+        let keeps_parent = new_parent
+            .is_none_or(|new_parent| tree.entry_kind(&new_parent) == DnTarget::Unit(unit));
         let new = parse(&request.newrdn)?;
         let schema = self.ldap.frontend.service.objects().schema();
         let row = schema

@@ -79,7 +79,11 @@ pub(super) struct LdapRequest {
 }
 
 impl LdapMessageStream {
-    pub(super) fn new(stream: MaybeTlsStream, remote: Remote, memory_limit: LargeResponseLimit) -> Self {
+    pub(super) fn new(
+        stream: MaybeTlsStream,
+        remote: Remote,
+        memory_limit: LargeResponseLimit,
+    ) -> Self {
         Self {
             io: Framed::new(stream, LdapRequestDecoder::up_to(SHORT_BYTES_MAX)),
             remote,
@@ -320,7 +324,9 @@ fn request(message: StructureTag) -> Option<LdapRequest> {
     };
     let operation = parts.get_mut(1)?;
     let is_constructed = matches!(operation.payload, PL::C(_));
-    if operation.class != TagClass::Application || !REQUESTS.contains(&(operation.id, is_constructed)) {
+    if operation.class != TagClass::Application
+        || !REQUESTS.contains(&(operation.id, is_constructed))
+    {
         return None;
     }
     replace_binary_values(operation);

@@ -387,9 +387,15 @@ pub(super) fn default_value(object: &DirectoryObject, name: &str) -> Option<Stri
     let (attribute, rule) = match () {
         // A stored family name may have several words, so the rest of the full name is not the
         // given name then.
-        () if is("givenName") && is_missing(GIVEN_NAME) && is_missing(FAMILY_NAME) => DEFAULT_GIVEN_NAME,
+        () if is("givenName") && is_missing(GIVEN_NAME) && is_missing(FAMILY_NAME) => {
+            DEFAULT_GIVEN_NAME
+        }
         () if is("sn") && is_missing(FAMILY_NAME) => DEFAULT_SURNAME,
-        () if is("homeDirectory") && is_account && is_missing(HOME) && !is_missing(POSIX_NUMBER) => {
+        () if is("homeDirectory")
+            && is_account
+            && is_missing(HOME)
+            && !is_missing(POSIX_NUMBER) =>
+        {
             DEFAULT_HOME
         }
         () => return None,

@@ -179,9 +179,7 @@ impl LdapFilterConverter<'_> {
                 });
                 self.or_computed(name, stored, || WildcardTextPattern::new("", &[], ""))
             }
-            "nsaccountlock" | "logindisabled" | "pwdaccountlockedtime" => {
-                self.locked_accounts()
-            }
+            "nsaccountlock" | "logindisabled" | "pwdaccountlockedtime" => self.locked_accounts(),
             "shadowexpire" => {
                 SearchFilter::And(vec![self.locked_accounts(), self.present("uidNumber")])
             }
@@ -218,7 +216,8 @@ impl LdapFilterConverter<'_> {
                         attribute: REAL_NAME,
                         like: WildcardTextPattern::new("", &[" "], ""),
                     };
-                    let applies_to = vec![SearchFilter::Not(Box::new(has_family_name)), has_two_words];
+                    let applies_to =
+                        vec![SearchFilter::Not(Box::new(has_family_name)), has_two_words];
                     (SearchFilter::And(applies_to), DEFAULT_GIVEN_NAME)
                 }
                 "sn" => (SearchFilter::Kinds(ObjectKind::USERS), DEFAULT_SURNAME),
@@ -230,7 +229,11 @@ impl LdapFilterConverter<'_> {
         });
         let like = like().derived_by(rule);
         let matches_source = SearchFilter::Like { attribute, like };
-        let computed = SearchFilter::And(vec![applies_to, SearchFilter::Not(Box::new(has_stored)), matches_source]);
+        let computed = SearchFilter::And(vec![
+            applies_to,
+            SearchFilter::Not(Box::new(has_stored)),
+            matches_source,
+        ]);
         SearchFilter::Or(vec![stored, computed])
     }
 
@@ -334,7 +337,12 @@ impl LdapFilterConverter<'_> {
     /// Converts the comparison of an attribute with a value to a filter. If no object can have the
     /// value, the filter is still valid, so that its negation matches: `(!(uidNumber=0))` finds all
     /// accounts with a number.
-    fn value_filter(&self, row: &SchemaAttribute, text: &str, comparison: Comparison) -> SearchFilter {
+    fn value_filter(
+        &self,
+        row: &SchemaAttribute,
+        text: &str,
+        comparison: Comparison,
+    ) -> SearchFilter {
         if row.syntax == AttributeSyntax::PosixNumber {
             let number = text.trim().parse().map(AttributeValue::Number);
             return number.map_or(SearchFilter::Undefined, |number| {
@@ -394,7 +402,10 @@ impl LdapFilterConverter<'_> {
         }
     }
 
-    fn extensible_filter(&self, assertion: &LdapMatchingRuleAssertion) -> Result<SearchFilter, ServiceError> {
+    fn extensible_filter(
+        &self,
+        assertion: &LdapMatchingRuleAssertion,
+    ) -> Result<SearchFilter, ServiceError> {
         let value = &assertion.match_value;
         let (Some(name), rule) = (&assertion.type_, assertion.matching_rule.as_deref()) else {
             return Ok(SearchFilter::Undefined);

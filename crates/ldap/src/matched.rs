@@ -26,9 +26,15 @@ fn value_matches(schema: &Schema, filter: &LdapFilter, name: &str, value: &str) 
         LdapFilter::Equality(attribute, text) | LdapFilter::Approx(attribute, text) => {
             is_same_attribute(attribute) && is_equal(schema, name, value, text)
         }
-        LdapFilter::Substring(attribute, parts) => is_same_attribute(attribute) && pattern(parts).matches(value),
-        LdapFilter::GreaterOrEqual(attribute, text) => is_same_attribute(attribute) && !is_before(value, text),
-        LdapFilter::LessOrEqual(attribute, text) => is_same_attribute(attribute) && !is_before(text, value),
+        LdapFilter::Substring(attribute, parts) => {
+            is_same_attribute(attribute) && pattern(parts).matches(value)
+        }
+        LdapFilter::GreaterOrEqual(attribute, text) => {
+            is_same_attribute(attribute) && !is_before(value, text)
+        }
+        LdapFilter::LessOrEqual(attribute, text) => {
+            is_same_attribute(attribute) && !is_before(text, value)
+        }
         LdapFilter::Extensible(assertion) => {
             assertion.type_.as_deref().is_none_or(is_same_attribute)
                 && is_equal(schema, name, value, &assertion.match_value)

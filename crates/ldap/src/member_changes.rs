@@ -135,8 +135,10 @@ impl<'a> LdapMembersDraft<'a> {
                 }
             }
         }
-        let (add, remove): (Vec<_>, Vec<_>) =
-            self.direct.into_iter().partition(|(_, is_member)| *is_member);
+        let (add, remove): (Vec<_>, Vec<_>) = self
+            .direct
+            .into_iter()
+            .partition(|(_, is_member)| *is_member);
         let [add, remove] =
             [add, remove].map(|all| all.into_iter().map(|(member, _)| member).collect());
         Ok(GroupMemberEdits { add, remove })

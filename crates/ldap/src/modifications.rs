@@ -331,7 +331,9 @@ impl<'a> LdapEntryDraft<'a> {
             }
             Some(_) | None => {}
         }
-        if let Some(before) = self.before && !self.classes.is_empty() {
+        if let Some(before) = self.before
+            && !self.classes.is_empty()
+        {
             let mut after = before.clone();
             after.attributes.extend(values.clone());
             classes::check_changes(

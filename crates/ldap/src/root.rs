@@ -101,8 +101,12 @@ pub(super) fn units(
 pub(super) fn entry_matches(entry: &LdapSearchResultEntry, filter: &LdapFilter) -> Option<bool> {
     let values = |name: &str| {
         let name = usual_attribute_name(name);
-        let mut attributes = entry.attributes.iter().filter(|attribute| attribute.atype.eq_ignore_ascii_case(name));
-        attributes.next()
+        let mut attributes = entry
+            .attributes
+            .iter()
+            .filter(|attribute| attribute.atype.eq_ignore_ascii_case(name));
+        attributes
+            .next()
             .map_or(&[][..], |attribute| attribute.vals.as_slice())
     };
     let is_known = |name: &str| is_known(name) || !values(name).is_empty();

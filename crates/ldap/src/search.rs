@@ -121,7 +121,11 @@ impl LdapServerSession {
             deadline: LdapSearchResponder::search_deadline(request.timelimit, TIME_MAX),
         };
         match request_controls.order {
-            None => responder.send_in_id_order(scope, request_controls.page, size_limit).await,
+            None => {
+                responder
+                    .send_in_id_order(scope, request_controls.page, size_limit)
+                    .await
+            }
             Some(order) => {
                 responder
                     .send_sorted(scope, &order, request_controls.page, size_limit)
@@ -153,10 +157,7 @@ impl LdapServerSession {
                 let mut units = root::units(&reader, tree, root::UNITS, &wanted)?.into_iter();
                 (units.find(|unit| same_dn(&unit.dn, &request.dn)), false)
             }
-            DnTarget::Root => (
-                Some(root::root(tree, &wanted, reader.revision().0)?),
-                false,
-            ),
+            DnTarget::Root => (Some(root::root(tree, &wanted, reader.revision().0)?), false),
             DnTarget::Schema => (
                 Some(subschema::schema(reader.schema(), &wanted, reader.now())?),
                 false,
@@ -202,7 +203,9 @@ impl LdapSearchResponder<'_> {
         page: Option<LdapPagedResultsControl>,
         size_limit: usize,
     ) -> Result<Vec<LdapControl>, Failure> {
-        let limit = page.as_ref().map_or(size_limit, |page| page.size.min(size_limit));
+        let limit = page
+            .as_ref()
+            .map_or(size_limit, |page| page.size.min(size_limit));
         // The base and the organizational units come first. A cookie of one byte counts those that
         // were sent, and a longer one is the id of the last object. At id zero the search is before
         // the first object, so a page can return a cookie even if it has no objects.
@@ -210,7 +213,10 @@ impl LdapSearchResponder<'_> {
             None => (0, None),
             Some([]) => (0, Some([0; 16])),
             Some([count]) => (*count, Some([0; 16])),
-            Some(id) => (u8::MAX, Some(id.try_into().map_err(|_| invalid_cookie_error())?)),
+            Some(id) => (
+                u8::MAX,
+                Some(id.try_into().map_err(|_| invalid_cookie_error())?),
+            ),
         };
         let paged = |cookie: Vec<u8>| match page {
             Some(_) => vec![next_page(cookie)],
@@ -295,7 +301,10 @@ impl LdapSearchResponder<'_> {
         size_limit: usize,
     ) -> Result<Vec<LdapControl>, Failure> {
         let sortable = match order.check(self.reader.schema()) {
-            Ok(()) => self.try_send_sorted(&mut scope, order, &page, size_limit).await?,
+            Ok(()) => {
+                self.try_send_sorted(&mut scope, order, &page, size_limit)
+                    .await?
+            }
             Err(unsortable) => Err(unsortable),
         };
         let LdapSortError(code, attribute) = match sortable {
@@ -325,7 +334,9 @@ impl LdapSearchResponder<'_> {
         page: &Option<LdapPagedResultsControl>,
         size_limit: usize,
     ) -> Result<Result<Vec<LdapControl>, LdapSortError>, Failure> {
-        let limit = page.as_ref().map_or(size_limit, |page| page.size.min(size_limit));
+        let limit = page
+            .as_ref()
+            .map_or(size_limit, |page| page.size.min(size_limit));
         let (others_sent, after) = match page.as_ref().map(|page| page.cookie.as_slice()) {
             None | Some([]) => (0, None),
             Some([count]) => {
@@ -407,7 +418,13 @@ async fn target_matches(
         filter,
         attrs: Vec::new(),
     };
-    let scope = scope(reader, tree, target, &request, &AttributeSelection::default())?;
+    let scope = scope(
+        reader,
+        tree,
+        target,
+        &request,
+        &AttributeSelection::default(),
+    )?;
     let Some(condition) = scope.objects else {
         return Ok(!scope.others.is_empty());
     };

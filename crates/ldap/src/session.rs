@@ -428,14 +428,16 @@ impl LdapServerSession {
                 return Err(LdapError::new(LdapResultCode::UnwillingToPerform, why).into());
             }
             LdapBindCred::Simple(password) => {
-                let password = ClearTextPassword::presented(&password).map_err(|_| invalid_credentials())?;
+                let password =
+                    ClearTextPassword::presented(&password).map_err(|_| invalid_credentials())?;
                 // Active Directory accepts `user@domain` and `DOMAIN\user` in place of a DN.
                 let username = if request.dn.contains(['@', '\\']) && !request.dn.contains('=') {
                     LoginCredentials::parse_name(&request.dn)
                 } else {
                     self.ldap.settings.tree.username(&parse(&request.dn)?)
                 };
-                let login = LoginCredentials::new(username.ok_or_else(invalid_credentials)?, password);
+                let login =
+                    LoginCredentials::new(username.ok_or_else(invalid_credentials)?, password);
                 let caller = caller(&self.remote, Interface::Ldap)?.with_login(Some(login));
                 let service = &self.ldap.frontend.service;
                 let verified = self.with_current_state(|consistency| {

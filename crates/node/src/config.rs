@@ -34,7 +34,8 @@ impl Timing {
             .into_iter()
             .find(|preset| is_long_enough(preset.timing()));
         let preset = preset.unwrap_or(Wan);
-        (!is_long_enough(self) && preset.timing().heartbeat_ms > self.heartbeat_ms).then_some(preset)
+        (!is_long_enough(self) && preset.timing().heartbeat_ms > self.heartbeat_ms)
+            .then_some(preset)
     }
 }
 

@@ -267,8 +267,7 @@ impl StartingClusterNode {
         fetch_state::truncate_superseded(&*log, &store)
             .await
             .or_fault("truncating the log")?;
-        let may_have_old_data = match old_data::stored_level(&store, &log, &seams.threads).await?
-        {
+        let may_have_old_data = match old_data::stored_level(&store, &log, &seams.threads).await? {
             Some(level) => level < config.oldest_served(),
             // The state will come from an existing cluster, which may have any level.
             None => config.join || service.identity().has_found_formed(),

@@ -194,7 +194,8 @@ impl OauthAccessTokenClaims {
         let text = |name| claims.get(name).and_then(Value::as_str).map(str::to_owned);
         let time_ms = |name| claims.get(name).and_then(Value::as_u64)?.checked_mul(1_000);
         let scope = text("scope")?;
-        let is_custom_scope = |name: &&str| !name.is_empty() && OauthScopeSet::parse(name).is_empty();
+        let is_custom_scope =
+            |name: &&str| !name.is_empty() && OauthScopeSet::parse(name).is_empty();
         let custom_scopes = || {
             scope
                 .split(' ')

@@ -57,11 +57,14 @@ impl OauthRequestParameters {
             {
                 *first = ParsedOauthParameterValue::Repeated;
             } else if value.len() > bytes_max {
-                parameters.0
+                parameters
+                    .0
                     .push((name, ParsedOauthParameterValue::TooLong { bytes_max }));
             } else {
                 let value = Zeroizing::new(value.into_owned());
-                parameters.0.push((name, ParsedOauthParameterValue::Valid(value)));
+                parameters
+                    .0
+                    .push((name, ParsedOauthParameterValue::Valid(value)));
             }
         }
         parameters

@@ -61,7 +61,9 @@ pub(crate) fn is_below(base: &str, url: &str) -> bool {
     });
     rest.bytes().all(|byte| byte.is_ascii_graphic())
         && !path.starts_with('/')
-        && !forbidden_sequences.iter().any(|sequence| path.contains(sequence))
+        && !forbidden_sequences
+            .iter()
+            .any(|sequence| path.contains(sequence))
         && !path.split('/').any(is_dots)
         && !has_response
 }

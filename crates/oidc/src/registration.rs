@@ -49,7 +49,11 @@ impl RegistrationRequest {
                 .any(|registered| redirect_uri_matches(registered, sent))
         };
         let is_match = |app: &&OidcAppRegistration| {
-            app.is_public && self.redirect_uris.iter().all(|sent| is_registered(app, sent))
+            app.is_public
+                && self
+                    .redirect_uris
+                    .iter()
+                    .all(|sent| is_registered(app, sent))
         };
         apps.find(is_match).ok_or_else(|| {
             let text = format!(

@@ -448,7 +448,10 @@ fn error_for_status(response: Answer) -> Result<Answer, Error> {
     if response.status.is_success() {
         return Ok(response);
     }
-    Err(error_from_response(response.status, &text(response).unwrap_or_default()))
+    Err(error_from_response(
+        response.status,
+        &text(response).unwrap_or_default(),
+    ))
 }
 
 fn text(response: Answer) -> Result<String, Error> {

@@ -123,7 +123,11 @@ impl Load {
             self.burst_started_at.get_or_insert_with(Instant::now);
         }
         if self.started_at.elapsed() >= POLL_INTERVAL {
-            let burst_started_at = if is_burst { self.burst_started_at } else { None };
+            let burst_started_at = if is_burst {
+                self.burst_started_at
+            } else {
+                None
+            };
             *self = Self {
                 burst_started_at,
                 ..Self::new()
@@ -224,7 +228,8 @@ impl Dispatcher {
                         Worker::start(Arc::clone(&service), id, news.clone()).await?;
                     match id.protocol {
                         Protocol::Scim => {
-                            scim::run(worker, &client, target, &mut urgent_changes, repeat_after).await
+                            scim::run(worker, &client, target, &mut urgent_changes, repeat_after)
+                                .await
                         }
                         Protocol::Webhook => webhook::run(worker, &client, target).await,
                     }

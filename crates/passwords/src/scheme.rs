@@ -455,7 +455,8 @@ impl<'t> ParsedPasswordHash<'t> {
             }
             Self::Yescrypt { params, salt, hash } => {
                 let mut computed = vec![0; hash.len()];
-                yescrypt::yescrypt(password, salt, params, &mut computed).is_ok() && same(&computed, hash)
+                yescrypt::yescrypt(password, salt, params, &mut computed).is_ok()
+                    && same(&computed, hash)
             }
             Self::Phpass(phpass) => phpass.verify(password),
             Self::Apr1(apr1) => apr1.verify(password),
@@ -467,7 +468,9 @@ impl<'t> ParsedPasswordHash<'t> {
             } => {
                 let mut computed = vec![0; hash.len()];
                 match function {
-                    ShaVariant::Sha1 => pbkdf2_hmac::<Sha1>(password, salt, *iterations, &mut computed),
+                    ShaVariant::Sha1 => {
+                        pbkdf2_hmac::<Sha1>(password, salt, *iterations, &mut computed)
+                    }
                     ShaVariant::Sha256 => {
                         pbkdf2_hmac::<Sha256>(password, salt, *iterations, &mut computed);
                     }
@@ -479,7 +482,8 @@ impl<'t> ParsedPasswordHash<'t> {
             }
             Self::Scrypt { params, salt, hash } => {
                 let mut computed = vec![0; hash.len()];
-                scrypt::scrypt(password, salt, params, &mut computed).is_ok() && same(&computed, hash)
+                scrypt::scrypt(password, salt, params, &mut computed).is_ok()
+                    && same(&computed, hash)
             }
             Self::Plain {
                 function,

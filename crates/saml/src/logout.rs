@@ -81,7 +81,9 @@ impl LogoutRequest {
         if self.destination.as_deref() != Some(url) {
             Err("its Destination is not this endpoint")
         } else if !self.issued_at_ms.is_some_and(is_recent)
-            || self.expires_at_ms.is_some_and(|expiry_ms| expiry_ms <= now_ms)
+            || self
+                .expires_at_ms
+                .is_some_and(|expiry_ms| expiry_ms <= now_ms)
         {
             Err("it has expired, or the app's clock is wrong")
         } else {

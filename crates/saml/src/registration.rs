@@ -128,7 +128,10 @@ impl<'a> Registration<'a> {
         let is_requested = |format: NameFormat| {
             asked == format.uri() || asked == format.uri().replace("1.1", "2.0")
         };
-        if !is_requested(self.format) && !is_requested(NameFormat::Unspecified) && !is_requested(NameFormat::Transient) {
+        if !is_requested(self.format)
+            && !is_requested(NameFormat::Unspecified)
+            && !is_requested(NameFormat::Transient)
+        {
             return Err(Unmet::NameFormat {
                 asked: quoted(asked),
                 given: self.format,

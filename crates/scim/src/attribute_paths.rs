@@ -295,7 +295,10 @@ impl<'s> SelectedScimAttribute<'s> {
         };
         let mut rows: Vec<_> = resource_type.rows(schema).filter(matches_path).collect();
         let selects_parent = |row: &SchemaAttribute| {
-            ScimAttributePath::for_attribute(row, resource_type).sub.is_some() && path.sub.is_none()
+            ScimAttributePath::for_attribute(row, resource_type)
+                .sub
+                .is_some()
+                && path.sub.is_none()
         };
         match rows.as_slice() {
             [] => {}
@@ -314,8 +317,11 @@ impl<'s> SelectedScimAttribute<'s> {
                 Some(sub) => format!("{name}.{sub}"),
                 None => name.clone(),
             };
-            let other = FALLBACK_PATHS.iter().find(|(from, _)| same(from, &requested));
-            let row = other.and_then(|(_, to)| resource_type.rows(schema).find(|row| row.scim == *to));
+            let other = FALLBACK_PATHS
+                .iter()
+                .find(|(from, _)| same(from, &requested));
+            let row =
+                other.and_then(|(_, to)| resource_type.rows(schema).find(|row| row.scim == *to));
             if let Some(row) = row {
                 return Some(Self::AlternativeOf(row));
             }
@@ -323,7 +329,9 @@ impl<'s> SelectedScimAttribute<'s> {
         let standard = core || path.is_of(ENTERPRISE, resource_type.core());
         let is_not_stored = standard
             && resource_type == ScimResourceType::User
-            && NOT_STORED.iter().any(|unsupported| same(unsupported, &name));
+            && NOT_STORED
+                .iter()
+                .any(|unsupported| same(unsupported, &name));
         is_not_stored.then_some(Self::NotStored)
     }
 }
@@ -341,7 +349,10 @@ mod tests {
         for resource_type in ScimResourceType::ALL {
             for row in resource_type.rows(schema) {
                 let path = ScimAttributePath::for_attribute(row, resource_type).to_string();
-                assert!(places.insert((resource_type.name(), path.clone())), "{path} twice");
+                assert!(
+                    places.insert((resource_type.name(), path.clone())),
+                    "{path} twice"
+                );
                 for text in [path.clone(), path.to_uppercase()] {
                     let found = match SelectedScimAttribute::resolve(
                         schema,
@@ -365,7 +376,9 @@ mod tests {
     fn reference_page_lists_every_attribute_with_its_path() {
         let page = include_str!("../../../docs/reference/scim.md");
         for resource_type in ScimResourceType::ALL {
-            let table = page.split(&format!("\n### {}s\n", resource_type.name())).nth(1);
+            let table = page
+                .split(&format!("\n### {}s\n", resource_type.name()))
+                .nth(1);
             let table = table.expect("a part for each type").split("\n#").next();
             let listed = table.into_iter().flat_map(str::lines).filter_map(|line| {
                 let cells: Vec<_> = line.split('|').map(str::trim).collect();

@@ -125,7 +125,9 @@ impl ScimRequest {
         let client = self.client(&reader)?;
         let mut draft = ScimResourceDraft::new(reader.schema(), resource_type, &client, None);
         draft.apply_resource(PatchKind::Replace, &resource)?;
-        let changes = draft.changes()?.without_unknown_references(&reader, resource_type)?;
+        let changes = draft
+            .changes()?
+            .without_unknown_references(&reader, resource_type)?;
         let changes = changes.with_hold(&client, None);
         let new = CreateRequest {
             members: selectors(
@@ -168,7 +170,9 @@ impl ScimRequest {
             }
         };
         let created = &created.value.object;
-        let response = self.shown(StatusCode::CREATED, resource_type, &reader, created).await?;
+        let response = self
+            .shown(StatusCode::CREATED, resource_type, &reader, created)
+            .await?;
         Ok(with_warnings(response, created, &left_out))
     }
 
@@ -185,9 +189,12 @@ impl ScimRequest {
             let object = find_resource(&reader, resource_type, id)?;
             check_if_match(&self.headers, &object)?;
             let client = self.client(&reader)?;
-            let mut draft = ScimResourceDraft::new(reader.schema(), resource_type, &client, Some(&object));
+            let mut draft =
+                ScimResourceDraft::new(reader.schema(), resource_type, &client, Some(&object));
             change.apply(&mut draft)?;
-            let changes = draft.changes()?.without_unknown_references(&reader, resource_type)?;
+            let changes = draft
+                .changes()?
+                .without_unknown_references(&reader, resource_type)?;
             let mut changes = changes.with_hold(&client, Some(&object));
             let mut left_out = std::mem::take(&mut changes.left_out);
             let is_active = changes.is_active;
@@ -200,7 +207,9 @@ impl ScimRequest {
                 return Err(ScimError::invalid_value(why.clone()));
             }
             let has_password = matches!(changes.password, PasswordChange::Set(_));
-            let mut changed = self.apply_changes(&reader, resource_type, &object, changes).await;
+            let mut changed = self
+                .apply_changes(&reader, resource_type, &object, changes)
+                .await;
             // A weak password or a forbidden attribute must not prevent a deactivation either.
             if let (Err(error), Some(false)) = (&changed, is_active)
                 && (error.status == StatusCode::FORBIDDEN
@@ -234,11 +243,15 @@ impl ScimRequest {
             let is_too_large = resource_type == ScimResourceType::Group
                 && matches!(change, UpdateBody::Operations(_))
                 && !self.parameters.wanted(resource_type).names_some()
-                && reader.members_page(&id, None, RESPONSE_MEMBERS_MAX).await?.1;
+                && reader
+                    .members_page(&id, None, RESPONSE_MEMBERS_MAX)
+                    .await?
+                    .1;
             let response = if is_too_large {
                 super::empty()
             } else {
-                self.shown(StatusCode::OK, resource_type, &reader, &object).await?
+                self.shown(StatusCode::OK, resource_type, &reader, &object)
+                    .await?
             };
             let mut response = with_warnings(response, &object, &left_out);
             if is_active == Some(true) && object.is_set(DISABLED) {
@@ -359,7 +372,9 @@ pub(super) fn find_resource(
 ) -> Result<DirectoryObject, ScimError> {
     let found = reader.find(&resource_type.selector(id))?;
     let found = found.filter(|object| resource_type.kinds().contains(&object.kind));
-    found.ok_or_else(|| ScimError::not_found(&format!("{} {id}", resource_type.name().to_lowercase())))
+    found.ok_or_else(|| {
+        ScimError::not_found(&format!("{} {id}", resource_type.name().to_lowercase()))
+    })
 }
 
 /// Checks the `If-Match` header of a SCIM request. Fails if the object has another version.
@@ -369,7 +384,9 @@ fn check_if_match(headers: &HeaderMap, object: &DirectoryObject) -> Result<(), S
         let text = header.to_str().unwrap_or_default();
         names_version(text, object.version)
     });
-    is_match.then_some(()).ok_or_else(ScimError::version_mismatch)
+    is_match
+        .then_some(())
+        .ok_or_else(ScimError::version_mismatch)
 }
 
 /// Creates the edit for the members of a group. `None` if the SCIM request does not change them.

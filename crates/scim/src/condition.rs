@@ -50,7 +50,9 @@ impl ScimFilterConverter<'_> {
             Condition::Or(conditions) => Ok(SearchFilter::Or(all(conditions)?)),
             Condition::Not(condition) => Ok(not(self.condition(condition)?)),
             Condition::Present(path) => self.attribute_filter(path, None),
-            Condition::Compared { path, by, value } => self.attribute_filter(path, Some((*by, value))),
+            Condition::Compared { path, by, value } => {
+                self.attribute_filter(path, Some((*by, value)))
+            }
         }
     }
 
@@ -73,7 +75,9 @@ impl ScimFilterConverter<'_> {
             }
             Some((CompareOp::NotEqual, Json::Null)) => None,
             Some((CompareOp::NotEqual, value)) => {
-                return Ok(not(self.attribute_filter(path, Some((CompareOp::Equal, value)))?));
+                return Ok(not(
+                    self.attribute_filter(path, Some((CompareOp::Equal, value)))?
+                ));
             }
             other => other,
         };
@@ -359,7 +363,12 @@ fn compare(row: &SchemaAttribute, by: CompareOp, value: &Json) -> SearchFilter {
     }
 }
 
-fn substring_filter(row: &SchemaAttribute, prefix: &str, middle: &str, suffix: &str) -> SearchFilter {
+fn substring_filter(
+    row: &SchemaAttribute,
+    prefix: &str,
+    middle: &str,
+    suffix: &str,
+) -> SearchFilter {
     SearchFilter::Like {
         attribute: row.number,
         like: WildcardTextPattern::new(prefix, &[middle], suffix),

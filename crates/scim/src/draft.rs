@@ -147,7 +147,8 @@ impl<'a> ScimResourceDraft<'a> {
         is_explicit: bool,
     ) -> Result<(), ScimError> {
         let value = value.filter(|value| !value.is_null());
-        let Some(target) = SelectedScimAttribute::resolve(self.schema, self.resource_type, path) else {
+        let Some(target) = SelectedScimAttribute::resolve(self.schema, self.resource_type, path)
+        else {
             return if is_explicit {
                 Err(ScimError::invalid_path(format!(
                     "{}s have no {:?}; see /Schemas for their attributes",
@@ -447,7 +448,8 @@ impl<'a> ScimResourceDraft<'a> {
             match (action, value) {
                 (PatchKind::Remove, None) | (PatchKind::Replace, _) => current.clear(),
                 (PatchKind::Remove, Some(_)) => {
-                    current.retain(|value| !given.iter().any(|(other, _)| key(other) == key(value)));
+                    current
+                        .retain(|value| !given.iter().any(|(other, _)| key(other) == key(value)));
                 }
                 (PatchKind::Add, _) => {}
             }

@@ -56,7 +56,11 @@ pub(super) struct ListEntry<'v> {
 
 impl ListEntry<'_> {
     fn kind(&self) -> &'static str {
-        if self.is_first { FIRST_TYPE } else { OTHER_TYPE }
+        if self.is_first {
+            FIRST_TYPE
+        } else {
+            OTHER_TYPE
+        }
     }
 
     pub(super) fn shown(&self) -> Json {

@@ -120,7 +120,11 @@ impl ScimError {
 
     pub(super) fn too_many_requests() -> Self {
         let why = "too many requests from your address are still being processed";
-        Self::retry_later(StatusCode::TOO_MANY_REQUESTS, RETRY_AFTER_DEFAULT, why.to_owned())
+        Self::retry_later(
+            StatusCode::TOO_MANY_REQUESTS,
+            RETRY_AFTER_DEFAULT,
+            why.to_owned(),
+        )
     }
 
     pub(super) fn too_late(deadline: Duration) -> Self {
@@ -206,9 +210,11 @@ impl From<ServiceError> for ScimError {
             ServiceError::TooManyFailures { wait } => {
                 Self::retry_later(StatusCode::TOO_MANY_REQUESTS, *wait, detail)
             }
-            ServiceError::Overloaded(overload) => {
-                Self::retry_later(StatusCode::SERVICE_UNAVAILABLE, overload.retry_after, detail)
-            }
+            ServiceError::Overloaded(overload) => Self::retry_later(
+                StatusCode::SERVICE_UNAVAILABLE,
+                overload.retry_after,
+                detail,
+            ),
             ServiceError::Password(PasswordHashingError::Weak(_)) => Self::invalid_value(detail),
             ServiceError::Password(PasswordHashingError::Busy { .. })
             | ServiceError::TooManyWatchers { .. } => {
@@ -250,7 +256,9 @@ fn rejected(rejection: &Rejection, detail: String) -> ScimError {
         Class::Forbidden => ScimError::new(StatusCode::FORBIDDEN, detail),
         Class::NotFound => ScimError::new(StatusCode::NOT_FOUND, detail),
         Class::Conflict => ScimError::version_mismatch(),
-        Class::Busy => ScimError::retry_later(StatusCode::SERVICE_UNAVAILABLE, RETRY_AFTER_DEFAULT, detail),
+        Class::Busy => {
+            ScimError::retry_later(StatusCode::SERVICE_UNAVAILABLE, RETRY_AFTER_DEFAULT, detail)
+        }
         Class::Precondition => ScimError::new(StatusCode::BAD_REQUEST, detail),
     }
 }

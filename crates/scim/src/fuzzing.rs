@@ -76,7 +76,9 @@ fn changed(resource_type: ScimResourceType, change: &UpdateBody) {
         for edit in changes.edits {
             let row = schema.by_number(edit.attribute).expect("an attribute");
             assert!(
-                row.kinds.iter().any(|kind| resource_type.kinds().contains(kind)),
+                row.kinds
+                    .iter()
+                    .any(|kind| resource_type.kinds().contains(kind)),
                 "{edit:?}"
             );
             for value in edit.action.values() {
@@ -109,7 +111,11 @@ fn existing(resource_type: ScimResourceType) -> DirectoryObject {
     }
     DirectoryObject {
         id: ObjectId::from_bytes([1; 16]),
-        kind: resource_type.kinds().first().copied().unwrap_or(ObjectKind::User),
+        kind: resource_type
+            .kinds()
+            .first()
+            .copied()
+            .unwrap_or(ObjectKind::User),
         created: stamp.clone(),
         changed: stamp,
         version: Revision(7),
@@ -137,9 +143,11 @@ pub fn seeds() -> Vec<Vec<u8>> {
     let whole = r#"{"schemas":[],"userName":"ana","displayName":"staff","members":[],
         "emails":[{"value":"a@example.org","type":"work","primary":true}],"externalId":"00u1",
         "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User":{"manager":{"value":"ben"}}}"#;
-    let searches = (0..2).flat_map(|resource_type| searches.map(|text| (resource_type, text.to_owned())));
+    let searches =
+        (0..2).flat_map(|resource_type| searches.map(|text| (resource_type, text.to_owned())));
     let changes = operations.map(|operation| format!(r#"{{"Operations":[{operation}]}}"#));
-    let changes = (2..4).flat_map(|resource_type| changes.clone().map(|text| (resource_type, text)));
+    let changes =
+        (2..4).flat_map(|resource_type| changes.clone().map(|text| (resource_type, text)));
     let whole = (6..8).map(|resource_type| (resource_type, whole.to_owned()));
     let all = searches.chain(changes).chain(whole);
     all.map(|(kind, text)| [&[kind], text.as_bytes()].concat())

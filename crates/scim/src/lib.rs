@@ -286,29 +286,52 @@ async fn dispatch(
         base,
     };
     // A path segment that is not a valid id belongs to no SCIM resource.
-    let missing = || ScimError::not_found(&format!("{} {id:?}", resource_type.name().to_lowercase()));
+    let missing =
+        || ScimError::not_found(&format!("{} {id:?}", resource_type.name().to_lowercase()));
     let object = || id.parse::<ObjectId>().map_err(|_| missing());
     match action {
-        ScimResourceOperation::Search => scim_request.search(resource_type, &scim_request.parameters).await,
+        ScimResourceOperation::Search => {
+            scim_request
+                .search(resource_type, &scim_request.parameters)
+                .await
+        }
         ScimResourceOperation::SearchPosted => {
             let search = ScimSearchParameters::from_body(&scim_request.body(body).await?);
             scim_request.search(resource_type, &search).await
         }
         ScimResourceOperation::Create => {
             let resource = scim_request.body(body).await?;
-            scim_request.begin_change().await?.create(resource_type, resource).await
+            scim_request
+                .begin_change()
+                .await?
+                .create(resource_type, resource)
+                .await
         }
         ScimResourceOperation::Get => scim_request.get(resource_type, object()?).await,
-        ScimResourceOperation::Delete => scim_request.begin_change().await?.delete(resource_type, object()?).await,
+        ScimResourceOperation::Delete => {
+            scim_request
+                .begin_change()
+                .await?
+                .delete(resource_type, object()?)
+                .await
+        }
         ScimResourceOperation::Replace => {
             let id = object()?;
             let change = UpdateBody::Whole(scim_request.body(body).await?);
-            scim_request.begin_change().await?.change(resource_type, id, &change).await
+            scim_request
+                .begin_change()
+                .await?
+                .change(resource_type, id, &change)
+                .await
         }
         ScimResourceOperation::Patch => {
             let id = object()?;
             let change = UpdateBody::operations(scim_request.body(body).await?)?;
-            scim_request.begin_change().await?.change(resource_type, id, &change).await
+            scim_request
+                .begin_change()
+                .await?
+                .change(resource_type, id, &change)
+                .await
         }
     }
 }
@@ -395,16 +418,24 @@ impl ScimRequest {
         Ok(self.long_response(page).await)
     }
 
-    async fn get(&self, resource_type: ScimResourceType, id: ObjectId) -> Result<Response, ScimError> {
+    async fn get(
+        &self,
+        resource_type: ScimResourceType,
+        id: ObjectId,
+    ) -> Result<Response, ScimError> {
         let reader = self.reading(ReadConsistency::Leased).await?;
         let object = find_resource(&reader, resource_type, id)?;
-        let mut response = self.shown(StatusCode::OK, resource_type, &reader, &object).await?;
+        let mut response = self
+            .shown(StatusCode::OK, resource_type, &reader, &object)
+            .await?;
         let etag = response.headers().get(header::ETAG);
         let if_none_match = self.headers.get(header::IF_NONE_MATCH);
-        let is_unchanged = if_none_match.zip(etag).is_some_and(|(if_none_match, etag)| {
-            let text = |value: &HeaderValue| value.to_str().unwrap_or_default().to_owned();
-            names_etag(&text(if_none_match), &text(etag))
-        });
+        let is_unchanged = if_none_match
+            .zip(etag)
+            .is_some_and(|(if_none_match, etag)| {
+                let text = |value: &HeaderValue| value.to_str().unwrap_or_default().to_owned();
+                names_etag(&text(if_none_match), &text(etag))
+            });
         if is_unchanged {
             *response.status_mut() = StatusCode::NOT_MODIFIED;
             *response.body_mut() = Body::empty();
@@ -458,7 +489,11 @@ impl ScimRequest {
         &self,
         build_response: impl Future<Output = Result<Response, ScimError>>,
     ) -> Response {
-        let build_response = async { build_response.await.unwrap_or_else(ScimError::into_response) };
+        let build_response = async {
+            build_response
+                .await
+                .unwrap_or_else(ScimError::into_response)
+        };
         let all = &self.frontend.long_answers;
         self.remote.answer_at_length(all, build_response).await
     }

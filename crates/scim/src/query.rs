@@ -51,7 +51,11 @@ impl ScimSearchParameters {
 
     pub(super) fn wanted(&self, resource_type: ScimResourceType) -> ScimAttributeSelection {
         let list = |name| self.get(name).unwrap_or_default();
-        ScimAttributeSelection::new(resource_type, list("attributes"), list("excludedAttributes"))
+        ScimAttributeSelection::new(
+            resource_type,
+            list("attributes"),
+            list("excludedAttributes"),
+        )
     }
 
     fn number(&self, name: &str) -> Result<Option<i64>, ScimError> {

@@ -65,10 +65,13 @@ impl ScimResourceBuilder<'_> {
             attributes.insert("groups".to_owned(), groups.into());
         }
         self.wanted.trim(&mut attributes);
-        let has = |schema: &&str| *schema == self.resource_type.core() || attributes.contains_key(*schema);
+        let has = |schema: &&str| {
+            *schema == self.resource_type.core() || attributes.contains_key(*schema)
+        };
         let schemas: Vec<_> = self.resource_type.schemas().filter(has).collect();
         attributes.insert("schemas".to_owned(), schemas.into());
-        let has_members = self.resource_type == ScimResourceType::Group && self.wanted.has("members");
+        let has_members =
+            self.resource_type == ScimResourceType::Group && self.wanted.has("members");
         Ok(ScimResource {
             attributes,
             members_of: has_members.then_some(object.id),

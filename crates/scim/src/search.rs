@@ -164,32 +164,37 @@ fn sorted_by<'s>(
         return Ok(None);
     };
     let path = AttributePath::plain(by);
-    let sorted = match SelectedScimAttribute::resolve(builder.reader.schema(), builder.resource_type, &path) {
-        Some(
-            SelectedScimAttribute::Row(row)
-            | SelectedScimAttribute::AlternativeOf(row)
-            | SelectedScimAttribute::Active(row)
-            | SelectedScimAttribute::ExternalId(row),
-        ) => ScimSortCriterion::Row(row),
-        Some(SelectedScimAttribute::Id) => ScimSortCriterion::Age,
-        Some(SelectedScimAttribute::Meta) if path.is_sub("created") => ScimSortCriterion::Age,
-        Some(SelectedScimAttribute::Meta) if path.is_sub("lastModified") => {
-            ScimSortCriterion::LastChange
-        }
-        Some(
-            SelectedScimAttribute::Meta
-            | SelectedScimAttribute::Schemas
-            | SelectedScimAttribute::Groups
-            | SelectedScimAttribute::Members
-            | SelectedScimAttribute::Password
-            | SelectedScimAttribute::Several(_)
-            | SelectedScimAttribute::NotStored,
-        )
-        | None => {
-            let why = format!("{}s cannot be sorted by {by:?}", builder.resource_type.name());
-            return Err(ScimError::invalid_path(why));
-        }
-    };
+    let sorted =
+        match SelectedScimAttribute::resolve(builder.reader.schema(), builder.resource_type, &path)
+        {
+            Some(
+                SelectedScimAttribute::Row(row)
+                | SelectedScimAttribute::AlternativeOf(row)
+                | SelectedScimAttribute::Active(row)
+                | SelectedScimAttribute::ExternalId(row),
+            ) => ScimSortCriterion::Row(row),
+            Some(SelectedScimAttribute::Id) => ScimSortCriterion::Age,
+            Some(SelectedScimAttribute::Meta) if path.is_sub("created") => ScimSortCriterion::Age,
+            Some(SelectedScimAttribute::Meta) if path.is_sub("lastModified") => {
+                ScimSortCriterion::LastChange
+            }
+            Some(
+                SelectedScimAttribute::Meta
+                | SelectedScimAttribute::Schemas
+                | SelectedScimAttribute::Groups
+                | SelectedScimAttribute::Members
+                | SelectedScimAttribute::Password
+                | SelectedScimAttribute::Several(_)
+                | SelectedScimAttribute::NotStored,
+            )
+            | None => {
+                let why = format!(
+                    "{}s cannot be sorted by {by:?}",
+                    builder.resource_type.name()
+                );
+                return Err(ScimError::invalid_path(why));
+            }
+        };
     let order = parameters.get("sortOrder").unwrap_or_default();
     Ok(Some((sorted, order.eq_ignore_ascii_case("descending"))))
 }

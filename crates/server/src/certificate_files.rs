@@ -46,7 +46,11 @@ pub fn read_ca_key(data_dir: &Path) -> io::Result<Vec<Vec<u8>>> {
 }
 
 /// Writes the files of one server, if their content differs.
-pub(crate) fn save(data_dir: &Path, server: &str, certificates: &Certificates) -> Result<(), CertError> {
+pub(crate) fn save(
+    data_dir: &Path,
+    server: &str,
+    certificates: &Certificates,
+) -> Result<(), CertError> {
     let renewals = certificates.renewals_of(server).into_iter();
     let renewals = renewals.flat_map(|renewals| &renewals.certificates);
     let ca_key = certificates.ca_key.iter();

@@ -211,7 +211,11 @@ impl Cluster<'_> {
         let describe = |backup: &StateBackupReader, line: &mut AuditLine| {
             line.revision = backup.about.revision.0
         };
-        let backup = self.service.audit().execute(line, start_backup, describe).await?;
+        let backup = self
+            .service
+            .audit()
+            .execute(line, start_backup, describe)
+            .await?;
         let revision = backup.about.revision;
         info!(event = "backup_sent", %revision, "sending a backup of revision {revision}");
         Ok(backup)
@@ -243,7 +247,8 @@ impl Cluster<'_> {
             // That must not block the removal: removing that server later revokes the certificates
             // of both.
             if let Ok(namesake_issued_at) = departure.namesake_issued().await {
-                self.revoke_departing(caller, name, namesake_issued_at).await?;
+                self.revoke_departing(caller, name, namesake_issued_at)
+                    .await?;
             }
             Ok::<_, ServiceError>(departure.finish().await?)
         };
@@ -268,7 +273,8 @@ impl Cluster<'_> {
             };
             let departure = self.service.node.begin_replacement(&lost, new).await?;
             let namesake_issued_at = departure.namesake_issued().await?;
-            self.revoke_departing(caller, &lost, namesake_issued_at).await?;
+            self.revoke_departing(caller, &lost, namesake_issued_at)
+                .await?;
             Ok::<_, ServiceError>(departure.finish().await?)
         };
         self.change_members(caller, "replace_server", &lost, replace)

@@ -110,7 +110,8 @@ impl ServiceError {
     /// Whether the request failed because the scope of the client's token does not allow the
     /// action. Then the request fails even if unauthenticated clients could execute the action.
     pub(super) fn is_out_of_scope(&self) -> bool {
-        let is_scope_error = |rejection: &Rejection| matches!(rejection, Rejection::OutOfScope { .. });
+        let is_scope_error =
+            |rejection: &Rejection| matches!(rejection, Rejection::OutOfScope { .. });
         matches!(self, Self::Rejected { rejection, .. } if is_scope_error(rejection))
     }
 

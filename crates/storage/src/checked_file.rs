@@ -451,7 +451,10 @@ fn read_head(
         }
         if let Some(head) = ChecksummedFileFirstBlock::decode(&bytes) {
             is_version_valid[usize::from(head.version % 2 == 1)] = true;
-            if newest.as_ref().is_none_or(|newest| newest.version < head.version) {
+            if newest
+                .as_ref()
+                .is_none_or(|newest| newest.version < head.version)
+            {
                 newest = Some(head);
             }
         }

@@ -415,7 +415,8 @@ pub(super) fn lock_existing(path: &Path) -> Result<File, DataDirError> {
     // A copy of a data directory may lack the empty file.
     if !path.join(LOCK).exists() && path.join(IDENTITY).exists() && path.join(STATE).exists() {
         let created = private().create(true).truncate(false).open(path.join(LOCK));
-        created.and_then(|_| replacement::give_to_owner_of(path, &path.join(LOCK)))
+        created
+            .and_then(|_| replacement::give_to_owner_of(path, &path.join(LOCK)))
             .map_err(inaccessible(path, "create its lock file"))?;
     }
     let lock = OpenOptions::new().read(true).open(path.join(LOCK));

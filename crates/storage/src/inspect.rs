@@ -189,7 +189,8 @@ impl CopyOnWriteStateFile {
             return Ok(());
         };
         let available = below.size()?.saturating_sub(offset);
-        let count = usize::try_from(available).map_or(out.len(), |available| available.min(out.len()));
+        let count =
+            usize::try_from(available).map_or(out.len(), |available| available.min(out.len()));
         below.read(offset, &mut out[..count])
     }
 }

@@ -591,7 +591,9 @@ fn commit(
             transaction.commit().or_fault("committing a batch")?;
             *database.deferred.lock() = pending.deferred;
         }
-        WriteTransactionStatus::Lost(cause) => return Err(lost(status, "reading the state", cause)),
+        WriteTransactionStatus::Lost(cause) => {
+            return Err(lost(status, "reading the state", cause));
+        }
     }
     *status = WriteTransactionStatus::Committed;
     Ok(())

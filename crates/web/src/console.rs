@@ -390,8 +390,17 @@ async fn authenticate(
         return Ok((caller, None));
     };
     let visitor = web.service.sessions().visitor(&caller, token).await?;
-    let visit = visitor
-        .map(|(authenticated, visitor)| Visit::new(web, authenticated, visitor, text, &parts.headers, path, route));
+    let visit = visitor.map(|(authenticated, visitor)| {
+        Visit::new(
+            web,
+            authenticated,
+            visitor,
+            text,
+            &parts.headers,
+            path,
+            route,
+        )
+    });
     Ok((caller, visit))
 }
 

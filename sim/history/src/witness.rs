@@ -36,7 +36,7 @@ pub struct CommittedLogCheckReport {
     pub commands: u64,
     /// Number of times that the memberships of a group were suspended.
     pub suspensions: u64,
-    /// Ids of the sessions whose back-channel back-channel logouts were removed from the directory.
+    /// Ids of the sessions whose back-channel logouts were removed from the directory.
     pub forgotten_notices: Vec<String>,
 }
 

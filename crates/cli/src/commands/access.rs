@@ -132,7 +132,9 @@ impl AccessArgs {
             .iter()
             .all(|name| name.is_none());
         Question::Entries(ListAccessRequest {
-            with_certificates: self.privileged && is_unfiltered && self.at.or(self.unused).is_none(),
+            with_certificates: self.privileged
+                && is_unfiltered
+                && self.at.or(self.unused).is_none(),
             query,
             with_refused: self.refused,
             only_privileged: self.privileged,

@@ -107,7 +107,9 @@ fn recover(args: &RecoverArgs, out: CliOutputWriter) -> CommandResult {
     let folder = args.admin.begin_or_replace(true)?;
     let files = CertPaths::authority(&folder.dir);
     let existing_cas = quorid_api::pem::authorities(&files.certificate);
-    if !args.force && existing_cas.is_ok_and(|existing_cas| !existing_cas.contains(ca.certificate())) {
+    if !args.force
+        && existing_cas.is_ok_and(|existing_cas| !existing_cas.contains(ca.certificate()))
+    {
         let why = format!("{} belongs to another cluster", folder.dir.display());
         return Err(CommandFailure::usage(why).hint("another --client-dir, or --force"));
     }

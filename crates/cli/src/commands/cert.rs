@@ -162,7 +162,8 @@ impl SharedLeafCertificateArgs {
         match sign(&options) {
             Ok(files) => print_paths(&files, out),
             Err(error @ CertError::Authority { .. }) => {
-                Err(CommandFailure::from(error).hint(ca_hint(&options.ca_dir, default_dir.as_deref())))
+                Err(CommandFailure::from(error)
+                    .hint(ca_hint(&options.ca_dir, default_dir.as_deref())))
             }
             Err(error) => Err(error.into()),
         }
@@ -173,7 +174,9 @@ impl SharedLeafCertificateArgs {
 fn default_ca_dir() -> Option<PathBuf> {
     let client_ca_dir = env::var_os("QUORID_CA").map(|file| dir_of(Path::new(&file)).to_owned());
     let usual = settings::usual_dir(&|name| env::var_os(name));
-    let mut dirs = [Some(".".into()), client_ca_dir, usual].into_iter().flatten();
+    let mut dirs = [Some(".".into()), client_ca_dir, usual]
+        .into_iter()
+        .flatten();
     dirs.find(|dir| has_ca(dir))
 }
 

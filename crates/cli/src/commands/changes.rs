@@ -141,8 +141,10 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
             // No account has this UUID. It may be that of a group, so the request is repeated for
             // the group.
             Err(Error::Rejected(rejection))
-                if matches!(rejection.reason, Reason::AccountNotFound | Reason::WrongKind)
-                    && let HistoryOf::Account(AccountName::Id(id)) = of =>
+                if matches!(
+                    rejection.reason,
+                    Reason::AccountNotFound | Reason::WrongKind
+                ) && let HistoryOf::Account(AccountName::Id(id)) = of =>
             {
                 of = HistoryOf::Group(GroupName::Id(id));
                 account_rejection = Some(rejection);
@@ -150,12 +152,16 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
             }
             // If the request for the group fails too, the error for the account is reported,
             // because a UUID is more often that of an account.
-            Err(error) => return Err(account_rejection.map_or_else(|| error.into(), CommandFailure::from)),
+            Err(error) => {
+                return Err(account_rejection.map_or_else(|| error.into(), CommandFailure::from));
+            }
             Ok(page) => page,
         };
         for change in &page.changes {
             let json = DirectoryChangeJson::new(change);
-            context.out.record(is_first, &json, || to_text_block(change))?;
+            context
+                .out
+                .record(is_first, &json, || to_text_block(change))?;
             is_first = false;
         }
         remaining -= page.changes.len().min(remaining);

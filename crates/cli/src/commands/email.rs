@@ -232,7 +232,9 @@ async fn test(args: TestEmailArgs, context: &Context) -> CommandResult {
             error,
         };
         context.out.result(&outcome, escape(&outcome.to_text()))?;
-        if !outcome.sent { failed.push(outcome.server); }
+        if !outcome.sent {
+            failed.push(outcome.server);
+        }
     }
     if failed.is_empty() {
         return Ok(());

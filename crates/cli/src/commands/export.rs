@@ -131,7 +131,9 @@ impl ExportFileCliOptions {
                 )
                 .hint("quorid export --format toml"));
             }
-            None => out.and_then(AccountFileFormat::from_path).unwrap_or(default_format),
+            None => out
+                .and_then(AccountFileFormat::from_path)
+                .unwrap_or(default_format),
         })
     }
 

@@ -44,7 +44,10 @@ pub(crate) async fn is_ready(config: &Path) -> bool {
 
 /// Waits until the server is ready for browsers and, if `needs_keepalived`, keepalived has checked
 /// it.
-pub(crate) async fn wait_ready_for_browsers(config: &Path, needs_keepalived: bool) -> CommandResult {
+pub(crate) async fn wait_ready_for_browsers(
+    config: &Path,
+    needs_keepalived: bool,
+) -> CommandResult {
     let deadline = Instant::now() + BROWSER_READY_TIMEOUT;
     loop {
         let failure = match run_probe(config, Probe::Browsers(None)).await {

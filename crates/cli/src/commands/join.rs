@@ -161,7 +161,15 @@ async fn join_as_server(
     } else if installed.config().exists() && invitee.is_member(&server).await? {
         resume(&installed, args.place.no_start).await?
     } else {
-        become_member(invitee, &installed, &server, hosts, args.place.no_start, out).await?
+        become_member(
+            invitee,
+            &installed,
+            &server,
+            hosts,
+            args.place.no_start,
+            out,
+        )
+        .await?
     };
     installed.finish()?;
     let file = installed.config();
@@ -205,7 +213,10 @@ async fn become_member(
         starts_later,
         ..invitee.run.clone()
     };
-    let (answer, shared) = invitee.ask(&request).await?.ok_or_else(inactive_invitation)?;
+    let (answer, shared) = invitee
+        .ask(&request)
+        .await?
+        .ok_or_else(inactive_invitation)?;
     let config = installed.configuration(server, "join = true", &shared);
     installed.write(&answer.certificate, &answer.authorities, &config)?;
     installed.gaps(&shared).iter().for_each(|gap| out.warn(gap));
@@ -223,7 +234,8 @@ async fn become_member(
         let has_floating_ip = share_floating_ip(installed, &shared, out);
         wait_ready(installed).await?;
         if (has_floating_ip || shared.has_acme)
-            && let Err(failure) = wait_ready_for_browsers(&installed.config(), has_floating_ip).await
+            && let Err(failure) =
+                wait_ready_for_browsers(&installed.config(), has_floating_ip).await
         {
             out.warn(&format!(
                 "browsers cannot use this server yet: {}",
@@ -308,7 +320,10 @@ async fn join_as_admin(
         public_key: certs::key_of(&files.key)?,
         ..invitee.run.clone()
     };
-    let (answer, _) = invitee.ask(&request).await?.ok_or_else(inactive_invitation)?;
+    let (answer, _) = invitee
+        .ask(&request)
+        .await?
+        .ok_or_else(inactive_invitation)?;
     write_file(&files.certificate, &answer.certificate, 0o644, true)?;
     write_file(&folder.dir.join("ca.crt"), &answer.authorities, 0o644, true)?;
     folder.write_config(name, &invitee.invitation.servers)?;

@@ -46,7 +46,11 @@ fn pages(cli: Command) -> io::Result<Vec<(String, Vec<u8>)>> {
     Ok(pages)
 }
 
-fn add_pages(command: &Command, parent_page: &str, pages: &mut Vec<(String, Vec<u8>)>) -> io::Result<()> {
+fn add_pages(
+    command: &Command,
+    parent_page: &str,
+    pages: &mut Vec<(String, Vec<u8>)>,
+) -> io::Result<()> {
     // A manual page has the short usage line of `--help`, which does not list all options.
     let usage = command.clone().render_usage().to_string();
     let usage = usage.trim_start_matches("Usage:").trim().to_owned();

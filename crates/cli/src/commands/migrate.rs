@@ -131,7 +131,10 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
         Some(_) => Some(bind_password(&args)?),
         None => None,
     };
-    let ca = args.ldap_ca.as_deref().unwrap_or(Path::new(SYSTEM_CA_BUNDLE));
+    let ca = args
+        .ldap_ca
+        .as_deref()
+        .unwrap_or(Path::new(SYSTEM_CA_BUNDLE));
     let roots = args
         .url
         .needs_tls(args.without_tls)

@@ -166,7 +166,10 @@ async fn set_disabled(
 
 /// Fails if the account is a user, which means that the wrong account was named.
 async fn check_kind(args: &ServiceAccountNameArgs, read: Read, context: &Context) -> CommandResult {
-    let account = context.client.get_account(&args.account_name(), read).await?;
+    let account = context
+        .client
+        .get_account(&args.account_name(), read)
+        .await?;
     if account.kind == SERVICE {
         return Ok(());
     }

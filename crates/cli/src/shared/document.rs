@@ -84,7 +84,8 @@ fn read_logo(file: &Path, place: &str) -> CommandResult<Vec<u8>> {
     let error_prefix = format!("{place}: cannot read `{}`", file.display());
     let mut image = Vec::new();
     let bytes_max = SsoConfiguration::LOGO_BYTES_MAX;
-    let read = File::open(file).and_then(|file| file.take(bytes_max as u64 + 1).read_to_end(&mut image));
+    let read =
+        File::open(file).and_then(|file| file.take(bytes_max as u64 + 1).read_to_end(&mut image));
     if read.or_failure(CommandFailure::input, &error_prefix)? > bytes_max {
         return Err(CommandFailure::input(format!(
             "{error_prefix}: it is larger than {bytes_max} bytes"

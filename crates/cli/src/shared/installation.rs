@@ -134,7 +134,12 @@ impl LocalServerInstallation {
             installation.set_group(dir)?;
         }
         if let Some(invitation) = invitation {
-            write_file(&installation.options.dir.join(JOINING), invitation, 0o600, true)?;
+            write_file(
+                &installation.options.dir.join(JOINING),
+                invitation,
+                0o600,
+                true,
+            )?;
         }
         Ok(installation)
     }
@@ -262,7 +267,8 @@ impl LocalServerInstallation {
         authorities: &str,
         config: &str,
     ) -> CommandResult {
-        if self.is_running && fs::read_to_string(self.config()).is_ok_and(|before| before != config) {
+        if self.is_running && fs::read_to_string(self.config()).is_ok_and(|before| before != config)
+        {
             let why = "a server from an earlier run is still running with another configuration";
             return Err(CommandFailure::usage(why).hint("stop it, and run the same command again"));
         }

@@ -255,7 +255,9 @@ impl Fields {
             let actor = author(actor, account.map_or("", |account| &account.login_name));
             let details = [("by", &actor), ("from", address)];
             let details = details.iter().filter(|(_, text)| !text.is_empty());
-            let rest: String = details.map(|(word, text)| format!(" {word} {text}")).collect();
+            let rest: String = details
+                .map(|(word, text)| format!(" {word} {text}"))
+                .collect();
             self.push(name, &format!("{time}{rest}"));
         }
     }

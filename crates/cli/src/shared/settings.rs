@@ -141,12 +141,18 @@ impl ResolvedCliClientSettings {
             servers: servers(options.servers, file.servers, env)?,
             any_server: options.any_server
                 || (env.boolean("QUORID_ANY_SERVER")?.or(file.any_server)).unwrap_or_default(),
-            ca: options.ca.or(env.path("QUORID_CA")).or(relative_to_config(file.ca)),
+            ca: options
+                .ca
+                .or(env.path("QUORID_CA"))
+                .or(relative_to_config(file.ca)),
             cert: options
                 .cert
                 .or(env.path("QUORID_CERT"))
                 .or(relative_to_config(file.cert)),
-            key: options.key.or(env.path("QUORID_KEY")).or(relative_to_config(file.key)),
+            key: options
+                .key
+                .or(env.path("QUORID_KEY"))
+                .or(relative_to_config(file.key)),
             user: options.user.or(env.text("QUORID_USER")?).or(file.user),
             user_password,
             timeout,

@@ -151,10 +151,7 @@ pub fn decide<O: ObjectView>(
 ) -> Result<Result<Admission, Refusal>, O::Error> {
     let mfa = LoginRequirement::SecondFactor;
     let (service, needs_factor) = match target {
-        Target::App { app, .. } => (
-            app,
-            mfa.applies_at_app(view, &applicant.account.id, app)?,
-        ),
+        Target::App { app, .. } => (app, mfa.applies_at_app(view, &applicant.account.id, app)?),
         Target::Api { api, login, .. } => (api, login.is_some() && mfa.is_set_by(api)),
         Target::Machine => (&applicant.account, false),
         Target::Provisioning(app) | Target::Adoption(app) => (app, false),

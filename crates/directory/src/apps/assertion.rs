@@ -56,9 +56,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             .assertion(&new.id)?
             .is_some_and(|assertion| !has_expired(&assertion));
         let is_replay = is_used && !is_planted(PlantedBug::AssertionAcceptedTwice);
-        if is_replay || has_expired(&new)
-            || new.expires <= floor
-        {
+        if is_replay || has_expired(&new) || new.expires <= floor {
             return reject(Rejection::TokenEnded { token: new.id });
         }
         let mut expired = self.view.assertions_after(&new.id, EXAMINED)?;

@@ -256,7 +256,11 @@ impl SsoConfiguration {
             && self.appearance.icons_fit()
             && self.keys.len() <= Self::KEYS_MAX
             && self.saml_keys.len() <= Self::SAML_KEYS_MAX
-            && self.keys.iter().chain(&self.saml_keys).all(is_key_within_limit)
+            && self
+                .keys
+                .iter()
+                .chain(&self.saml_keys)
+                .all(is_key_within_limit)
             && self.earlier_secrets.len() <= Self::EARLIER_SECRETS_MAX
     }
 }

@@ -148,7 +148,9 @@ pub(crate) fn upgrade_tokens<V: StateView>(
         .iter()
         .filter_map(session_deadline)
         .map(|end| end.task.at(end.time.max(now)));
-    let deadlines = expiries.chain(next_step).map(StateChangeEvent::DeadlineStored);
+    let deadlines = expiries
+        .chain(next_step)
+        .map(StateChangeEvent::DeadlineStored);
     let mut events: Vec<_> = deadlines.collect();
     if level >= FeatureLevel::SAFE_DEFAULTS {
         for token in &tokens {

@@ -157,7 +157,12 @@ pub fn decide_with<V: StateView>(
             Ok(match executed.object {
                 None => Effect::Directory,
                 Some((change_kind, changed)) => {
-                    events.extend(follow_account(view, (now, revision), change_kind, &changed)?);
+                    events.extend(follow_account(
+                        view,
+                        (now, revision),
+                        change_kind,
+                        &changed,
+                    )?);
                     if let Some(record) = recorded.as_ref().and_then(|record| record.object())
                         && view.level()? >= FeatureLevel::DEADLINES
                     {

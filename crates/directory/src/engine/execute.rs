@@ -254,7 +254,9 @@ impl<V: StateView> OperationExecution<'_, V> {
                 authorize(Action::Operate)?;
                 self.configure(changes)
             }
-            Operation::Revert { revision: target_revision } => self.revert(*target_revision),
+            Operation::Revert {
+                revision: target_revision,
+            } => self.revert(*target_revision),
             Operation::DefineAttribute { definition } => {
                 authorize(Action::Operate)?;
                 self.define(definition)
@@ -314,7 +316,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             Operation::UseAssertion(assertion) => self.use_assertion(*assertion),
             Operation::ConfigureSso(sso) => self.configure_sso(sso),
-            Operation::ConfigureCertificates(certificates) => self.configure_certificates(certificates),
+            Operation::ConfigureCertificates(certificates) => {
+                self.configure_certificates(certificates)
+            }
             Operation::Source(step) => self.source_step(step),
             Operation::ForgetBackchannelLogouts(notices) => {
                 self.forget_backchannel_logouts(notices)
@@ -358,7 +362,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         let tombstone = tombstone(view, revision, stamp, &object)?;
         let is_large = is_large_group(view, &object, self.retention.ended_memberships_max)?;
         let suspends_memberships = is_large && !is_planted(PlantedBug::SuspensionForgotten);
-        events.extend(suspends_memberships.then_some(StateChangeEvent::MembershipsSuspended { group: id }));
+        events.extend(
+            suspends_memberships.then_some(StateChangeEvent::MembershipsSuspended { group: id }),
+        );
         let ended = end_memberships(view, revision, stamp, &object, is_large, unrecorded)?;
         let memberships = ended.memberships;
         if tombstone.is_some() {
@@ -489,7 +495,9 @@ impl<V: StateView> OperationExecution<'_, V> {
                 setting_changes.push(former);
             }
         }
-        let setting_changes = setting_changes.into_iter().map(StateChangeEvent::SettingChanged);
+        let setting_changes = setting_changes
+            .into_iter()
+            .map(StateChangeEvent::SettingChanged);
         let mut events: Vec<_> = raised.into_iter().chain(setting_changes).collect();
         if is < FeatureLevel::DEADLINES && FeatureLevel::DEADLINES <= to {
             let first = DueTask::ScheduleAccounts(ObjectId::from_bytes([0; 16]));

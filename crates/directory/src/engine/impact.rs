@@ -28,7 +28,8 @@ impl Impact {
         decision: &Decision,
     ) -> Result<Self, V::Error> {
         let records_outcome = |event: &_| matches!(event, StateChangeEvent::OutcomeRecorded { .. });
-        let is_executed = decision.outcome.result.is_ok() && decision.events.iter().any(records_outcome);
+        let is_executed =
+            decision.outcome.result.is_ok() && decision.events.iter().any(records_outcome);
         if is_executed && !may_be_login(&command.operation) {
             return Ok(Self::Change);
         }
@@ -72,7 +73,9 @@ fn revokes_nothing<V: StateView>(
     Ok(match event {
         StateChangeEvent::TokenStored(token) => match view.token(&token.id)? {
             None => token.purpose.is_login() || token.purpose == TokenPurpose::RememberedDevice,
-            Some(before) => is_unusable(view, now, &before)? || differs_only_in_usage(before, token),
+            Some(before) => {
+                is_unusable(view, now, &before)? || differs_only_in_usage(before, token)
+            }
         },
         StateChangeEvent::TokenRemoved { id } => view
             .token(id)?

@@ -366,7 +366,10 @@ impl MemoryState {
         let before = self.tombstones.insert(id, tombstone.clone());
         assert!(before.is_none(), "{id} is deleted already");
         let (time, expiring) = (tombstone.until, ExpiringItem::Tombstone(id));
-        self.due.insert(Expiry { time, item: expiring });
+        self.due.insert(Expiry {
+            time,
+            item: expiring,
+        });
     }
 
     fn record(&mut self, revision: Revision, record: &HistoryRecord) {

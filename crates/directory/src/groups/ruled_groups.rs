@@ -141,11 +141,13 @@ fn follow_group<V: StateView>(
     // A restore does not count as setting the rule: while the group was deleted, a user manager
     // could have edited a user to match it.
     let is_rule_set = change.is_some() && record.done != ObjectChangeKind::Restored;
-    Ok(Some(begin_pass(if is_rule_set && is_admin(view, principal)? {
-        RulePassKind::Promoting
-    } else {
-        RulePassKind::Ordinary
-    })))
+    Ok(Some(begin_pass(
+        if is_rule_set && is_admin(view, principal)? {
+            RulePassKind::Promoting
+        } else {
+            RulePassKind::Ordinary
+        },
+    )))
 }
 
 /// Updates the rule-based memberships of a new, changed or restored user.

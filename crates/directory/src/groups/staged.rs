@@ -149,7 +149,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
         }
         let staged_changes = view.staged_changes()?;
-        let is_new = step.earlier_steps == 0 && staged_changes.iter().all(|staged| staged.id != change);
+        let is_new =
+            step.earlier_steps == 0 && staged_changes.iter().all(|staged| staged.id != change);
         if !is_new {
             check_open(&staged_changes, step)?;
         } else if staged_changes.len() >= STAGED_CHANGES_MAX {
@@ -304,7 +305,10 @@ impl<V: StateView> OperationExecution<'_, V> {
 }
 
 /// Rejects a step unless its change is open and has exactly the earlier steps.
-fn check_open<E>(staged_changes: &[StagedChange], step: &StagedChangeStep) -> Result<(), ExecutionError<E>> {
+fn check_open<E>(
+    staged_changes: &[StagedChange],
+    step: &StagedChangeStep,
+) -> Result<(), ExecutionError<E>> {
     let open = StagedChangePhase::Open {
         steps: step.earlier_steps,
     };

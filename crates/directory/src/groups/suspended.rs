@@ -104,7 +104,9 @@ fn first_accounts<V: StateView>(
 ) -> Result<Vec<GroupMembership>, V::Error> {
     let mut memberships = Vec::new();
     for &kind in ObjectKind::ACCOUNTS {
-        let members = view.members(&group, kind, limit - memberships.len())?.into_iter();
+        let members = view
+            .members(&group, kind, limit - memberships.len())?
+            .into_iter();
         memberships.extend(members.map(|member| GroupMembership {
             group,
             kind,

@@ -243,7 +243,8 @@ impl ChangeRecord {
         }
         let mut groups = self.groups.iter();
         let change = groups.find(|change| change.group == *id);
-        change.map(|change| change.previous)
+        change
+            .map(|change| change.previous)
             .or_else(|| Some(self.closed_app(id)?.previous))
     }
 

@@ -395,7 +395,9 @@ fn restore_memberships<V: StateView>(
     let mut validator: Option<NewGroupMemberValidator<'_, V>> = None;
     for membership in &restored {
         let group = membership.group;
-        let reusable = validator.take().filter(|validator| validator.group() == group);
+        let reusable = validator
+            .take()
+            .filter(|validator| validator.group() == group);
         let group_validator =
             reusable.unwrap_or_else(|| NewGroupMemberValidator::of_restored(view, group, &added));
         validator.insert(group_validator).check_member(membership)?;
@@ -426,8 +428,9 @@ pub(crate) fn remove_expired<V: StateView>(
     }
     let can_be_delayed = view.level()? < FeatureLevel::PUNCTUAL_EXPIRY;
     for due in view.next_expirations(EXPIRED_MAX)? {
-        let should_skip =
-            |event| removes_item(event, &due.item) || (can_be_delayed && adds_membership(event, &due.item));
+        let should_skip = |event| {
+            removes_item(event, &due.item) || (can_be_delayed && adds_membership(event, &due.item))
+        };
         if due.time > now || events.iter().any(should_skip) {
             continue;
         }
@@ -460,7 +463,9 @@ pub(crate) fn remove_expired<V: StateView>(
 
 fn removes_item(event: &StateChangeEvent, item: &ExpiringItem) -> bool {
     match (event, item) {
-        (StateChangeEvent::TombstoneRemoved { id }, ExpiringItem::Tombstone(expiring)) => id == expiring,
+        (StateChangeEvent::TombstoneRemoved { id }, ExpiringItem::Tombstone(expiring)) => {
+            id == expiring
+        }
         (StateChangeEvent::ReservationEnded { reserved }, ExpiringItem::Reservation(expiring)) => {
             reserved == expiring
         }
@@ -545,7 +550,10 @@ pub(crate) fn find_owner<V: StateView>(
                 key: key.clone(),
             }]));
         }
-        return Ok(owned_by_other(tombstone.object.kind, OwnershipReason::Deleted));
+        return Ok(owned_by_other(
+            tombstone.object.kind,
+            OwnershipReason::Deleted,
+        ));
     }
     let reserved = UsernameReservation {
         owner: id,

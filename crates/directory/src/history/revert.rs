@@ -126,7 +126,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 };
                 let mut members_to_revert = record.members.clone();
                 members_to_revert.retain(|change| !has_expired(change.member));
-                let members = (!record.members.is_empty()).then(|| inverse_member_edits(&members_to_revert));
+                let members =
+                    (!record.members.is_empty()).then(|| inverse_member_edits(&members_to_revert));
                 if members.is_none() || !edits.is_empty() {
                     self.check_permissions(Action::Change(&object, &edits, PasswordAction::Keep))?;
                     check_reversible(target, &record)?;
@@ -151,7 +152,13 @@ impl<V: StateView> OperationExecution<'_, V> {
             ObjectChangeKind::Deleted => {
                 self.check_permissions(Action::Delete(&object))?;
                 let later = Some(object.version);
-                return Err(changed_since_error(target, object.id, object.kind, None, later));
+                return Err(changed_since_error(
+                    target,
+                    object.id,
+                    object.kind,
+                    None,
+                    later,
+                ));
             }
             ObjectChangeKind::Purged => {
                 return Err(irreversible(target, Irreversible::Erased));
@@ -221,10 +228,18 @@ fn deleted_object_error<V: StateView>(
     if record.is_redacted() {
         return Ok(irreversible(target, Irreversible::Erased));
     }
-    if record.done == ObjectChangeKind::Deleted && last_revision.is_none_or(|last_revision| last_revision == target) {
+    if record.done == ObjectChangeKind::Deleted
+        && last_revision.is_none_or(|last_revision| last_revision == target)
+    {
         return Ok(irreversible(target, Irreversible::Deletion));
     }
-    Ok(changed_since_error(target, record.id, record.kind, None, last_revision))
+    Ok(changed_since_error(
+        target,
+        record.id,
+        record.kind,
+        None,
+        last_revision,
+    ))
 }
 
 fn changed_since_error<E>(
@@ -256,7 +271,13 @@ fn check_untouched<V: StateView>(
     };
     match later.filter(|later| *later > target) {
         None if !is_unsettled_member(view, object)? => Ok(()),
-        later => Err(changed_since_error(target, object.id, object.kind, None, later)),
+        later => Err(changed_since_error(
+            target,
+            object.id,
+            object.kind,
+            None,
+            later,
+        )),
     }
 }
 
@@ -282,14 +303,24 @@ fn check_attributes<V: StateView>(
         (false, true) if !object.is_set(DISABLED) => Some(&DISABLED),
         _ => None,
     };
-    let differing = record.attributes.keys().find(|number| has_changed_since(number));
+    let differing = record
+        .attributes
+        .keys()
+        .find(|number| has_changed_since(number));
     let Some(number) = differing.or(coupled_attribute) else {
         return Ok(());
     };
     let affects_attribute = |record: &ChangeRecord| record.attributes.contains_key(number);
-    let later = last_change_where(view, target, object, affects_attribute)?.map(|(revision, _)| revision);
+    let later =
+        last_change_where(view, target, object, affects_attribute)?.map(|(revision, _)| revision);
     let name = view.schema().name(*number);
-    Err(changed_since_error(target, object.id, object.kind, Some(name), later))
+    Err(changed_since_error(
+        target,
+        object.id,
+        object.kind,
+        Some(name),
+        later,
+    ))
 }
 
 /// Checks that no later change touched the members of the group that the change to revert added or
@@ -315,8 +346,11 @@ fn check_members<V: StateView>(
             let mut members = record.members.iter();
             members.any(|member| member.member == change.member) || record.id == change.member
         };
-        let later = last_change_where(view, target, group, affects_member)?.map(|(revision, _)| revision);
-        return Err(changed_since_error(target, group.id, group.kind, None, later));
+        let later =
+            last_change_where(view, target, group, affects_member)?.map(|(revision, _)| revision);
+        return Err(changed_since_error(
+            target, group.id, group.kind, None, later,
+        ));
     }
     Ok(())
 }

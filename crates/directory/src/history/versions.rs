@@ -69,7 +69,9 @@ pub fn object_in_first_answer<H: DirectoryHistoryReader>(
         Some(object) => object_at_version(history, object, change.version)?,
         None => None,
     };
-    Ok(original.or(current).unwrap_or_else(|| placeholder_object(change)))
+    Ok(original
+        .or(current)
+        .unwrap_or_else(|| placeholder_object(change)))
 }
 
 /// The object as it was at an earlier version; `None` if the history no longer has all later

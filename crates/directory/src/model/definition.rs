@@ -56,10 +56,14 @@ impl Definition {
             let name = properties.name.chars().take(Self::NAME_BYTES_MAX).collect();
             return Err(InvalidAttributeDefinition::Name { name });
         }
-        let syntax =
-            AttributeSyntax::for_site_attributes().find(|syntax| syntax.name() == properties.syntax);
+        let syntax = AttributeSyntax::for_site_attributes()
+            .find(|syntax| syntax.name() == properties.syntax);
         let syntax = syntax.ok_or_else(|| InvalidAttributeDefinition::Syntax {
-            syntax: properties.syntax.chars().take(Self::NAME_BYTES_MAX).collect(),
+            syntax: properties
+                .syntax
+                .chars()
+                .take(Self::NAME_BYTES_MAX)
+                .collect(),
         })?;
         if !(1..=Self::VALUES_MAX).contains(&properties.values_max) {
             let values_max = properties.values_max;

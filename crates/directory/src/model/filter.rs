@@ -448,7 +448,11 @@ fn groups<O: ObjectView>(
     }
 }
 
-fn any_value(object: &DirectoryObject, attribute: AttributeNumber, predicate: impl Fn(&str) -> bool) -> bool {
+fn any_value(
+    object: &DirectoryObject,
+    attribute: AttributeNumber,
+    predicate: impl Fn(&str) -> bool,
+) -> bool {
     object.values(attribute).iter().any(|value| match value {
         AttributeValue::Text(text) => {
             predicate(text) || plain_form(attribute, text).is_some_and(|form| predicate(&form))

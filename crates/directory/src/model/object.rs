@@ -521,7 +521,10 @@ impl DirectoryObject {
             .or_else(|| self.posix_name_violation(level))
     }
 
-    fn posix_name_violation(&self, level: FeatureLevel) -> Option<(AttributeNumber, SchemaViolation)> {
+    fn posix_name_violation(
+        &self,
+        level: FeatureLevel,
+    ) -> Option<(AttributeNumber, SchemaViolation)> {
         let attribute = match self.kind {
             ObjectKind::User | ObjectKind::Service => LOGIN_NAME,
             ObjectKind::Group => GROUP_NAME,
@@ -568,7 +571,8 @@ impl DirectoryObject {
                 self.attributes.insert(edit.attribute, values);
             }
             if let Some(holds_before) = holds_before {
-                self.settle_holds(holds_before, edit).map_err(|violation| (HOLDS, violation))?;
+                self.settle_holds(holds_before, edit)
+                    .map_err(|violation| (HOLDS, violation))?;
             }
         }
         check_removed_flows(self, edits)?;
@@ -661,6 +665,7 @@ pub fn is_posix_name(name: &str, level: FeatureLevel) -> bool {
     let mut characters = name.chars();
     let first = characters.next();
     first.is_some_and(|c| c.is_ascii_lowercase() || c == '_')
-        && characters.all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || punctuation.contains(c))
+        && characters
+            .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || punctuation.contains(c))
         && name.len() <= 32
 }

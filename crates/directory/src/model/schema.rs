@@ -162,7 +162,11 @@ impl Schema {
     #[must_use]
     pub fn with(&self, row: SchemaAttribute) -> Self {
         assert!(row.number.is_site_attribute());
-        assert!(self.rows.iter().all(|existing| existing.number < row.number));
+        assert!(
+            self.rows
+                .iter()
+                .all(|existing| existing.number < row.number)
+        );
         let mut rows: Vec<_> = self.rows.iter().cloned().chain([row]).collect();
         let (builtin, custom) = rows.split_at_mut(self.rows.len() - self.site_attributes().len());
         let is_taken = |name: &str| custom.iter().any(|row| row.name.eq_ignore_ascii_case(name));

@@ -139,7 +139,8 @@ pub(crate) fn respell_removals(
                 .iter()
                 .filter(|value| !keys.contains(&syntax.key(value)));
             let missing: Vec<_> = missing.map(|value| syntax.folded_key(value)).collect();
-            let is_other_spelling = |value: &&AttributeValue| missing.contains(&syntax.folded_key(value));
+            let is_other_spelling =
+                |value: &&AttributeValue| missing.contains(&syntax.folded_key(value));
             removed.extend(stored.iter().filter(is_other_spelling).cloned());
         }
     }

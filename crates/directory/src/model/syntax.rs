@@ -395,7 +395,11 @@ fn check_length(text: &str, bytes_max: usize) -> Result<(), ValueError> {
 
 /// Returns an error with the position of the first character in `text` for which `is_allowed` is
 /// false.
-fn check_chars(text: &str, expected: &'static str, is_allowed: impl Fn(char) -> bool) -> Result<(), ValueError> {
+fn check_chars(
+    text: &str,
+    expected: &'static str,
+    is_allowed: impl Fn(char) -> bool,
+) -> Result<(), ValueError> {
     match text.chars().position(|c| !is_allowed(c)) {
         None => Ok(()),
         Some(index) => Err(ValueError::Character {

@@ -52,7 +52,10 @@ pub fn is_urgent(record: &ChangeRecord) -> bool {
     let has_left_group =
         record.kind == ObjectKind::User && record.own_memberships().any(|(_, joined)| !joined);
     let removes_few_members = (1..=FEW).contains(&removed) && !record.is_rule_step();
-    may_block_login || has_left_group || removes_few_members || ended_members(record).next().is_some()
+    may_block_login
+        || has_left_group
+        || removes_few_members
+        || ended_members(record).next().is_some()
 }
 
 /// Whether a change may have deleted an account, or decided whether it can log in.

@@ -121,7 +121,10 @@ impl Options {
             adopts: app.is_set(SCIM_ADOPTS),
             deletes: app.is_set(SCIM_DELETES),
             limits_creation: app.is_set(SCIM_BRAKES_CREATION),
-            user_name: app.text(SCIM_USER_NAME).parse().unwrap_or(default_user_name),
+            user_name: app
+                .text(SCIM_USER_NAME)
+                .parse()
+                .unwrap_or(default_user_name),
             lacks: app.texts(SCIM_LACKS).flat_map(str::parse).collect(),
             oauth,
         }

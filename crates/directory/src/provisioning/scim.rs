@@ -270,7 +270,10 @@ impl<'v, V: StateView> Scope<'v, V> {
         if matches!(wanted, Some(Wanted::Inactive { .. })) {
             plan.evidence_after = self.evidence_after(id)?;
         }
-        let remote_user_id = own_copy.as_ref().map(|copy| copy.id.clone()).unwrap_or_default();
+        let remote_user_id = own_copy
+            .as_ref()
+            .map(|copy| copy.id.clone())
+            .unwrap_or_default();
         let item = Item::from(*id);
         plan.steps.extend(wanted.map(|wanted| Step {
             item,

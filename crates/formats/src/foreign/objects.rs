@@ -106,7 +106,9 @@ fn from_auth0(user: &mut Map<String, Value>, line: &mut ParsedAccount) -> Vec<(S
         let has_values =
             take(key).is_some_and(|data| data.as_object().is_none_or(|all| !all.is_empty()));
         if has_values {
-            left_out.push(format!("{key} was left out; add --ignore {key} to accept this"));
+            left_out.push(format!(
+                "{key} was left out; add --ignore {key} to accept this"
+            ));
         }
     }
     // The file of hashes has the id as `{"$oid": …}`, or as a text.

@@ -217,7 +217,10 @@ fn note_rest(realm: &Realm, notes: &mut Vec<String>) {
     }
     let mut note_left_out = |what: &str, names: Vec<&str>, advice: &str| {
         if !names.is_empty() {
-            notes.push(format!("the {what} `{}` are left out: {advice}", names.join("`, `")));
+            notes.push(format!(
+                "the {what} `{}` are left out: {advice}",
+                names.join("`, `")
+            ));
         }
     };
     note_left_out(

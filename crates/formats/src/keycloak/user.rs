@@ -134,7 +134,9 @@ impl UserRules {
             let note = "the user is disabled: email verification was pending in Keycloak";
             account.left_out.push(note.to_owned());
         }
-        let wants_factor = user.has_factor() || requires_action("CONFIGURE_TOTP") || requires_action("webauthn-register");
+        let wants_factor = user.has_factor()
+            || requires_action("CONFIGURE_TOTP")
+            || requires_action("webauthn-register");
         TranslatedUser {
             subject: user.id.clone(),
             needs_factor: wants_factor
@@ -433,7 +435,12 @@ impl TranslatedUser {
         let state = self.state();
         let (mut line, mut credentials) = (self.account, self.credentials);
         let was_migrated = stored.is_some_and(|stored| !stored.is_empty());
-        let [profile_changed, enabled_changed, password_changed, credentials_changed] = [0, 1, 2, 3].map(|at| {
+        let [
+            profile_changed,
+            enabled_changed,
+            password_changed,
+            credentials_changed,
+        ] = [0, 1, 2, 3].map(|at| {
             stored.and_then(|stored| stored.split(' ').nth(at)) != state.split(' ').nth(at)
         });
         if !profile_changed {
@@ -492,7 +499,8 @@ impl TranslatedUser {
                 .collect();
             credentials.links.extend(unlinked);
         }
-        let is_needed = credentials_changed && (was_migrated || credentials != ImportedCredentials::default());
+        let is_needed =
+            credentials_changed && (was_migrated || credentials != ImportedCredentials::default());
         line.credentials = is_needed.then_some(Credentials {
             values: credentials,
             replace: true,

@@ -190,7 +190,8 @@ impl fmt::Display for EscapedDnValue<'_> {
         use fmt::Write as _;
         let last = self.0.chars().count().saturating_sub(1);
         for (index, c) in self.0.chars().enumerate() {
-            let is_special_at_edge = (c == ' ' && (index == 0 || index == last)) || (c == '#' && index == 0);
+            let is_special_at_edge =
+                (c == ' ' && (index == 0 || index == last)) || (c == '#' && index == 0);
             if is_special_at_edge || "\"+,;<>\\".contains(c) {
                 f.write_char('\\')?;
             }

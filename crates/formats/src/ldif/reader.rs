@@ -84,7 +84,9 @@ impl<R: BufRead> LdifReader<R> {
             };
             match line {
                 // The empty line before this record is missing.
-                Some(line) if record.is_some() && strip_prefix_ignore_case(&line, "dn:").is_some() => {
+                Some(line)
+                    if record.is_some() && strip_prefix_ignore_case(&line, "dn:").is_some() =>
+                {
                     self.ahead = Some((number, line));
                     return Ok(record.map(PartialLdifRecord::finish));
                 }
@@ -221,7 +223,9 @@ fn is_comment_or_version(line: &[u8]) -> bool {
 /// begin with the prefix.
 fn strip_prefix_ignore_case<'l>(line: &'l [u8], prefix: &str) -> Option<&'l [u8]> {
     let (first, rest) = line.split_at_checked(prefix.len())?;
-    first.eq_ignore_ascii_case(prefix.as_bytes()).then_some(rest)
+    first
+        .eq_ignore_ascii_case(prefix.as_bytes())
+        .then_some(rest)
 }
 
 /// LDIF record of which a part has been read.
@@ -249,7 +253,8 @@ impl PartialLdifRecord {
                 Err(_) => record.first_error = Some("its name is not valid UTF-8".to_owned()),
             },
             Ok(_) => {
-                record.first_error = Some("an entry must begin with its name, as in `dn: `".to_owned())
+                record.first_error =
+                    Some("an entry must begin with its name, as in `dn: `".to_owned())
             }
             Err(why) => record.first_error = Some(why),
         }

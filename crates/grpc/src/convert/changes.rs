@@ -123,7 +123,11 @@ fn directory_change(base: proto::Change, change: &DirectoryWideChange) -> proto:
     }
 }
 
-fn object_change(base: proto::Change, shown: &VisibleChange, record: &ChangeRecord) -> proto::Change {
+fn object_change(
+    base: proto::Change,
+    shown: &VisibleChange,
+    record: &ChangeRecord,
+) -> proto::Change {
     let members = record.members.iter().zip(&shown.members);
     let attributes = record.attributes.iter();
     let tokens = record.tokens.iter().map(|token| proto::TokenChange {

@@ -8,8 +8,8 @@ use quorid_directory::{
 use quorid_service::{ChangeRequest, CreateRequest, GroupMember, VisibleObject};
 
 use super::{
-    RequestError, account_name, address, posix_number_edit, edit, expected_version, initial_edits, other_attributes,
-    referenced, request_id, set, shown, timestamp,
+    RequestError, account_name, address, edit, expected_version, initial_edits, other_attributes,
+    posix_number_edit, referenced, request_id, set, shown, timestamp,
 };
 
 /// Converts a gRPC request to create a group.
@@ -43,7 +43,10 @@ pub(crate) fn group_change(
             "nothing to change: specify at least one edit".to_owned(),
         ));
     }
-    let edits = request.edits.iter().map(|requested| edit(schema, requested));
+    let edits = request
+        .edits
+        .iter()
+        .map(|requested| edit(schema, requested));
     let edits = edits.collect::<Result<_, _>>()?;
     Ok(ChangeRequest {
         expected_version: expected_version(&request.etag)?,

@@ -111,7 +111,9 @@ impl BenchmarkedRequest {
                 let account = client.get_account_with_groups(&name, *read).await?;
                 let found = account.groups.len();
                 if found != *groups {
-                    return unexpected_response(format!("{username} is in {found} groups, not in {groups}"));
+                    return unexpected_response(format!(
+                        "{username} is in {found} groups, not in {groups}"
+                    ));
                 }
             }
             Self::Find {

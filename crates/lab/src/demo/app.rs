@@ -63,7 +63,10 @@ impl DemoSsoWebApp {
         let stored_issuer = admin.sso().await?.issuer;
         // If an earlier demonstration has set up single sign-on, listen on the port of its issuer
         // URL again, because the user's other apps connect there.
-        let port = stored_issuer.rsplit(':').next().and_then(|port| port.parse().ok());
+        let port = stored_issuer
+            .rsplit(':')
+            .next()
+            .and_then(|port| port.parse().ok());
         let balancer = TcpListener::bind((Ipv4Addr::LOCALHOST, port.unwrap_or(0))).await;
         let balancer = balancer.or_fail("cannot listen for browsers")?;
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await;
@@ -72,7 +75,9 @@ impl DemoSsoWebApp {
         let issuer = match stored_issuer.as_str() {
             // Browsers refuse passkeys at an IP address.
             "" => format!("https://localhost:{}", local(&balancer)?.port()),
-            stored_issuer if stored_issuer.starts_with("https://localhost:") => stored_issuer.to_owned(),
+            stored_issuer if stored_issuer.starts_with("https://localhost:") => {
+                stored_issuer.to_owned()
+            }
             _ => format!("https://{}", local(&balancer)?),
         };
         let address = format!("http://{}", local(&listener)?);

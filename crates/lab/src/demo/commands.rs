@@ -58,7 +58,8 @@ impl DemoCliRunner {
     pub(super) async fn run_on(&self, arguments: &[&str], file: &Path) -> LabResult<CommandOutput> {
         let input = File::open(file).or_fail(format_args!("cannot read {}", file.display()))?;
         let mut output = self.run_with(arguments, input.into()).await?;
-        output.line
+        output
+            .line
             .push_str(&format!(" < {}", quoted(&file.to_string_lossy())));
         Ok(output)
     }

@@ -263,7 +263,8 @@ fn dir_to_add(program: &Path) -> Option<PathBuf> {
     let found = env::split_paths(&env::var_os("PATH").unwrap_or_default())
         .map(|dir| dir.join(name))
         .find(|path| path.is_file());
-    let is_this_binary = found.is_some_and(|path| path.canonicalize().ok() == program.canonicalize().ok());
+    let is_this_binary =
+        found.is_some_and(|path| path.canonicalize().ok() == program.canonicalize().ok());
     (!is_this_binary).then_some(dir)
 }
 

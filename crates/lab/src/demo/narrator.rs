@@ -224,7 +224,11 @@ fn verdict(held: bool, claim: &str, space: usize, figure: &str) -> Vec<String> {
             escape(figure)
         )]
     } else {
-        [hanging_indent(&prefix, claim), hanging_indent(&continuation, figure)].concat()
+        [
+            hanging_indent(&prefix, claim),
+            hanging_indent(&continuation, figure),
+        ]
+        .concat()
     };
     lines[0] = lines[0].replacen(word, &format!("{style}{word}{style:#}"), 1);
     lines
@@ -241,9 +245,7 @@ fn wrap_if_too_long(line: &str) -> Vec<String> {
     // other lines.
     let end = line.char_indices().nth(max_width + 1);
     let head = end.map_or(&*line, |(end, _)| &line[..end]);
-    let space = head
-        .rfind(' ')
-        .filter(|at| !head[..*at].trim().is_empty());
+    let space = head.rfind(' ').filter(|at| !head[..*at].trim().is_empty());
     let (first, rest) = line.split_at(space.unwrap_or(line.len()));
     let mut lines = vec![format!("{INDENT}{}", first.trim_end())];
     let rest = wrap(rest, max_width - HANGING.len());

@@ -150,7 +150,9 @@ fn follower_lag(
         .iter()
         .filter(applied)
         .flat_map(|event| {
-            let covered = creates.iter().filter(|create| covers(event, create.revision));
+            let covered = creates
+                .iter()
+                .filter(|create| covers(event, create.revision));
             covered.map(|create| {
                 let after = event.at.duration_since(create.acknowledged);
                 micros(after.unwrap_or_default())

@@ -63,7 +63,10 @@ impl DemoLeaderChangeRecorder {
                 sender.send_modify(|reports| reports.push(TimestampedClusterView { at, view }));
             }
         });
-        Self { reports, _task: task }
+        Self {
+            reports,
+            _task: task,
+        }
     }
 
     /// Waits for the first report after `since` of a leader, other than the server named `except`.
@@ -77,7 +80,9 @@ impl DemoLeaderChangeRecorder {
                 && observed.view.leader_id != 0
                 && except != Some(&observed.leader())
         };
-        let reported = self.reports.wait_for(|reports| reports.iter().any(is_match));
+        let reported = self
+            .reports
+            .wait_for(|reports| reports.iter().any(is_match));
         let report = match timeout(EVENT_TIMEOUT, reported).await {
             Ok(Ok(reports)) => reports.iter().find(|observed| is_match(observed)).cloned(),
             Ok(Err(_)) | Err(_) => None,

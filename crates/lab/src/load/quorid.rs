@@ -152,7 +152,10 @@ impl LoadTestClient for QuoridLoadTestClient {
 }
 
 impl QuoridLoadTestClient {
-    fn to_load_test_result<T>(&self, result: Result<T, Error>) -> Result<(), FailedLoadTestRequest> {
+    fn to_load_test_result<T>(
+        &self,
+        result: Result<T, Error>,
+    ) -> Result<(), FailedLoadTestRequest> {
         result.map(drop).map_err(|error| FailedLoadTestRequest {
             name: (self.lookups.name_error)(&error),
             error: Box::new(error.into()),

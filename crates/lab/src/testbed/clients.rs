@@ -196,8 +196,10 @@ impl Testbed {
                 let status = self.request_status(server, true, revision, left).await?;
                 Ok::<_, TestbedError>((server, status))
             });
-            let responses: Result<Vec<_>, _> =
-                stream::iter(responses).buffered(self.len()).try_collect().await;
+            let responses: Result<Vec<_>, _> = stream::iter(responses)
+                .buffered(self.len())
+                .try_collect()
+                .await;
             let last = match responses {
                 Ok(answers) => {
                     let applied = |(_, status): &(usize, ServerStatus)| status.applied_index;

@@ -271,7 +271,10 @@ impl TestbedFolderLayout {
             ("log_format", "json".into()),
             ("tls", tls.into()),
         ];
-        merge(&mut config, server_settings.map(|(key, value)| (key.to_owned(), value)));
+        merge(
+            &mut config,
+            server_settings.map(|(key, value)| (key.to_owned(), value)),
+        );
         config
     }
 }
@@ -283,7 +286,9 @@ pub(super) fn merge(
 ) {
     for (key, value) in settings {
         match (config.get_mut(&key), value) {
-            (Some(toml::Value::Table(existing)), toml::Value::Table(added)) => merge(existing, added),
+            (Some(toml::Value::Table(existing)), toml::Value::Table(added)) => {
+                merge(existing, added)
+            }
             (_, value) => drop(config.insert(key, value)),
         }
     }

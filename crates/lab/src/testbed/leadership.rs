@@ -29,8 +29,13 @@ impl Testbed {
         self.wait_for_leader(majority, time_limit).await
     }
 
-    async fn wait_for_leader(&mut self, needed: usize, time_limit: Duration) -> TestbedResult<usize> {
-        let wait = ConditionWait::begin(format!("a leader that {needed} servers follow"), time_limit);
+    async fn wait_for_leader(
+        &mut self,
+        needed: usize,
+        time_limit: Duration,
+    ) -> TestbedResult<usize> {
+        let wait =
+            ConditionWait::begin(format!("a leader that {needed} servers follow"), time_limit);
         loop {
             self.check_none_exited()?;
             let last = match self.agreed_leader(needed).await {

@@ -71,7 +71,9 @@ impl ReservedLoopbackPorts {
 
 fn range(system: Option<String>) -> Range<u16> {
     let parse_start = |text: String| text.split_whitespace().next()?.parse().ok();
-    let end = system.and_then(parse_start).unwrap_or(DEFAULT_EPHEMERAL_START);
+    let end = system
+        .and_then(parse_start)
+        .unwrap_or(DEFAULT_EPHEMERAL_START);
     if end > LOWEST + 1_000 {
         LOWEST..end
     } else {

@@ -126,7 +126,10 @@ impl ConnectionSlotPool {
         let (room, handshakes_max) = if table.is_blocked(source) {
             (Err(SlotRefusal::Barred), 1)
         } else {
-            (table.make_room(source), RESERVED_SLOTS / RESERVED_SHARE_DIVISOR)
+            (
+                table.make_room(source),
+                RESERVED_SLOTS / RESERVED_SHARE_DIVISOR,
+            )
         };
         let kind = match room {
             Ok(()) => ConnectionSlotStatus::Revocable,
@@ -265,7 +268,8 @@ impl ConnectionSlotTable {
             return Err(SlotRefusal::All(max));
         }
         let sources = self.sources.values_mut();
-        let largest = sources.filter(|source| source.open > fair_share && !source.revocable.is_empty());
+        let largest =
+            sources.filter(|source| source.open > fair_share && !source.revocable.is_empty());
         let largest = largest
             .max_by_key(|source| source.open)
             .ok_or(SlotRefusal::All(max))?;

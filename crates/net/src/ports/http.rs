@@ -136,11 +136,9 @@ async fn serve(
             CONNECTION_WINDOW_BYTES,
             UNSENT_BYTES_MAX_OTHER,
         ),
-        Holder::Server(_) | Holder::Admin(_) => (
-            TRUSTED_WINDOW_BYTES,
-            TRUSTED_WINDOW_BYTES,
-            UNSENT_BYTES_MAX,
-        ),
+        Holder::Server(_) | Holder::Admin(_) => {
+            (TRUSTED_WINDOW_BYTES, TRUSTED_WINDOW_BYTES, UNSENT_BYTES_MAX)
+        }
     };
     let has_certificate = !matches!(remote.holder, Holder::Other);
     let (untaken, in_flight) = (Arc::clone(&remote.untaken), watch::Sender::new(0));

@@ -78,7 +78,11 @@ impl SourceLoad {
             })
         };
         Self {
-            requests: quota(&others.requests, connections_max.max(REQUESTS), REQUESTS_PER_ADDRESS_MIN),
+            requests: quota(
+                &others.requests,
+                connections_max.max(REQUESTS),
+                REQUESTS_PER_ADDRESS_MIN,
+            ),
             messages: quota(&others.messages, LONG_MESSAGES, 1),
             long: Arc::new(Semaphore::new(LONG_MAX / 2)),
         }

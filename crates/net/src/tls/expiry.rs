@@ -176,7 +176,8 @@ impl LoadedCertificates {
         let chain: Vec<_> = self.chain.iter().filter_map(parse).collect();
         let certificate = chain.iter().map(end).min().unwrap_or_default();
         let authorities = self.authorities.iter().filter_map(parse);
-        let authorities = authorities.filter(|ca| chain.iter().any(|issued| has_issued(ca, issued)));
+        let authorities =
+            authorities.filter(|ca| chain.iter().any(|issued| has_issued(ca, issued)));
         // After a renewal of the certificate authority, the list may have two certificates of
         // CAs with the same name.
         let authority = authorities.map(|ca| end(&ca)).max();

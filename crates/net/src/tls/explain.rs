@@ -78,7 +78,9 @@ pub(super) fn explain(error: &rustls::Error, ca: &Path, role: TlsRole<'_>) -> Di
     };
     let ca = ca.display();
     match (verdict, role) {
-        (E::Expired | E::ExpiredContext { .. }, _) => needs_new_certificate("has expired".to_owned()),
+        (E::Expired | E::ExpiredContext { .. }, _) => {
+            needs_new_certificate("has expired".to_owned())
+        }
         (E::NotValidYet | E::NotValidYetContext { .. }, _) => Diagnosis {
             reason: "isn't valid yet; is this host's clock correct?".to_owned(),
             remedy: Some("timedatectl".to_owned()),

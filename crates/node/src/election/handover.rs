@@ -71,7 +71,8 @@ impl RaftNode {
         let _paused = ElectionPause::begin(self);
         let mut cluster = self.cluster();
         let this = self.state().this;
-        let new_leader = cluster.wait_for(|state| state.leader.is_some_and(|leader| leader != this));
+        let new_leader =
+            cluster.wait_for(|state| state.leader.is_some_and(|leader| leader != this));
         let request_transfer = async {
             // If the disk of the next leader is slow, its first election may time out. So the
             // request to take over leadership is repeated.

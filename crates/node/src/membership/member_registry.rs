@@ -354,7 +354,11 @@ impl ClusterMemberRegistry {
         result
     }
 
-    fn judge(&self, caller: &proto::Introduction, name: &str) -> Result<(), PeerMessageRefusalReason> {
+    fn judge(
+        &self,
+        caller: &proto::Introduction,
+        name: &str,
+    ) -> Result<(), PeerMessageRefusalReason> {
         let Some(own) = self.own.get() else {
             return Err(PeerMessageRefusalReason::Misdirected(
                 "this server is still starting".to_owned(),

@@ -158,7 +158,8 @@ pub(crate) async fn write_durably(
     // The Raft engine does not wait for the result any more if it is shutting down, so an error
     // is ignored.
     write(Box::new(move |result| drop(sender.send(result))))?;
-    receiver.await
+    receiver
+        .await
         .map_err(|_| io::Error::other("the log was closed"))?
 }
 

@@ -78,7 +78,10 @@ pub fn claims(settings: &Settings, responses: &[Vec<u8>]) -> Result<Claims, Erro
     ]);
     if let Some(address) = emails.first() {
         claims.insert("email".to_owned(), json!(text(address, "email")));
-        claims.insert("email_verified".to_owned(), json!(has_flag(address, "verified")));
+        claims.insert(
+            "email_verified".to_owned(),
+            json!(has_flag(address, "verified")),
+        );
     }
     if let Some(organisations) = organisations.first() {
         let names = list(organisations)?

@@ -286,7 +286,8 @@ impl Tokens {
             name.split_once('.')
                 .is_some_and(|(outer, _)| claims.contains_key(outer))
         };
-        userinfo.retain(|name, _| !["amr", "auth_time"].contains(&name.as_str()) && !is_nested(name));
+        userinfo
+            .retain(|name, _| !["amr", "auth_time"].contains(&name.as_str()) && !is_nested(name));
         for (name, value) in userinfo {
             claims.entry(name).or_insert(value);
         }

@@ -66,7 +66,8 @@ impl Failure {
         {
             return Self::Unvalidated { port };
         }
-        permanent_problem(error).map_or_else(Self::from, |problem| Self::Validation { port, problem })
+        permanent_problem(error)
+            .map_or_else(Self::from, |problem| Self::Validation { port, problem })
     }
 
     /// Returns one line with the cause.

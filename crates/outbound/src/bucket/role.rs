@@ -67,14 +67,18 @@ async fn from_instance(http: &Client) -> Result<Issued, Error> {
     let request = Request::put(format!("{endpoint}/latest/api/token"))
         .header(header::CONTENT_LENGTH, 0)
         .header("x-aws-ec2-metadata-token-ttl-seconds", 300);
-    let token = text(error_for_status(session.send(request, Bytes::new()).await?)?)?;
+    let token = text(error_for_status(
+        session.send(request, Bytes::new()).await?,
+    )?)?;
     let get = |name: &str| {
         Request::get(format!(
             "{endpoint}/latest/meta-data/iam/security-credentials/{name}"
         ))
         .header(METADATA_TOKEN, token.trim())
     };
-    let name = text(error_for_status(session.send(get(""), Bytes::new()).await?)?)?;
+    let name = text(error_for_status(
+        session.send(get(""), Bytes::new()).await?,
+    )?)?;
     let issued = error_for_status(session.send(get(name.trim()), Bytes::new()).await?)?;
     serde_json::from_slice(&issued.body?).map_err(|_| Error::Foreign)
 }

@@ -56,7 +56,10 @@ impl Progress {
     }
 
     fn defer(&mut self, notice: Notice) {
-        let last = self.deferred.get(&notice).map_or(POLL_INTERVAL, |(_, pause)| *pause);
+        let last = self
+            .deferred
+            .get(&notice)
+            .map_or(POLL_INTERVAL, |(_, pause)| *pause);
         self.deferred
             .insert(notice, (Instant::now(), (last * 2).min(LONGEST_PAUSE)));
     }

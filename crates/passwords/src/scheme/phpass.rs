@@ -59,6 +59,9 @@ impl<'t> PhpassHash<'t> {
             computed = (self.function)([&computed, password]);
         }
         let computed = Base64ShaCrypt::encode_string(&computed);
-        same(&computed.as_bytes()[..self.hash.len()], self.hash.as_bytes())
+        same(
+            &computed.as_bytes()[..self.hash.len()],
+            self.hash.as_bytes(),
+        )
     }
 }

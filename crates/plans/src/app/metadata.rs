@@ -126,7 +126,8 @@ impl Source {
             None => {
                 let body = files.fetch(&self.url).await;
                 let body = body.map_err(|error| error.after(&context))?;
-                read_text(body.as_slice()).map_err(|why| Error::input(format!("{context}: {why}")))?
+                read_text(body.as_slice())
+                    .map_err(|why| Error::input(format!("{context}: {why}")))?
             }
         };
         Document::parse(&self.url, &text, has_key).map_err(|why| {

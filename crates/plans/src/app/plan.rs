@@ -173,7 +173,8 @@ impl Plan {
         planned_values.extend(
             claims
                 .filter(|claim| {
-                    claim.split_once('=')
+                    claim
+                        .split_once('=')
                         .is_some_and(|(_, name)| planned.attributes.contains(name))
                 })
                 .cloned(),

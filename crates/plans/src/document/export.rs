@@ -13,7 +13,7 @@ use quorid_directory::{
 use super::{
     directory::{Directory, Kind, Stored, is_listed, usual_name},
     file::{Document, GroupEntry, ProviderEntry, ReceiverEntry, ServiceEntry, SsoEntry, Whole},
-    members::{Expiries, CurrentMembers, permanent_members},
+    members::{CurrentMembers, Expiries, permanent_members},
     secrets::Secrets,
 };
 use crate::{
@@ -98,7 +98,8 @@ pub async fn export(client: &Client) -> Result<String> {
                 GroupEntry {
                     name,
                     former_names: Vec::new(),
-                    members: lists_users.then(|| permanent_members(&current.users).cloned().collect()),
+                    members: lists_users
+                        .then(|| permanent_members(&current.users).cloned().collect()),
                     member_services: Some(permanent_members(&current.services).cloned().collect()),
                     member_groups: Some(groups.collect()),
                     temporary_members: [&current.users, &current.services, &current.groups]
@@ -205,7 +206,10 @@ async fn privileged_groups(client: &Client, directory: &Directory) -> Result<BTr
 /// The temporary members, each with its expiry in RFC 3339 format.
 fn temporary(members: &Expiries) -> impl Iterator<Item = (String, String)> {
     members.iter().filter_map(|(name, expiry)| {
-        Some((name.clone(), humantime::format_rfc3339((*expiry)?).to_string()))
+        Some((
+            name.clone(),
+            humantime::format_rfc3339((*expiry)?).to_string(),
+        ))
     })
 }
 

@@ -119,15 +119,15 @@ impl Members {
         ] {
             let Some(wanted) = wanted else { continue };
             compared += current.len();
-            let missing = wanted
-                .iter()
-                .filter(|name| !is_permanent(&current, name));
+            let missing = wanted.iter().filter(|name| !is_permanent(&current, name));
             changes.add.extend(missing.map(member));
             let unwanted = current.iter().filter(|(name, expiry)| {
                 let is_allowed = |expiry| self.accepts(name, expiry, may_join);
                 !wanted.contains(*name) && !expiry.is_some_and(is_allowed)
             });
-            changes.remove.extend(unwanted.map(|(name, _)| member(name)));
+            changes
+                .remove
+                .extend(unwanted.map(|(name, _)| member(name)));
         }
         Ok((changes, compared))
     }
@@ -227,7 +227,10 @@ pub(super) async fn find_cycle(
             && !member_groups.contains_key(last)
         {
             let current = CurrentMembers::read(client, directory, &stored.id).await?;
-            member_groups.insert(last.clone(), permanent_members(&current.groups).cloned().collect());
+            member_groups.insert(
+                last.clone(),
+                permanent_members(&current.groups).cloned().collect(),
+            );
         }
         for next in member_groups
             .get(last)

@@ -147,7 +147,11 @@ impl<'a> Migration<'a> {
             providers: self
                 .providers
                 .iter()
-                .map(|matched| Some(matched).filter(is_included).map(|matched| matched.name.clone()))
+                .map(|matched| {
+                    Some(matched)
+                        .filter(is_included)
+                        .map(|matched| matched.name.clone())
+                })
                 .collect(),
         }
     }
@@ -155,7 +159,8 @@ impl<'a> Migration<'a> {
     /// The ids of the groups that exist, each with its index in the site. The index is `None` if
     /// the source no longer has the group.
     pub fn stored_groups(&self) -> impl Iterator<Item = (&str, Option<usize>)> {
-        let existing = self.groups
+        let existing = self
+            .groups
             .iter()
             .enumerate()
             .filter_map(|(index, matched)| Some((matched.id()?, Some(index))));
@@ -248,7 +253,8 @@ impl<'a> Migration<'a> {
 
         for (index, provider) in site.providers.iter().enumerate() {
             let matched = &self.providers[index];
-            let result = send_unless_skipped(matched, self.send_provider(provider, matched, client)).await;
+            let result =
+                send_unless_skipped(matched, self.send_provider(provider, matched, client)).await;
             let state = self
                 .report(
                     ("provider", Kind::Service),
@@ -309,7 +315,8 @@ impl<'a> Migration<'a> {
             }
             let changed = (members[index] != MemberChanges::default())
                 .then(|| members::to_change(&members[index]));
-            let result = send_unless_skipped(matched, self.send_group(group, matched, client)).await;
+            let result =
+                send_unless_skipped(matched, self.send_group(group, matched, client)).await;
             let result = result.map(|changes| changes.into_iter().chain(changed).collect());
             let state = self
                 .report(

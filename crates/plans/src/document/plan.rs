@@ -390,8 +390,10 @@ impl<'a> Plan<'a> {
         // Remove these members only now, so that users who move to an app's new group keep their
         // sessions.
         let added_elsewhere = self.added_members();
-        self.remove_members(client, |member| added_elsewhere.contains(&member.to_string()))
-            .await?;
+        self.remove_members(client, |member| {
+            added_elsewhere.contains(&member.to_string())
+        })
+        .await?;
         for step in &self.targets {
             step.execute(client).await?;
             progress.done(&step.difference, None)?;
@@ -455,8 +457,10 @@ impl<'a> Plan<'a> {
                 .map_err(|error: Error| error.after(&object.place))?;
         }
         let added_elsewhere = self.added_members();
-        self.remove_members(client, |member| !added_elsewhere.contains(&member.to_string()))
-            .await
+        self.remove_members(client, |member| {
+            !added_elsewhere.contains(&member.to_string())
+        })
+        .await
     }
 
     /// The names of all members that join a group.

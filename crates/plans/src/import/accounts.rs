@@ -25,7 +25,9 @@ use uuid::Uuid;
 pub(super) use self::mfa::MfaGroup;
 use super::{
     Import,
-    difference::{AccountDiff, has_factor, matches_new_account, is_missing_reference, is_reference},
+    difference::{
+        AccountDiff, has_factor, is_missing_reference, is_reference, matches_new_account,
+    },
     ledger::content_hash,
     pace::PasswordRequestLimit,
     refusal::Released,
@@ -310,7 +312,9 @@ impl AccountImporter {
         {
             return Err(kind_mismatch_error(account));
         }
-        let Some(account) = account.filter(|account| matches_new_account(&self.schema, account, line)) else {
+        let Some(account) =
+            account.filter(|account| matches_new_account(&self.schema, account, line))
+        else {
             return Err(ApiError::from(rejected).into());
         };
         self.last_existed.store(true, Ordering::Relaxed);

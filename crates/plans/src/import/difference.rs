@@ -43,8 +43,9 @@ impl AccountDiff {
         line: &ParsedAccount,
         cleared: &[String],
     ) -> Self {
-        let is_same =
-            |requested: &Attribute| is_stored(schema, &account.attributes, &account.referenced, requested);
+        let is_same = |requested: &Attribute| {
+            is_stored(schema, &account.attributes, &account.referenced, requested)
+        };
         Self::compare(schema, account, line, cleared, is_same)
     }
 
@@ -55,7 +56,10 @@ impl AccountDiff {
         cleared: &[String],
         is_same: impl Fn(&Attribute) -> bool,
     ) -> Self {
-        let edits = line.attributes.iter().filter(|requested| !is_same(requested));
+        let edits = line
+            .attributes
+            .iter()
+            .filter(|requested| !is_same(requested));
         let edits = edits
             .map(|attribute| AttributeEdit::replace(&attribute.name, attribute.values.clone()));
         let assigns = line.assign_posix_number && !has_posix_number(account);
@@ -88,7 +92,9 @@ impl AccountDiff {
         Self {
             login_name: Some(&line.login_name)
                 .filter(|name| !name.is_empty())
-                .filter(|name| !equals_normalized(AttributeSyntax::LoginName, name, &account.login_name))
+                .filter(|name| {
+                    !equals_normalized(AttributeSyntax::LoginName, name, &account.login_name)
+                })
                 .cloned(),
             real_name: line
                 .real_name
@@ -152,7 +158,11 @@ impl AccountDiff {
 
 /// Whether an existing account has the full name, the kind and the attributes that the line of the
 /// import file would give to a new account. References, which an import sets last, may be missing.
-pub(super) fn matches_new_account(schema: &Schema, account: &Account, line: &ParsedAccount) -> bool {
+pub(super) fn matches_new_account(
+    schema: &Schema,
+    account: &Account,
+    line: &ParsedAccount,
+) -> bool {
     let same_kind = line.is_new_service() == (account.kind == SERVICE);
     same_kind
         && equals_normalized(
@@ -181,7 +191,11 @@ pub(super) fn is_reference(schema: &Schema, attribute: &Attribute) -> bool {
 }
 
 /// Whether an attribute of a line is a reference, and the account has no value of it.
-pub(super) fn is_missing_reference(schema: &Schema, account: &Account, requested: &Attribute) -> bool {
+pub(super) fn is_missing_reference(
+    schema: &Schema,
+    account: &Account,
+    requested: &Attribute,
+) -> bool {
     is_reference(schema, requested)
         && account
             .attributes
@@ -283,7 +297,8 @@ pub(super) fn has_values(
         let value = attribute.syntax.parse(text).ok()?;
         let mut referenced = referenced.iter();
         let has_this_username = |referenced: &&ReferencedAccount| {
-            referenced.attribute == requested.name && value.as_text() == Some(&referenced.login_name)
+            referenced.attribute == requested.name
+                && value.as_text() == Some(&referenced.login_name)
         };
         let value = match referenced.find(has_this_username) {
             Some(account) => attribute.syntax.parse(&account.id).ok()?,

@@ -143,8 +143,11 @@ impl<'a> GroupImporter<'a> {
         let mut nested = pin!(nested.buffered(self.import.in_flight));
         while let Some((group, object, refused)) = nested.next().await {
             for failure in refused {
-                let rejection =
-                    Rejection::from_error(report_name(&group.line), failure, self.import.rejects_denied)?;
+                let rejection = Rejection::from_error(
+                    report_name(&group.line),
+                    failure,
+                    self.import.rejects_denied,
+                )?;
                 report.rejected(group.position, rejection)?;
             }
             report.record(group.position, object)?;
@@ -232,7 +235,9 @@ impl<'a> GroupImporter<'a> {
             }
         }
         let missing = |members: &[Member]| -> Vec<MemberName> {
-            let missing = members.iter().filter(|member| !current_members.contains(member));
+            let missing = members
+                .iter()
+                .filter(|member| !current_members.contains(member));
             missing.cloned().map(Member::name).collect()
         };
         let members = MemberChanges {
@@ -401,7 +406,11 @@ impl<'a> GroupImporter<'a> {
     }
 }
 
-fn update_request(line: &ParsedGroup, etag: Option<String>, edits: Vec<AttributeEdit>) -> UpdateGroup {
+fn update_request(
+    line: &ParsedGroup,
+    etag: Option<String>,
+    edits: Vec<AttributeEdit>,
+) -> UpdateGroup {
     UpdateGroup {
         group: GroupName::Name(line.group_name.clone()),
         etag,

@@ -56,7 +56,11 @@ impl Ledger {
     /// Records the dry-run result of an import line, and corrects the result if an earlier line
     /// would create the same account or group. Rejects the line if an earlier line would get its
     /// username or one of its unique values.
-    pub(super) fn record(&mut self, line: u64, mut object: Imported) -> Result<Imported, Rejection> {
+    pub(super) fn record(
+        &mut self,
+        line: u64,
+        mut object: Imported,
+    ) -> Result<Imported, Rejection> {
         let taken_error = |reason: Reason, subject: String, holder: &str, other_line: u64| {
             let kind = if holder.starts_with(GROUP) {
                 "group"
@@ -88,7 +92,12 @@ impl Ledger {
                 }
                 Some((other_line, _)) => {
                     let subject = format!("username `{}`", object.name);
-                    return Err(taken_error(Reason::LoginNameTaken, subject, &object.name, *other_line));
+                    return Err(taken_error(
+                        Reason::LoginNameTaken,
+                        subject,
+                        &object.name,
+                        *other_line,
+                    ));
                 }
                 None => {}
             }

@@ -199,8 +199,9 @@ impl SourceClient for Client {
         source: &'a LdapSource,
         secret: &'a str,
     ) -> BoxFuture<'a, Result<Vec<String>, String>> {
-        let test =
-            |url: &'a String| with_timeout(TEST_TIMEOUT, url, self.test_replica(source, url, secret));
+        let test = |url: &'a String| {
+            with_timeout(TEST_TIMEOUT, url, self.test_replica(source, url, secret))
+        };
         let tests = join_all(source.urls.iter().map(test));
         Box::pin(async {
             let results = tests.await;
@@ -255,7 +256,8 @@ pub(super) fn columns<'a>(
 }
 
 pub(super) fn query(source: &LdapSource) -> Result<Query> {
-    let or_default = |text: &str, default: &str| if text.is_empty() { default } else { text }.to_owned();
+    let or_default =
+        |text: &str, default: &str| if text.is_empty() { default } else { text }.to_owned();
     Query::stored(
         Some(source.base.clone()).filter(|base| !base.is_empty()),
         &or_default(&source.user_filter, USERS),
@@ -271,7 +273,11 @@ pub(super) fn explain(error: &Error) -> String {
     }
 }
 
-async fn with_timeout<T>(limit: Duration, url: &str, work: impl Future<Output = Result<T>>) -> Result<T> {
+async fn with_timeout<T>(
+    limit: Duration,
+    url: &str,
+    work: impl Future<Output = Result<T>>,
+) -> Result<T> {
     timeout(limit, work).await.unwrap_or_else(|_| {
         let why = format!("{url} did not respond within {} s", limit.as_secs());
         Err(Error::new(ErrorKind::Unreachable, why))

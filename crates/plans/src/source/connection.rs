@@ -153,7 +153,10 @@ impl LdapConnection {
             return Ok(Self::from_stream(stream, server));
         };
         if address.tls_first {
-            return Ok(Self::from_stream(tls(stream, address, roots).await?, server));
+            return Ok(Self::from_stream(
+                tls(stream, address, roots).await?,
+                server,
+            ));
         }
         let mut connection = Self::from_stream(stream, server);
         let request = LdapOp::ExtendedRequest(LdapExtendedRequest {
@@ -268,7 +271,9 @@ impl LdapConnection {
     ) -> Result<Option<LdifEntry>> {
         let mut entry = None;
         let on_entry = |found| entry = Some(found);
-        let page = self.page(read(name, attributes), Vec::new(), on_entry).await?;
+        let page = self
+            .page(read(name, attributes), Vec::new(), on_entry)
+            .await?;
         if page.result.code != LdapResultCode::NoSuchObject {
             self.check(&page.result, &format!("the request for `{name}`"))?;
         }
@@ -383,7 +388,8 @@ impl LdapConnection {
             "{} returned only the first {start} values of {attribute} of `{}`",
             self.server, entry.dn
         );
-        Err(unreachable_error(why).hint("run the command again: the entry may have changed while it was read"))
+        Err(unreachable_error(why)
+            .hint("run the command again: the entry may have changed while it was read"))
     }
 
     /// Sends one search request, and calls `on_entry` for each entry.
@@ -396,7 +402,10 @@ impl LdapConnection {
         if cookie.is_empty() {
             self.entries = 0;
         }
-        let control = LdapControl::SimplePagedResults { size: PAGE_SIZE, cookie };
+        let control = LdapControl::SimplePagedResults {
+            size: PAGE_SIZE,
+            cookie,
+        };
         let controls = match request.scope {
             LdapSearchScope::Base => Vec::new(),
             LdapSearchScope::OneLevel | LdapSearchScope::Subtree | LdapSearchScope::Children => {
@@ -457,7 +466,12 @@ impl LdapConnection {
                     let why = format!("{} sent an invalid LDAP message: {error}", self.server);
                     return Err(unreachable_error(why));
                 }
-                Ok(None) => return Err(unreachable_error(format!("{} closed the connection", self.server))),
+                Ok(None) => {
+                    return Err(unreachable_error(format!(
+                        "{} closed the connection",
+                        self.server
+                    )));
+                }
                 Err(_) => return Err(timed_out(&self.server)),
             }
         }
@@ -572,8 +586,9 @@ async fn tls(
 }
 
 fn handshake_failure(address: &LdapServerAddress, error: &io::Error) -> Error {
-    let failure =
-        |why: &dyn fmt::Display| unreachable_error(format!("no secure connection to {address}: {why}"));
+    let failure = |why: &dyn fmt::Display| {
+        unreachable_error(format!("no secure connection to {address}: {why}"))
+    };
     let host = &address.host;
     match error.get_ref().and_then(|cause| cause.downcast_ref()) {
         Some(rustls::Error::InvalidCertificate(CertificateError::NotValidForNameContext {

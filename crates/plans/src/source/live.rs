@@ -146,7 +146,9 @@ impl Run<'_> {
             let line = line.map_err(|error| Error::input(error.to_string()))?;
             match &line.content {
                 Ok(_) => has_users = true,
-                Err(invalid_line) => drop(first_problem.get_or_insert_with(|| invalid_line.message.clone())),
+                Err(invalid_line) => {
+                    drop(first_problem.get_or_insert_with(|| invalid_line.message.clone()))
+                }
             }
             planner.add(line);
         }

@@ -99,7 +99,11 @@ impl Query {
         let filters = [self.users, self.groups];
         for filter in filters.clone() {
             let take = |entry| add(&mut converter, entry);
-            urls.extend(server.search(&base, filter, &REQUESTED_ATTRIBUTES, take).await?);
+            urls.extend(
+                server
+                    .search(&base, filter, &REQUESTED_ATTRIBUTES, take)
+                    .await?,
+            );
         }
         // An entry that moves can also be missed between two pages of one search.
         let mut missed = Vec::new();

@@ -14,7 +14,9 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-use super::names::{LOG_FOLDER, VERIFIED_SUFFIX, Backup, Origin, PREFIX, Point, SegmentName, reach};
+use super::names::{
+    Backup, LOG_FOLDER, Origin, PREFIX, Point, SegmentName, VERIFIED_SUFFIX, reach,
+};
 
 /// Time for which a download waits for a bucket that is unavailable.
 const OUTAGE_MAX: Duration = Duration::from_secs(10 * 60);

@@ -156,7 +156,9 @@ impl SegmentName {
 
     /// Recognizes a segment whose name has this prefix.
     pub(crate) fn parse(name: &str, name_prefix: &str, bytes: u64) -> Option<Self> {
-        let rest = name.strip_prefix(name_prefix)?.strip_suffix(SEGMENT_SUFFIX)?;
+        let rest = name
+            .strip_prefix(name_prefix)?
+            .strip_suffix(SEGMENT_SUFFIX)?;
         let (last, rest) = rest.split_once('-')?;
         let (first, time) = rest.split_once('-')?;
         let segment = Self {
@@ -166,7 +168,8 @@ impl SegmentName {
             path: format!("{}/{name}", Self::folder(name_prefix)),
             bytes,
         };
-        let is_canonical = Self::format(name_prefix, segment.first, segment.last, segment.time) == name;
+        let is_canonical =
+            Self::format(name_prefix, segment.first, segment.last, segment.time) == name;
         (is_canonical && (1..=segment.last).contains(&segment.first)).then_some(segment)
     }
 }
@@ -214,7 +217,11 @@ pub(crate) fn reach(mut point: Point, segments: &[SegmentName]) -> Point {
 /// If two backups are close together, one of them is pruned first, so that a few on-demand backups
 /// do not displace last week's. The newest is always kept. Nothing is pruned for the first backup
 /// after a rollback, because the older backups are the only copy of the rolled-back changes.
-pub(crate) fn backups_to_prune(mut backups: Vec<Backup>, keep: usize, every: Duration) -> Vec<Backup> {
+pub(crate) fn backups_to_prune(
+    mut backups: Vec<Backup>,
+    keep: usize,
+    every: Duration,
+) -> Vec<Backup> {
     if matches!(&backups[..], [.., before, last] if before.timeline != last.timeline) {
         return Vec::new();
     }
@@ -247,7 +254,9 @@ fn compact(time: Time) -> String {
 /// Returns time and revision in the name of a backup file, or none if the name is not that of a
 /// scheduled backup.
 fn parse(name: &str, name_prefix: &str) -> Option<(Time, u64)> {
-    let rest = name.strip_prefix(name_prefix)?.strip_suffix(BACKUP_SUFFIX)?;
+    let rest = name
+        .strip_prefix(name_prefix)?
+        .strip_suffix(BACKUP_SUFFIX)?;
     let (time, revision) = rest.split_once('-')?;
     is_number(revision).then_some((parse_compact(time)?, revision.parse().ok()?))
 }
@@ -319,8 +328,14 @@ mod tests {
         let old = Backup::at(Time(0), 90, "quorid-0199e0f2-");
         let [first, second] = [5, 6].map(|at| Backup::at(Time(at), at, "quorid-0199e0f2.2-"));
         let every = Duration::from_secs(3600);
-        assert_eq!(backups_to_prune(vec![old.clone(), first.clone()], 1, every), []);
-        assert_eq!(backups_to_prune(vec![old.clone(), first, second], 2, every), [old]);
+        assert_eq!(
+            backups_to_prune(vec![old.clone(), first.clone()], 1, every),
+            []
+        );
+        assert_eq!(
+            backups_to_prune(vec![old.clone(), first, second], 2, every),
+            [old]
+        );
     }
 
     #[test]
@@ -362,8 +377,12 @@ mod tests {
                 time: Time(hour * 3_600_000),
                 ..Backup::at(Time(0), 1, "")
             });
-            let backups_to_prune = backups_to_prune(backup.collect(), 3, Duration::from_secs(24 * 3600));
-            let backups_to_prune: Vec<_> = backups_to_prune.iter().map(|backup| backup.time.0 / 3_600_000).collect();
+            let backups_to_prune =
+                backups_to_prune(backup.collect(), 3, Duration::from_secs(24 * 3600));
+            let backups_to_prune: Vec<_> = backups_to_prune
+                .iter()
+                .map(|backup| backup.time.0 / 3_600_000)
+                .collect();
             assert_eq!(backups_to_prune, expected, "{hours:?}");
         }
     }

@@ -193,7 +193,8 @@ pub(super) fn open_content<'r>(
 ) -> Result<(Content<'r>, bool), BackupFileError> {
     let mut from = BufReader::new(from);
     let mut first_bytes = Vec::new();
-    from.by_ref().take(AGE.len() as u64)
+    from.by_ref()
+        .take(AGE.len() as u64)
         .read_to_end(&mut first_bytes)
         .map_err(BackupFileError::Io)?;
     let is_encrypted = first_bytes == AGE;

@@ -44,7 +44,10 @@ impl<W: Write> Write for Sink<W> {
 impl<W: Write> BackupWriter<W> {
     /// Starts a backup file that the owners of these public keys can decrypt. Without keys, the
     /// file is not encrypted. The returned private keys are for [verifying](super::check) the file.
-    pub fn new(output: W, recipients: &[BackupPublicKey]) -> io::Result<(Self, BackupDecryptionKeys)> {
+    pub fn new(
+        output: W,
+        recipients: &[BackupPublicKey],
+    ) -> io::Result<(Self, BackupDecryptionKeys)> {
         Self::with_history(output, recipients, None)
     }
 
@@ -58,7 +61,10 @@ impl<W: Write> BackupWriter<W> {
             [] => (Sink::Plain(output), BackupDecryptionKeys::default()),
             recipients => {
                 let (encryptor, keys) = encrypt(recipients, history)?;
-                (Sink::Encrypted(Box::new(encryptor.wrap_output(output)?)), keys)
+                (
+                    Sink::Encrypted(Box::new(encryptor.wrap_output(output)?)),
+                    keys,
+                )
             }
         };
         let mut encoder = Encoder::new(sink, COMPRESSION_LEVEL)?;

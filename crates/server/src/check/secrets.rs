@@ -32,7 +32,9 @@ pub(super) fn check(
         Err(error) => return problem(error.to_string(), remedy(&error, false)),
     };
     match fingerprint {
-        Some(fingerprint) if find(secret_candidates(path), fingerprint).is_some() => problem(what, START_ADVICE),
+        Some(fingerprint) if find(secret_candidates(path), fingerprint).is_some() => {
+            problem(what, START_ADVICE)
+        }
         Some(_) => problem(what, ADVICE),
         None => problem(what, RENAME_ADVICE),
     }
@@ -52,7 +54,8 @@ mod tests {
         let folder = tempfile::tempdir().expect("a folder");
         let disk = DataDirectory::open(folder.path()).expect("opened");
         let advice = |fingerprint| {
-            check(folder.path(), &disk, fingerprint).map_or_else(String::new, |problem| problem.remedy)
+            check(folder.path(), &disk, fingerprint)
+                .map_or_else(String::new, |problem| problem.remedy)
         };
         let [own, other] = [7, 9].map(|byte| Some(ClusterSecret::new([byte; 32]).fingerprint()));
         assert_eq!([None, own].map(advice), ["", ADVICE]);

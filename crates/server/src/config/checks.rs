@@ -69,7 +69,9 @@ pub(super) fn advertised(
         (Some(configured), Some(listed)) if configured != *listed => {
             return Err(invalid(
                 key,
-                format!("`{configured}` contradicts `{listed}` in initial_servers; keep one of them"),
+                format!(
+                    "`{configured}` contradicts `{listed}` in initial_servers; keep one of them"
+                ),
             ));
         }
         (Some(configured), _) => configured,

@@ -70,7 +70,11 @@ impl fmt::Display for ValidatedServerConfig {
                 // The password is not printed, so comment the line out to keep it from being
                 // loaded.
                 let comment_prefix = if proxy.address.has_login() { "# " } else { "" };
-                writeln!(f, "{comment_prefix}outgoing_proxy = {}", quoted(&proxy.address))?;
+                writeln!(
+                    f,
+                    "{comment_prefix}outgoing_proxy = {}",
+                    quoted(&proxy.address)
+                )?;
                 writeln!(f, "outgoing_proxy_exceptions = {}", list(&proxy.exceptions))?;
                 writeln!(f, "outgoing_proxy_all = {}", proxy.takes_all)?;
             }

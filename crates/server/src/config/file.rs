@@ -49,7 +49,9 @@ pub(super) fn read(path: &Path) -> Result<ServerSettings, ServerConfigError> {
         &mut settings.fallback.backup_directory,
         &mut settings.fallback.audit_log,
     ] {
-        *entry = entry.take().map(|relative: PathBuf| config_dir.join(relative));
+        *entry = entry
+            .take()
+            .map(|relative: PathBuf| config_dir.join(relative));
     }
     let audit_log = settings.audit_log.take();
     settings.audit_log = audit_log.map(|relative| relative.from_directory(config_dir));

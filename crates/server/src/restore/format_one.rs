@@ -24,8 +24,8 @@ use quorid_storage::{
 };
 
 use super::{
-    BackupRestoreError, BackupRestoreSummary, RestoredDirectorySummary, check_no_server,
-    check_free_space, create_cluster,
+    BackupRestoreError, BackupRestoreSummary, RestoredDirectorySummary, check_free_space,
+    check_no_server, create_cluster,
 };
 
 /// Table of named values, such as the clock and the cluster membership, in format version 1.
@@ -212,7 +212,9 @@ fn copy(
     changes.record(&StateChangeEvent::ClockSet { now })?;
     changes.record(&StateChangeEvent::TimedRequestsFloorRaised { floor: now })?;
     changes.begin_history(Revision(last.index));
-    for setting in SettingChange::for_existing_directory(FeatureLevel::BASE, FeatureLevel::SUPPORTED) {
+    for setting in
+        SettingChange::for_existing_directory(FeatureLevel::BASE, FeatureLevel::SUPPORTED)
+    {
         changes.record(&StateChangeEvent::SettingChanged(setting))?;
     }
     let membership = rows.value(MEMBERSHIP, |bytes| Ok(bytes.to_vec()))?;
@@ -265,7 +267,9 @@ fn account(key: &[u8], row: &[u8]) -> Result<(DirectoryObject, Option<StoredHash
 
 /// Converts the time of a change. The author of the change is unknown, because format version 1
 /// does not store it.
-fn change_metadata(message: Option<FormatV1ChangeMetadata>) -> Result<ChangeMetadata, InvalidClientAddress> {
+fn change_metadata(
+    message: Option<FormatV1ChangeMetadata>,
+) -> Result<ChangeMetadata, InvalidClientAddress> {
     let FormatV1ChangeMetadata { time_ms, client } = message.unwrap_or_default();
     Ok(ChangeMetadata {
         time: Time(time_ms),

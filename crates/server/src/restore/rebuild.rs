@@ -163,7 +163,10 @@ impl Rebuild<'_> {
     pub fn run(&self, directory: &Path) -> Result<Rebuilt, RebuildError> {
         let end = self.lineage.end();
         // The times in file names are truncated to whole seconds.
-        let end_rounded_up = Point { time: end.time.after(999), ..end };
+        let end_rounded_up = Point {
+            time: end.time.after(999),
+            ..end
+        };
         if !self.until.is_reached(end_rounded_up, end) {
             return Err(RebuildError::TooLate(self.until, end));
         }
@@ -173,7 +176,8 @@ impl Rebuild<'_> {
         let dates = self.dates();
         replay.floor = dates.as_ref().map_or(0, |dates| dates.floor().revision);
         self.replay(&mut replay)?;
-        if let Some(revisions) = dates.and_then(|dates| dates.ambiguous_revisions(&replay.applied, &replay.rest))
+        if let Some(revisions) =
+            dates.and_then(|dates| dates.ambiguous_revisions(&replay.applied, &replay.rest))
         {
             let until = self.until;
             return Err(RebuildError::Undated { until, revisions });

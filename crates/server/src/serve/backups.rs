@@ -50,7 +50,7 @@ use crate::{
     backup::{
         BackupFileError, BackupPublicKey,
         header::{self, AGE},
-        names::{self, FIRST_TIMELINE, ID_CHARS, Backup, Origin, PREFIX},
+        names::{self, Backup, FIRST_TIMELINE, ID_CHARS, Origin, PREFIX},
     },
     config::{ScheduledBackupSettings, ValidatedServerConfig},
 };
@@ -257,7 +257,9 @@ impl ScheduledBackupTask {
                 progress.failed_at = None;
                 progress.next_check = None;
             }
-            let is_check_due = progress.next_check.is_none_or(|next| next <= Instant::now());
+            let is_check_due = progress
+                .next_check
+                .is_none_or(|next| next <= Instant::now());
             let mut barrier = None;
             if job.is_some() && (is_check_due || job != current) {
                 // A backup must be as recent as its date, and so must the keys that encrypt it.
@@ -271,7 +273,8 @@ impl ScheduledBackupTask {
             match (&current, barrier) {
                 (Some(job), Some(barrier)) => {
                     let place = self.place(&frontend, &folder, job, link);
-                    let is_created = Box::pin(place.back_up_if_due(&mut progress, barrier.err())).await;
+                    let is_created =
+                        Box::pin(place.back_up_if_due(&mut progress, barrier.err())).await;
                     frontend.note_backups(kind, Some(place.report(&progress)));
                     if is_created {
                         link.made.fetch_add(1, Ordering::Relaxed);
@@ -381,7 +384,11 @@ struct Place<'a> {
 impl Place<'_> {
     /// Makes a backup if one is due. `stale` is the error of the read barrier, if it failed.
     /// Returns whether a backup was created.
-    async fn back_up_if_due(&self, progress: &mut Progress, stale: Option<ServerUnavailable>) -> bool {
+    async fn back_up_if_due(
+        &self,
+        progress: &mut Progress,
+        stale: Option<ServerUnavailable>,
+    ) -> bool {
         let mut blocker = stale.map(ScheduledBackupFailure::Stale);
         match self.survey().await {
             Ok(survey) => progress.survey = survey,
@@ -395,7 +402,9 @@ impl Place<'_> {
             }
         }
         let retry_delay = RETRY_INTERVAL.min(self.every());
-        let may_try = progress.failed_at.is_none_or(|at| at.elapsed() >= retry_delay);
+        let may_try = progress
+            .failed_at
+            .is_none_or(|at| at.elapsed() >= retry_delay);
         let mut is_created = false;
         let is_due = self.is_due(progress);
         if !is_due && blocker.is_none() {
@@ -543,7 +552,8 @@ impl Place<'_> {
             bucket.list(&self.prefix()).await?
         } else {
             let names = self.folder.names().await?;
-            let is_own = |name: &str| Backup::named(name, 0).is_some_and(|backup| self.owns(&backup));
+            let is_own =
+                |name: &str| Backup::named(name, 0).is_some_and(|backup| self.owns(&backup));
             self.folder.remove_unfinished(&names, is_own).await;
             self.folder.sizes(names).await?
         };
@@ -559,7 +569,8 @@ impl Place<'_> {
             (backup.timeline, backup.revision, is_plausible, backup.time)
         });
         let (own, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|backup| self.owns(backup));
-        let backups = |named: Vec<(_, Backup)>| named.into_iter().map(|(_, backup)| backup).collect();
+        let backups =
+            |named: Vec<(_, Backup)>| named.into_iter().map(|(_, backup)| backup).collect();
         Ok((backups(own), backups(others)))
     }
 
@@ -577,7 +588,8 @@ impl Place<'_> {
 
     /// Prunes old backups and returns the remaining ones.
     async fn remove_old(&self) -> Result<Vec<Backup>> {
-        let old = names::backups_to_prune(self.list().await?.0, self.job.keep as usize, self.every());
+        let old =
+            names::backups_to_prune(self.list().await?.0, self.job.keep as usize, self.every());
         let names = old.into_iter().map(|backup| backup.name).collect();
         match self.bucket()? {
             Some(bucket) => bucket.remove(names).await?,

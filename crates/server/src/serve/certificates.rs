@@ -36,7 +36,9 @@ impl CertificateReloader {
         let mut last_error = None;
         let mut warned_at = None;
         loop {
-            if warned_at.is_none_or(|at: Instant| at.elapsed() >= WARNING_INTERVAL) && self.warn_of_expiry() {
+            if warned_at.is_none_or(|at: Instant| at.elapsed() >= WARNING_INTERVAL)
+                && self.warn_of_expiry()
+            {
                 warned_at = Some(Instant::now());
             }
             let is_sighup = tokio::select! {

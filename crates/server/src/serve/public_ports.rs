@@ -116,7 +116,12 @@ impl PublicPortTask {
         }
     }
 
-    async fn open_ports(&self, frontend: &Arc<Frontend>, is_acme_enabled: bool, installed: &mut Installed) {
+    async fn open_ports(
+        &self,
+        frontend: &Arc<Frontend>,
+        is_acme_enabled: bool,
+        installed: &mut Installed,
+    ) {
         let issuer = is_acme_enabled.then(|| frontend.issuer());
         let https_port = match issuer {
             // The issuer is unavailable until its new keys arrive.

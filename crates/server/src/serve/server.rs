@@ -145,7 +145,8 @@ impl RunningServer {
                     clock,
                     Arc::clone(&metrics.audit),
                 );
-                let audit = audit.with_context(|| format!("cannot write the audit log to {destination}"))?;
+                let audit = audit
+                    .with_context(|| format!("cannot write the audit log to {destination}"))?;
                 audit.add(AuditLine::of_server("start"));
                 Some(Arc::new(audit))
             }

@@ -9,7 +9,7 @@ use quorid_state::ReadView;
 use quorid_storage::Fault;
 
 use super::domain_change::is_locked_out;
-use crate::{Accounts, Issuer, SCAN_STEP_MAX, Recipient, ServerUnavailable};
+use crate::{Accounts, Issuer, Recipient, SCAN_STEP_MAX, ServerUnavailable};
 
 /// Security-relevant change of an account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]

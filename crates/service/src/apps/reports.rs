@@ -304,7 +304,8 @@ impl Reports<'_> {
         let commands: Vec<_> = steps
             .into_iter()
             .map(|step| {
-                let request = RequestId::new(current_revision, u64::from_be_bytes(service.random_bytes()));
+                let request =
+                    RequestId::new(current_revision, u64::from_be_bytes(service.random_bytes()));
                 service.command(
                     &caller.address,
                     principal.clone(),

@@ -40,7 +40,9 @@ pub(crate) fn check_action(
     principal: &Principal,
     action: Action<'_>,
 ) -> Result<(), ServiceError> {
-    if bare_password_user(caller, view, principal)?.is_some_and(|own| !allows(view.schema(), own, action)) {
+    if bare_password_user(caller, view, principal)?
+        .is_some_and(|own| !allows(view.schema(), own, action))
+    {
         return Err(AccessDenied::BarePassword.into());
     }
     Ok(())

@@ -76,9 +76,12 @@ impl Passwords<'_> {
         // For client addresses that many users share, only the limit of password links for each
         // account applies.
         let source = source.filter(|source| !self.state.passwords.shares(*source));
-        if source
-            .is_some_and(|source| !self.state.reset_rate_limiter.try_admit(source, Instant::now()))
-        {
+        if source.is_some_and(|source| {
+            !self
+                .state
+                .reset_rate_limiter
+                .try_admit(source, Instant::now())
+        }) {
             info!(event = "link_not_mailed", address = %caller.address, "password reset link not \
                 sent: too many requests from {}", caller.address);
             return Ok(None);

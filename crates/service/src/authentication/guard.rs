@@ -140,7 +140,8 @@ impl PasswordGuessThrottle {
         // A login to a locked account from a new address is refused even if this server has not
         // counted the wrong passwords. The stored hash is withheld, so the response and its
         // duration are the same as for a wrong password.
-        let is_locked_out = locked && !attempt.proven && matches!(counter_key, CounterKey::Target(_));
+        let is_locked_out =
+            locked && !attempt.proven && matches!(counter_key, CounterKey::Target(_));
         let verifier = if is_locked_out {
             None
         } else {
@@ -204,7 +205,8 @@ impl PasswordGuessThrottle {
         let Some(password) = attempt.passwords.first() else {
             return Ok(PasswordCheckResult::Wrong { last: false });
         };
-        let digest = unique_digest.unwrap_or_else(|| WrongPasswordDigest::new(origin.target, password));
+        let digest =
+            unique_digest.unwrap_or_else(|| WrongPasswordDigest::new(origin.target, password));
         let (caller, username) = (attempt.caller, attempt.username());
         let counted = self.count_failed_login(caller, &username, (origin, digest), limits, leader);
         let last = counted.await;
@@ -259,10 +261,10 @@ impl PasswordGuessThrottle {
         limits: WrongPasswordLimits,
         leader: Option<&RaftNode>,
     ) -> bool {
-        let local_count = self
-            .guesses
-            .lock()
-            .record_failure(origin, digest, limits, Instant::now());
+        let local_count =
+            self.guesses
+                .lock()
+                .record_failure(origin, digest, limits, Instant::now());
         self.report(caller, username, Some(local_count.failures));
         let leader_decision = match leader {
             Some(node) => {
@@ -365,7 +367,8 @@ impl PasswordGuessThrottle {
         target: LoginTarget,
         limits: WrongPasswordLimits,
     ) -> Result<(), ServiceError> {
-        self.priority_or_throttle(self.origin(caller, target), limits).map(drop)
+        self.priority_or_throttle(self.origin(caller, target), limits)
+            .map(drop)
     }
 
     pub(crate) fn failed(&self) -> FailedLoginCounts {

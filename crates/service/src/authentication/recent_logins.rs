@@ -142,7 +142,11 @@ impl<'a> Logins<'a> {
         let (mut successes, mut failures) = (0, 0);
         for repeats in merged {
             let MergedAttempts { attempt, .. } = repeats;
-            let count = if attempt.failure.is_some() { &mut failures } else { &mut successes };
+            let count = if attempt.failure.is_some() {
+                &mut failures
+            } else {
+                &mut successes
+            };
             *count += 1;
             if *count > RecentLogins::OF_ACCOUNT_MAX {
                 continue;

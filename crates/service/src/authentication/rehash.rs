@@ -35,7 +35,8 @@ impl Passwords<'_> {
                     .ok()?
             }
             Some(_) => false,
-            None => stored_hash.is_some_and(|stored_hash| !self.state.passwords.is_up_to_date(&stored_hash)),
+            None => stored_hash
+                .is_some_and(|stored_hash| !self.state.passwords.is_up_to_date(&stored_hash)),
         };
         if !is_outdated || caller.dry_run || !self.service.node.knows_leader(caller.if_not_leader) {
             return None;
@@ -106,6 +107,8 @@ impl Passwords<'_> {
             Action::Operate,
         );
         let line = || refused(Action::Operate, "giving a password hash");
-        self.service.audit().record_refusal(caller, line, permission)
+        self.service
+            .audit()
+            .record_refusal(caller, line, permission)
     }
 }

@@ -11,8 +11,8 @@ use tracing::info;
 use zeroize::Zeroizing;
 
 use crate::{
-    AtRevision, Caller, DirectoryService, SCAN_STEP_MAX, ListPage, LoginCredentials,
-    ReadConsistency, ServiceError,
+    AtRevision, Caller, DirectoryService, ListPage, LoginCredentials, ReadConsistency,
+    SCAN_STEP_MAX, ServiceError,
 };
 
 /// Request to create an API token, a client secret, or the token of a password link.

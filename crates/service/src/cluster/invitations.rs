@@ -181,7 +181,8 @@ impl Invitations<'_> {
                 .execute(line, done(), |(), _| {})
                 .await?;
         }
-        if status.is_answered && let Some(PendingInviteeRequest { from, .. }) = &status.waiting
+        if status.is_answered
+            && let Some(PendingInviteeRequest { from, .. }) = &status.waiting
         {
             info!(event = "invitation_answered", invited, %from, %by, "{by} answered the request \
                 from {invited} at {from}");

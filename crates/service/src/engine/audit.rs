@@ -374,7 +374,8 @@ fn operation_line(operation: &Operation, schema: &Schema, by: AuditLine) -> Audi
             let mut line = selector_line(target);
             line.attributes = attributes(edits);
             if let Some(GroupMemberEdits { add, remove }) = members {
-                (line.added, line.removed) = (truncate_names(add.iter()), truncate_names(remove.iter()));
+                (line.added, line.removed) =
+                    (truncate_names(add.iter()), truncate_names(remove.iter()));
             }
             line.password = match verifier {
                 HashChange::Keep => "",
@@ -677,7 +678,9 @@ fn outcome(error: &ServiceError) -> AuditedRequestOutcome {
         ServiceError::Denied(_) | ServiceError::TooManyFailures { .. } => {
             AuditedRequestOutcome::Refused
         }
-        ServiceError::Rejected { .. } if is_permission_denied(error) => AuditedRequestOutcome::Refused,
+        ServiceError::Rejected { .. } if is_permission_denied(error) => {
+            AuditedRequestOutcome::Refused
+        }
         ServiceError::Unavailable(_)
         | ServiceError::Membership(MembershipError::Unavailable(_))
         | ServiceError::Fault(_) => AuditedRequestOutcome::Unknown,

@@ -52,7 +52,11 @@ impl Groups<'_> {
         }
         let view = self.service.node.read()?;
         let mut groups = 0;
-        for selector in added.iter().step_by(added.len() / SAMPLE_SIZE).take(SAMPLE_SIZE) {
+        for selector in added
+            .iter()
+            .step_by(added.len() / SAMPLE_SIZE)
+            .take(SAMPLE_SIZE)
+        {
             // Only accounts are staged.
             if selector.kind().is_account()
                 && let Ok(member) = view.find(selector)?

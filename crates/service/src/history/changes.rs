@@ -273,7 +273,10 @@ impl History<'_> {
         let new_revision = proposed.revision;
         let Some(record) = view.recorded(new_revision)? else {
             let floor = view.changes_floor()?;
-            return Err(ServiceError::ChangesGone { since: new_revision, floor });
+            return Err(ServiceError::ChangesGone {
+                since: new_revision,
+                floor,
+            });
         };
         let visibility = self.change_visibility(caller, &view, &principal)?;
         Ok(proposed.answer(client_view(&view, visibility, new_revision, record)?))

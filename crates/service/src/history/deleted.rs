@@ -89,10 +89,12 @@ impl History<'_> {
         };
         let allows_anonymous = self.service.access.anonymous_can_write();
         let what = "restoring a deleted object";
-        let authorized = self
-            .service
-            .permissions()
-            .authorize_or_anonymous(caller, action, what, allows_anonymous);
+        let authorized = self.service.permissions().authorize_or_anonymous(
+            caller,
+            action,
+            what,
+            allows_anonymous,
+        );
         let principal = authorized.await?;
         let by = principal.actor();
         let operation = Operation::Restore { target };

@@ -119,7 +119,11 @@ impl<'a> Objects<'a> {
             {
                 let what = "changing your own username";
                 let refused = Err(AccessDenied::AdminNeeded { what }.into());
-                let line = || self.service.audit().account_line(&authorization.principal, &claim);
+                let line = || {
+                    self.service
+                        .audit()
+                        .account_line(&authorization.principal, &claim)
+                };
                 return self.service.audit().record_refusal(caller, line, refused);
             }
             if matches!(change.password, PasswordChange::SetVerifier(_)) {
@@ -221,9 +225,11 @@ impl<'a> Objects<'a> {
                 .await?;
             self.service
                 .permissions()
-                .propose_account_change(caller, &claim, authorization.principal, || Operation::Delete {
-                    target: removal.target.clone(),
-                    expected_version: removal.expected_version,
+                .propose_account_change(caller, &claim, authorization.principal, || {
+                    Operation::Delete {
+                        target: removal.target.clone(),
+                        expected_version: removal.expected_version,
+                    }
                 })
                 .await
         })

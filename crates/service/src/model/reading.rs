@@ -24,7 +24,7 @@ pub use self::members::GroupMemberCursor;
 use self::slow_searches::MISSES_MAX;
 pub(crate) use self::{list_positions::RecentListPositions, slow_searches::SlowSearches};
 use crate::{
-    AtRevision, Caller, SCAN_STEP_MAX, ListPage, Objects, ReadConsistency, ServiceError,
+    AtRevision, Caller, ListPage, Objects, ReadConsistency, SCAN_STEP_MAX, ServiceError,
     VisibleObject, permissions::visibility::Visibility,
 };
 

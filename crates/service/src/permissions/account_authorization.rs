@@ -139,7 +139,9 @@ impl Permissions<'_> {
             Target::Exists(account, verifier) => (account, verifier, false),
             Target::AlreadyExecuted(account, verifier) => (account, verifier, true),
             Target::Missing(why, revision) => {
-                let principal = self.authorize_missing_account(caller, claim, why, revision).await;
+                let principal = self
+                    .authorize_missing_account(caller, claim, why, revision)
+                    .await;
                 return principal.map(Authorization::other);
             }
         };
@@ -158,7 +160,8 @@ impl Permissions<'_> {
             // are the same as for a wrong password.
             let usable = is_retry || account.may_log_in(self.service.clock.now());
             let verifier = usable.then_some(verifier);
-            self.check_current_password(caller, claim, &account, verifier, is_retry).await?;
+            self.check_current_password(caller, claim, &account, verifier, is_retry)
+                .await?;
         }
         if has_password || is_retry {
             // The command of a retried request must only return the stored outcome. No password has

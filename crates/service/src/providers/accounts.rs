@@ -247,7 +247,8 @@ fn membership_changes(
             .iter()
             .any(|(claim, value)| identity.has(claim, value));
         let is_certain = should_be_member
-            || (!followed.is_empty() && followed.iter().all(|(claim, _)| !identity.withholds(claim)));
+            || (!followed.is_empty()
+                && followed.iter().all(|(claim, _)| !identity.withholds(claim)));
         if !is_certain || should_be_member == current_groups.contains(&id) {
             continue;
         }
@@ -291,7 +292,10 @@ fn new_user(settings: &Settings, identity: &Identity) -> Result<Vec<AttributeEdi
     };
     let Some(username) = first_valid(
         LOGIN_NAME,
-        &names.into_iter().filter(is_not_system_name).collect::<Vec<_>>(),
+        &names
+            .into_iter()
+            .filter(is_not_system_name)
+            .collect::<Vec<_>>(),
     ) else {
         return invalid(
             "the identity provider sent neither a preferred_username nor a verified email address \

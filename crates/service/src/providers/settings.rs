@@ -149,10 +149,9 @@ impl Providers<'_> {
                 settings.keys.is_empty(),
             )
         };
-        if stored
-            .as_ref()
-            .is_none_or(|stored| endpoint_settings(&stored.settings) != endpoint_settings(&settings))
-        {
+        if stored.as_ref().is_none_or(|stored| {
+            endpoint_settings(&stored.settings) != endpoint_settings(&settings)
+        }) {
             service.providers.fetch(&settings).await?;
         }
         let saved = match stored {

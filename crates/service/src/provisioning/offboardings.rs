@@ -133,9 +133,7 @@ impl Deliveries<'_> {
         let mut status = status.value;
         // Otherwise a new SCIM target would reopen the offboarding of everyone who ever left.
         let unrelated = Answer::Unasked { is_unrelated: true };
-        status
-            .confirmations
-            .retain(|line| line.answer != unrelated);
+        status.confirmations.retain(|line| line.answer != unrelated);
         status.by_hand = self.by_hand(open_apps, checklist)?;
         Ok((status.open_tasks() > 0).then_some(status))
     }

@@ -153,21 +153,23 @@ impl TargetView {
             name: name.to_owned(),
             detail: revision.to_string(),
         };
-        let intentions =
-            match self.backlog(after.map_or(self.target.progress.cursor, Revision), PAGE_SIZE)? {
-                Backlog::Lost(floor) => vec![intention("gap", "", floor)],
-                Backlog::Changes(changes) => {
-                    let all = changes.iter();
-                    all.map(|(revision, record)| {
-                        intention(
-                            "send",
-                            record.object().map_or("", |change| &change.name),
-                            *revision,
-                        )
-                    })
-                    .collect()
-                }
-            };
+        let intentions = match self.backlog(
+            after.map_or(self.target.progress.cursor, Revision),
+            PAGE_SIZE,
+        )? {
+            Backlog::Lost(floor) => vec![intention("gap", "", floor)],
+            Backlog::Changes(changes) => {
+                let all = changes.iter();
+                all.map(|(revision, record)| {
+                    intention(
+                        "send",
+                        record.object().map_or("", |change| &change.name),
+                        *revision,
+                    )
+                })
+                .collect()
+            }
+        };
         let next = intentions
             .last()
             .map(|intention| intention.detail.clone())

@@ -502,7 +502,9 @@ impl TargetView {
             }
         }
         if plan.lacks_evidence() || !account_step.is_confirmed() {
-            return self.unconfirmed_answer(plan.steps.iter().find_map(error_of)).map(Some);
+            return self
+                .unconfirmed_answer(plan.steps.iter().find_map(error_of))
+                .map(Some);
         }
         let is_deactivated = account_step.wanted.state() == CopyState::Inactive;
         let mut remark = String::new();
@@ -515,7 +517,10 @@ impl TargetView {
                 error => return self.unconfirmed_answer(error).map(Some),
             }
         }
-        let copy = account_step.copy.as_ref().expect("a confirmed step has a copy");
+        let copy = account_step
+            .copy
+            .as_ref()
+            .expect("a confirmed step has a copy");
         let status = is_deactivated.then(|| copy.deprovisioning(plan.evidence_after));
         if copy.due.is_some() {
             "an earlier request may still reach the app, so the status is checked again within a minute"

@@ -109,7 +109,9 @@ impl Deliveries<'_> {
         }
         if !outlook.targets.is_empty() {
             // A new leader also checks its predecessor's last changes for urgent ones.
-            let seen = seen.unwrap_or(Revision(revision.0.saturating_sub(OUTLOOK_CHANGES_MAX as u64)));
+            let seen = seen.unwrap_or(Revision(
+                revision.0.saturating_sub(OUTLOOK_CHANGES_MAX as u64),
+            ));
             view.changes(seen, |revision, record| {
                 outlook.changes += 1;
                 outlook.urgent.extend(

@@ -233,7 +233,10 @@ impl TargetView {
             header_fingerprint: String::new(),
             lacks: Options::for_app(&self.app).lacks.union(progress.lacks),
             namesakes: target.namesakes,
-            state: self.stopped().or(first_applicable).unwrap_or(State::Current),
+            state: self
+                .stopped()
+                .or(first_applicable)
+                .unwrap_or(State::Current),
             lag_ms,
             progress: progress.clone(),
             accounts: target.accounts,

@@ -83,8 +83,8 @@ macro_rules! implement_readers {
         impl DirectoryHistoryReader for $Type {
             fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Fault> {
                 let stored = change::find(self.rows(), revision)?;
-                let redacted =
-                    stored.map(|record| $crate::history::redaction::apply_deferred(self.rows(), record));
+                let redacted = stored
+                    .map(|record| $crate::history::redaction::apply_deferred(self.rows(), record));
                 redacted.transpose()
             }
 

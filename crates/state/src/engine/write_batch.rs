@@ -520,7 +520,11 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         Ok(())
     }
 
-    fn add_history_record(&mut self, revision: Revision, record: &HistoryRecord) -> Result<(), Fault> {
+    fn add_history_record(
+        &mut self,
+        revision: Revision,
+        record: &HistoryRecord,
+    ) -> Result<(), Fault> {
         change::put(self.batch, revision, record)?;
         self.history.bytes += record.bytes();
         self.history.changed = true;

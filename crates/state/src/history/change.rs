@@ -177,7 +177,10 @@ pub(crate) fn scan(
     mut row: impl FnMut(Revision, HistoryRecord) -> Result<bool, Fault>,
 ) -> Result<(), Fault> {
     rows.scan(&TABLE, Some(&after.0.to_be_bytes()), |key, record| {
-        row(revision_of(key)?, redaction::apply_deferred(rows, decode(record)?)?)
+        row(
+            revision_of(key)?,
+            redaction::apply_deferred(rows, decode(record)?)?,
+        )
     })
 }
 

@@ -140,7 +140,11 @@ pub(crate) fn remove_former(
 }
 
 fn former_key(deleted_id: &ObjectId, membership: &GroupMembership) -> Vec<u8> {
-    [deleted_id.as_bytes().as_slice(), &member::row_key(membership)].concat()
+    [
+        deleted_id.as_bytes().as_slice(),
+        &member::row_key(membership),
+    ]
+    .concat()
 }
 
 fn former_of(key: &[u8]) -> Result<(ObjectId, GroupMembership), Fault> {

@@ -291,7 +291,10 @@ impl SearchPageBuilder {
     }
 
     fn finish(self) -> (Vec<DirectoryObject>, Option<ObjectId>) {
-        (self.objects, if self.has_more { self.last_read } else { None })
+        (
+            self.objects,
+            if self.has_more { self.last_read } else { None },
+        )
     }
 }
 

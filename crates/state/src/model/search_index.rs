@@ -381,7 +381,8 @@ impl Content {
                 let block = &self.blocks[at];
                 ids.extend(block::positions(*rows).map(|row| block.ids()[row]));
                 let is_last_of_span = at + 1 == first + SPAN_BLOCKS;
-                let is_enough = ids.len() >= CANDIDATES_MAX || (is_last_of_span && work >= WORK_MAX);
+                let is_enough =
+                    ids.len() >= CANDIDATES_MAX || (is_last_of_span && work >= WORK_MAX);
                 if is_enough && at + 1 < self.blocks.len() {
                     until = Some(until.map_or(block.last_id(), |end| end.min(block.last_id())));
                     break 'spans;

@@ -152,7 +152,8 @@ impl ReadView {
         is_visible: &dyn Fn(AttributeNumber) -> bool,
     ) -> Result<SearchCandidateSource, Fault> {
         let mut id_budget = IDS_MAX;
-        let mut lookup = |filter: &SearchFilter| self.ids_within(filter, is_visible, &mut id_budget);
+        let mut lookup =
+            |filter: &SearchFilter| self.ids_within(filter, is_visible, &mut id_budget);
         let Some(prefilter) = Prefilter::new(filter, is_visible, &mut lookup)? else {
             return self.source_within(filter, is_visible, &mut id_budget);
         };

@@ -141,7 +141,9 @@ impl LogTail {
                     self.record_missing_entry();
                 }
             }
-            LogRecord::Purged(_) if self.summary.purged > self.last() => self.record_missing_entry(),
+            LogRecord::Purged(_) if self.summary.purged > self.last() => {
+                self.record_missing_entry()
+            }
             LogRecord::Vote(_) | LogRecord::Committed(_) | LogRecord::Purged(_) => {}
         }
     }

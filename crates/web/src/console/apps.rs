@@ -362,7 +362,13 @@ pub(super) async fn page(
         "Claims",
         claims.chain(is_oauth.then(|| access::flows(&app, level))),
     );
-    let details = details::section(visit, &reading, &app, &allowed.attributes, submitted.as_ref())?;
+    let details = details::section(
+        visit,
+        &reading,
+        &app,
+        &allowed.attributes,
+        submitted.as_ref(),
+    )?;
     page.add_tab("options", "Options", [details]);
     page.tabs
         .push(PageLink::new("Provisioning", Url::Targets(app.id)));

@@ -134,7 +134,11 @@ fn servers(overview: &ClusterStatusReport) -> PageSection {
     let lead = [Some(leader_summary(overview)), warnings(overview)];
     let lead: Vec<_> = lead.into_iter().flatten().collect();
     PageSection {
-        cards: overview.members.iter().map(|server| card(overview, server)).collect(),
+        cards: overview
+            .members
+            .iter()
+            .map(|server| card(overview, server))
+            .collect(),
         ..PageSection::new(&health(overview)).lead(lead.join(" "))
     }
 }
@@ -163,10 +167,14 @@ fn card(overview: &ClusterStatusReport, server: &ClusterMemberStatusReport) -> C
             behind => format!("Changes behind: {behind}"),
         },
         format!("Free disk space: {}", free_space_lines(status).join(", ")),
-        format!("Certificate expires{soon}: {}", day(earliest_certificate_expiry(status))),
+        format!(
+            "Certificate expires{soon}: {}",
+            day(earliest_certificate_expiry(status))
+        ),
         format!("Version {}", status.version),
     ];
-    lines.extend((server.member.id == overview.cluster.this).then(|| "Serves this page".to_owned()));
+    lines
+        .extend((server.member.id == overview.cluster.this).then(|| "Serves this page".to_owned()));
     let badge = tone.badge(role(overview, server, status));
     Card { link, badge, lines }
 }
@@ -226,7 +234,8 @@ pub(super) fn mebibytes(bytes: u64) -> String {
 /// `None` if nothing needs attention.
 fn warnings(overview: &ClusterStatusReport) -> Option<String> {
     let reports = || {
-        overview.members
+        overview
+            .members
             .iter()
             .filter_map(|member| Some((member, member.status_report.as_ref().ok()?)))
     };

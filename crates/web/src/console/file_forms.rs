@@ -49,7 +49,8 @@ pub(super) fn has_file(parts: &Parts) -> bool {
 
 fn content_type(parts: &Parts) -> &str {
     let content_type = parts.headers.get(header::CONTENT_TYPE);
-    content_type.and_then(|value| value.to_str().ok())
+    content_type
+        .and_then(|value| value.to_str().ok())
         .unwrap_or_default()
 }
 

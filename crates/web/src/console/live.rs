@@ -100,7 +100,8 @@ struct LivePageEventStream {
 /// Whether the browser requests the server-sent events of a live page.
 pub(super) fn is_asked(parts: &Parts) -> bool {
     let accepts = parts.headers.get(header::ACCEPT);
-    parts.method == Method::GET && accepts.is_some_and(|value| value.as_bytes() == EVENT_STREAM.as_bytes())
+    parts.method == Method::GET
+        && accepts.is_some_and(|value| value.as_bytes() == EVENT_STREAM.as_bytes())
 }
 
 /// Responds with the event stream of a live page. For other pages, the response is the page itself.
@@ -238,7 +239,11 @@ mod tests {
     fn live_pages_are_limited_for_each_account() {
         let followers = LivePages::default();
         let [ana, ben] = [1, 2].map(|byte| ObjectId::from_bytes([byte; 16]));
-        let all = |account_id| -> Vec<_> { (0..TOTAL_MAX).map_while(|_| followers.begin(account_id)).collect() };
+        let all = |account_id| -> Vec<_> {
+            (0..TOTAL_MAX)
+                .map_while(|_| followers.begin(account_id))
+                .collect()
+        };
         let mut pages = all(ana);
         assert_eq!(pages.len(), PER_ACCOUNT_MAX);
         assert_eq!(all(ben).len(), PER_ACCOUNT_MAX);

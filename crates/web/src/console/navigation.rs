@@ -148,7 +148,11 @@ fn shared_areas(visit: &Visit) -> Vec<Area> {
             is_help_desk || is_auditor,
         ),
         (text("frame-inactive"), Url::Inactive, is_user_manager),
-        (text("frame-offboarding"), Url::Offboardings, is_user_manager),
+        (
+            text("frame-offboarding"),
+            Url::Offboardings,
+            is_user_manager,
+        ),
         (text("frame-deleted"), Url::Deleted, is_auditor),
     ];
     let apps = [

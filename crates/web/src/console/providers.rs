@@ -332,7 +332,10 @@ pub(super) async fn links_section(
 }
 
 /// Removes a link of another user.
-pub(super) async fn unlink(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(super) async fn unlink(
+    visit: &Visit,
+    selector: &ObjectSelector,
+) -> Result<Reply, ServiceError> {
     let account = Subject::read(visit, selector).await?.object;
     let Ok(provider) = visit.form.get("provider").parse() else {
         return Ok(Reply::Page(not_found_page(visit)));

@@ -127,7 +127,8 @@ pub(crate) fn set_cookies(
     let mut to_delete: Vec<_> = earlier.into_iter().rev().skip(kept).collect();
     if !new.is_empty() {
         to_delete.extend(
-            cookie_names_with_prefix(NEXT_COOKIE, headers).filter(|old| new.iter().all(|(name, _)| name != old)),
+            cookie_names_with_prefix(NEXT_COOKIE, headers)
+                .filter(|old| new.iter().all(|(name, _)| name != old)),
         );
     }
     new.push((
@@ -144,7 +145,10 @@ pub(crate) fn set_cookies(
         .collect())
 }
 
-fn cookie_names_with_prefix<'a>(prefix: &'a str, headers: &'a HeaderMap) -> impl Iterator<Item = &'a str> {
+fn cookie_names_with_prefix<'a>(
+    prefix: &'a str,
+    headers: &'a HeaderMap,
+) -> impl Iterator<Item = &'a str> {
     cookies::all(headers)
         .map(|(name, _)| name)
         .filter(move |name| name.starts_with(prefix))

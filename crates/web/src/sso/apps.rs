@@ -242,7 +242,8 @@ pub(super) async fn revoke(request: &SsoHttpRequest) -> Result<Json, GrantError>
             .await
     };
     let revoked = revoked.await;
-    revoked.inspect_err(|error| audit(request, "revoke_tokens", &params.client.client_id, error))?;
+    revoked
+        .inspect_err(|error| audit(request, "revoke_tokens", &params.client.client_id, error))?;
     request.service().await_settled().await;
     Ok(Json::Null)
 }

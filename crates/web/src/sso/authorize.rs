@@ -347,7 +347,9 @@ fn unmet_requirement(
     let apis = apis.into_iter().map(|admitted| admitted.api);
     for app_or_api in [app.clone()].into_iter().chain(apis) {
         let needs_factor = needs_any_factor && !satisfies_mfa(request, &app_or_api, visitor)?;
-        let unmet = service.factors().unmet_login_requirement(&app_or_api, user)?;
+        let unmet = service
+            .factors()
+            .unmet_login_requirement(&app_or_api, user)?;
         if let Some(unmet) = unmet.or(needs_factor.then_some(LoginRequirement::SecondFactor)) {
             return Ok(Some((unmet, app_or_api)));
         }
@@ -524,7 +526,9 @@ async fn proceed(
     let sso = service.sso();
     let must_ask = always_asks
         || (app.registration.asks_consent
-            && !sso.has_consented(app, user_id, authorization.scopes, &apis).await?);
+            && !sso
+                .has_consented(app, user_id, authorization.scopes, &apis)
+                .await?);
     if must_ask {
         return Ok(if is_silent {
             fail(
@@ -590,7 +594,12 @@ fn unmet_level(
     }
     let text = "The login meets none of the requested authentication levels.";
     let audit = request.service().audit();
-    audit.client_refused(&request.caller, "issue_token", &authorization.client_id, &text);
+    audit.client_refused(
+        &request.caller,
+        "issue_token",
+        &authorization.client_id,
+        &text,
+    );
     failure(
         request,
         pending,

@@ -60,7 +60,8 @@ pub(super) fn page(
 /// Describes where the code is sent. Any application can use an agent's client id, so only the
 /// redirect URI identifies it.
 fn destination(language: Language, redirect_uri: &str) -> String {
-    let local_app = |address: &str| language.format("consent-local-program", &[("address", address)]);
+    let local_app =
+        |address: &str| language.format("consent-local-program", &[("address", address)]);
     let (scheme, _) = redirect_uri.split_once(':').unwrap_or_default();
     let is_web = ["http", "https"]
         .iter()

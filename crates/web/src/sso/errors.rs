@@ -50,9 +50,7 @@ pub(super) fn oauth_error(error: &GrantError) -> Result<OauthError, &ServiceErro
         GrantError::NotRevocable => (OauthErrorCode::UnsupportedTokenType, &*message),
         GrantError::NoProof => (OauthErrorCode::InvalidDpopProof, &*message),
         GrantError::UsedRequest => (OauthErrorCode::InvalidRequestUri, &*message),
-        GrantError::OtherClient | GrantError::OtherKey => {
-            (OauthErrorCode::InvalidGrant, &*message)
-        }
+        GrantError::OtherClient | GrantError::OtherKey => (OauthErrorCode::InvalidGrant, &*message),
         GrantError::NoOpenid => (OauthErrorCode::InsufficientScope, &*message),
         GrantError::AccessEnded => (OauthErrorCode::InvalidToken, &*message),
         GrantError::DamagedCode => (OauthErrorCode::InvalidGrant, "The code is not valid."),

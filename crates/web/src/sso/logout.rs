@@ -111,7 +111,12 @@ pub(super) async fn answer(request: &SsoHttpRequest) -> Result<BrowserReply, Ser
     let hinted_session = hinted_session.transpose()?.flatten();
     service
         .sso()
-        .log_out(caller, browser_session.as_ref(), hinted_session.as_slice(), &mut logout)
+        .log_out(
+            caller,
+            browser_session.as_ref(),
+            hinted_session.as_slice(),
+            &mut logout,
+        )
         .await?;
     audit();
     if logout.has_apps() {

@@ -106,7 +106,11 @@ pub(super) async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, Serv
         {
             return Ok(page);
         }
-        let entity: String = authn_request.issuer.chars().take(ENTITY_ID_CHARS_MAX).collect();
+        let entity: String = authn_request
+            .issuer
+            .chars()
+            .take(ENTITY_ID_CHARS_MAX)
+            .collect();
         let why = format!(
             "no enabled app has the entity ID `{entity}`; an admin can add one with `quorid app create NAME --metadata \
              FILE --group GROUP`"
@@ -200,12 +204,16 @@ async fn log_in(
     };
     let mut authorization =
         AuthorizationRequest::of_saml(app.id.to_string(), consumer, non_empty(relay_state), saml);
-    authorization
-        .prompt
-        .extend(authn_request.forces_login.then_some(OidcPromptParameter::Login));
-    authorization
-        .prompt
-        .extend(authn_request.is_passive.then_some(OidcPromptParameter::None));
+    authorization.prompt.extend(
+        authn_request
+            .forces_login
+            .then_some(OidcPromptParameter::Login),
+    );
+    authorization.prompt.extend(
+        authn_request
+            .is_passive
+            .then_some(OidcPromptParameter::None),
+    );
     if let Err(why) = negotiated {
         return Ok(unmet(request, app, &authorization, &why));
     }
@@ -285,11 +293,12 @@ pub(super) fn denied(
     // python3-saml shows the message instead of the status.
     let text = "NoPassive: the user cannot be logged in without interaction.";
     if is_passive(authorization)
-        && let Ok(xml) =
-            request
-                .service()
-                .sso()
-                .refuse_saml(&request.sso, authorization, Status::NoPassive, text)
+        && let Ok(xml) = request.service().sso().refuse_saml(
+            &request.sso,
+            authorization,
+            Status::NoPassive,
+            text,
+        )
     {
         return post(authorization, &xml);
     }
@@ -310,10 +319,11 @@ pub(super) fn unmet(
 ) -> BrowserReply {
     audit(request, app, why);
     let text = problem::sentence(&why.to_string());
-    let Ok(xml) = request
-        .service()
-        .sso()
-        .refuse_saml(&request.sso, authorization, why.status(), &text)
+    let Ok(xml) =
+        request
+            .service()
+            .sso()
+            .refuse_saml(&request.sso, authorization, why.status(), &text)
     else {
         return refused(request, &text);
     };

@@ -73,8 +73,13 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     } else {
         request.uri.query()
     };
-    let parsed = LogoutRequest::decode(&request.parameter("SAMLRequest"))
-        .and_then(|logout_request| Ok((logout_request, QuerySignature::find(query.unwrap_or_default())?)));
+    let parsed =
+        LogoutRequest::decode(&request.parameter("SAMLRequest")).and_then(|logout_request| {
+            Ok((
+                logout_request,
+                QuerySignature::find(query.unwrap_or_default())?,
+            ))
+        });
     let (logout_request, signature) = match parsed {
         Ok(parsed) => parsed,
         Err(why) => return reject("", &why),
@@ -92,10 +97,11 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     }
     let (sso, caller) = (service.sso(), &request.caller);
     let url = keys.issuer.url(request.uri.path());
-    let verified_sessions = match sso.sessions_to_end(keys, &url, &app, &logout_request, signature.as_ref())? {
-        Ok(sessions) => sessions,
-        Err(why) => return reject(&app.login_name, &why),
-    };
+    let verified_sessions =
+        match sso.sessions_to_end(keys, &url, &app, &logout_request, signature.as_ref())? {
+            Ok(sessions) => sessions,
+            Err(why) => return reject(&app.login_name, &why),
+        };
     let cookie = session::token(&request.headers);
     if request.is_post && cookie.is_none() {
         return Ok(continue_by_get(request, &FORWARDED_PARAMETERS));
@@ -103,12 +109,15 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
     let mut logout = SamlLogout::answering(&app, &logout_request, relay_state);
     let browser_session = session::stored(service, &request.headers)?;
     if let Some(((cookie, text), browser_session)) = cookie.zip(browser_session.as_ref())
-        && verified_sessions.iter().all(|session| session.id != browser_session.id)
+        && verified_sessions
+            .iter()
+            .all(|session| session.id != browser_session.id)
     {
         let form_token = forms::form_token(text);
         if !login::has_sent_form(request, &form_token) {
             // The confirmation is not signed, so the verified sessions end now.
-            sso.log_out(caller, None, &verified_sessions, &mut logout).await?;
+            sso.log_out(caller, None, &verified_sessions, &mut logout)
+                .await?;
             let user = service.sessions().visitor_by_own_state(&cookie)?;
             let language = request.language(user.as_ref().map(|user| &user.account));
             let lead = language.format("logout-by-app", &[("app", &app.registration.name)]);
@@ -118,8 +127,13 @@ async fn begin(request: &SsoHttpRequest) -> Result<BrowserReply, ServiceError> {
             )));
         }
     }
-    sso.log_out(caller, browser_session.as_ref(), &verified_sessions, &mut logout)
-        .await?;
+    sso.log_out(
+        caller,
+        browser_session.as_ref(),
+        &verified_sessions,
+        &mut logout,
+    )
+    .await?;
     // Without a `SessionIndex`, only the cookie says which session is meant.
     let is_unidentified = logout_request.sessions.is_empty() && cookie.is_none();
     logout.is_denied = is_unidentified || sso.names_active_session(keys, &app, &logout_request)?;

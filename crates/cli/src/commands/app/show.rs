@@ -91,7 +91,11 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     let mut rows = record.rows(&secrets);
     rows.push("fits --preset", &presets.join(", "));
     let mut text = rows.to_text();
-    text.extend(record.tried_uri_advice().map(|advice| format!("\n\n{advice}")));
+    text.extend(
+        record
+            .tried_uri_advice()
+            .map(|advice| format!("\n\n{advice}")),
+    );
     text.extend(snippets.iter().map(snippet::to_text));
     text.extend(saml.iter().map(|saml| format!("\n\n{}", saml.to_text())));
     let [snippet] = <[Snippet; 1]>::try_from(snippets).unwrap_or_default();

@@ -201,7 +201,10 @@ impl Chosen {
                 spinner.suspend(|| out.warn(&format!("skipping {}: {why}", backup.name)))
             }
             Progress::Waiting(why) => {
-                if last_wait_warning.get().is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL) {
+                if last_wait_warning
+                    .get()
+                    .is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL)
+                {
                     last_wait_warning.set(Some(Instant::now()));
                     spinner.suspend(|| out.warn(&format!("waiting for the bucket: {why}")));
                 }

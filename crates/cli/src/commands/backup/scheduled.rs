@@ -261,12 +261,19 @@ async fn now(context: &Context) -> CommandResult {
         let site = context.client.site().await?;
         let is_bucket_unreported = bucket(&site)
             .is_some_and(|bucket| !places(&site).iter().any(|place| place.location == *bucket));
-        let is_pending = is_bucket_unreported || places(&site).iter().any(|place| place.tried_revision < due_revision);
+        let is_pending = is_bucket_unreported
+            || places(&site)
+                .iter()
+                .any(|place| place.tried_revision < due_revision);
         if is_pending && Instant::now() < deadline {
             continue;
         }
         show(&site, context)?;
-        if is_pending || places(&site).iter().any(|place| place.revision < due_revision) {
+        if is_pending
+            || places(&site)
+                .iter()
+                .any(|place| place.revision < due_revision)
+        {
             return Err(CommandFailure::check_failed(
                 Cause::CheckFailed,
                 "the backup failed in at least one location",

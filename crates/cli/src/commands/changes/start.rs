@@ -34,9 +34,9 @@ impl Start {
             Self::At(start) => start,
         };
         let is_earlier = |change: &Change| {
-            change
-                .time
-                .is_some_and(|changed_at| (changed_at.seconds, changed_at.nanos) < (start.seconds, start.nanos))
+            change.time.is_some_and(|changed_at| {
+                (changed_at.seconds, changed_at.nanos) < (start.seconds, start.nanos)
+            })
         };
         let Some(oldest) = first_after(0, read, context).await? else {
             return Ok(0);

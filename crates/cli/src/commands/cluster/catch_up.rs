@@ -156,7 +156,9 @@ mod tests {
 
     #[tokio::test]
     async fn a_time_out_ends_the_wait() {
-        let waited = retry_while_catching_up(async |_| not_ready(&["catching_up"]), Some(Duration::ZERO)).await;
+        let waited =
+            retry_while_catching_up(async |_| not_ready(&["catching_up"]), Some(Duration::ZERO))
+                .await;
         assert!(waited.is_err_and(|error| is_catching_up(&error)));
     }
 }

@@ -75,7 +75,11 @@ pub(super) async fn compare(
 
 /// Requests the digests again and returns the first rejection, for example because the client is
 /// not an admin. `None` if a server sends its digest.
-async fn first_rejection(view: &ClusterView, context: &Context, revision: u64) -> Option<CommandFailure> {
+async fn first_rejection(
+    view: &ClusterView,
+    context: &Context,
+    revision: u64,
+) -> Option<CommandFailure> {
     for server in &view.servers {
         let status = context
             .client
@@ -107,7 +111,9 @@ fn collect(members: &[ClusterMemberStatus], revision: u64) -> DirectoryDigestsBy
         let name = member.server.name.clone();
         match &member.status {
             Ok(status) => {
-                let digest = digest_by_revision.entry(status.applied_index).or_insert(&status.digest);
+                let digest = digest_by_revision
+                    .entry(status.applied_index)
+                    .or_insert(&status.digest);
                 digests.differ_later |= **digest != status.digest;
                 let value = if digests.uses_checksums {
                     &status.row_sum
@@ -184,7 +190,10 @@ impl DirectoryDigestsByServer {
     }
 
     pub(super) fn to_json(&self) -> Value {
-        let answered = self.by_server.iter().map(|(name, digest)| (name, Some(digest)));
+        let answered = self
+            .by_server
+            .iter()
+            .map(|(name, digest)| (name, Some(digest)));
         let missing = self.missing.iter().map(|(name, _)| (name, None));
         let servers: BTreeMap<_, _> = answered.chain(missing).collect();
         json!({"revision": self.revision, "equal": self.are_equal(), "servers": servers})

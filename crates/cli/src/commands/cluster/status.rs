@@ -161,7 +161,9 @@ pub(super) fn explain_missing_leader(
     }
     let voters = || members.iter().filter(|member| member.server.voter);
     let unresponsive = voters().filter(|member| member.status.is_err());
-    let unresponsive: Vec<_> = unresponsive.map(|member| member.server.name.as_str()).collect();
+    let unresponsive: Vec<_> = unresponsive
+        .map(|member| member.server.name.as_str())
+        .collect();
     if 2 * unresponsive.len() < voters().count() {
         let message = format!(
             "there is no leader in term {}, although a majority responds: an election is under way",
@@ -240,7 +242,11 @@ pub(crate) fn to_text(
     let columns = [
         "server", "role", "term", "applied", "lag", "accounts", "disk", "address", "version",
     ];
-    let column_count = if version.is_some() { columns.len() - 1 } else { columns.len() };
+    let column_count = if version.is_some() {
+        columns.len() - 1
+    } else {
+        columns.len()
+    };
     let mut table = TextTable::new(&columns[..column_count]);
     for member in members {
         let (name, address) = (&*member.server.name, &*member.server.client_address);

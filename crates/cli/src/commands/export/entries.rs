@@ -218,7 +218,12 @@ impl<'a> LdifExporter<'a> {
         Ok(())
     }
 
-    fn end(&mut self, standard: &[AttributeLine], custom: &[AttributeLine], filled_in: &[(&str, String)]) {
+    fn end(
+        &mut self,
+        standard: &[AttributeLine],
+        custom: &[AttributeLine],
+        filled_in: &[(&str, String)],
+    ) {
         for (name, value) in standard {
             self.text.attribute(name, value);
         }

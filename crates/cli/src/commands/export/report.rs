@@ -187,7 +187,10 @@ fn status(user: &Account, schema: &Schema) -> String {
         Some(AccountBar::Expired) => "expired".to_owned(),
         Some(AccountBar::NotYetValid) => "not started".to_owned(),
         Some(AccountBar::Disabled) => {
-            let holds = Hold::list(is_set(values_of(DISABLED)), values_of(HOLDS).iter().map(String::as_str));
+            let holds = Hold::list(
+                is_set(values_of(DISABLED)),
+                values_of(HOLDS).iter().map(String::as_str),
+            );
             let holds: Vec<_> = holds.iter().map(Hold::to_string).collect();
             format!("disabled ({})", holds.join(", "))
         }

@@ -52,7 +52,12 @@ pub(super) async fn check(config: &ValidatedServerConfig, probe: Probe) -> Comma
     let tls = load_tls(config).and_then(|tls| tls.client_config_own(probe != Probe::Clients));
     let tls = tls.map_err(|error| CommandFailure::usage(error.to_string()))?;
     let not_ready = |why| CommandFailure::unavailable(Cause::NotReady, why);
-    let why = match timeout(CHECK_TIMEOUT, get_readyz(config, &TlsConnector::from(tls), floating_ip)).await {
+    let why = match timeout(
+        CHECK_TIMEOUT,
+        get_readyz(config, &TlsConnector::from(tls), floating_ip),
+    )
+    .await
+    {
         Ok(Ok((head, _))) if head.status == StatusCode::OK => {
             return Ok(head
                 .headers

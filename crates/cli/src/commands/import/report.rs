@@ -238,7 +238,9 @@ impl ImportProgressReporter {
         abort_error: Option<&CommandFailure>,
     ) -> quorid_api::proto::SourceRun {
         let partial = self.sync.as_ref().and_then(|sync| sync.failure.as_ref());
-        let error = abort_error.or(partial).map(|failure| failure.message.clone());
+        let error = abort_error
+            .or(partial)
+            .map(|failure| failure.message.clone());
         quorid_api::proto::SourceRun {
             error: error.unwrap_or_default(),
             summary: self.counts(),

@@ -90,7 +90,9 @@ fn open_file(path: &Path) -> Result<OpenedImportFile, CommandFailure> {
     let name = format!("`{}`", path.display());
     let error_prefix = format!("cannot read {name}");
     let file = File::open(path).or_failure(CommandFailure::input, &error_prefix)?;
-    let metadata = file.metadata().or_failure(CommandFailure::input, &error_prefix)?;
+    let metadata = file
+        .metadata()
+        .or_failure(CommandFailure::input, &error_prefix)?;
     if metadata.is_dir() {
         return Err(CommandFailure::usage(format!("{name} is a directory")));
     }

@@ -61,7 +61,9 @@ pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandR
     let mut last_progress = Instant::now();
     let mut has_warned = false;
     while !pending.is_empty() && progress.smtp_error.is_none() {
-        let batch: Vec<_> = pending.drain(..POLL_BATCH_SIZE.min(pending.len())).collect();
+        let batch: Vec<_> = pending
+            .drain(..POLL_BATCH_SIZE.min(pending.len()))
+            .collect();
         let invitations = context.client.invitations_of(&batch, Read::Linearizable);
         let (mut queued, mut deferral) = (Vec::new(), None);
         for invitation in invitations.await? {

@@ -78,7 +78,11 @@ pub(super) async fn run(
     let site = client.site().await?;
     let current = quorid_plans::backups::recipients(&site);
     let trusted = trusted_recipients(options, keys, current.is_empty()).await?;
-    let recipients = if current.is_empty() { &trusted } else { &current };
+    let recipients = if current.is_empty() {
+        &trusted
+    } else {
+        &current
+    };
     // Encrypt the CA key only to trusted keys: a compromised server could report an attacker's key.
     let is_trusted = recipients.iter().all(|key| trusted.contains(key));
     if !is_trusted && !trusted.is_empty() {

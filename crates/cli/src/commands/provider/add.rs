@@ -136,7 +136,11 @@ impl AddArgs {
     }
 
     /// Returns the stored settings, overridden by the given options.
-    fn merge_into(self, stored: ProviderSettings, preset: Preset) -> CommandResult<ProviderSettings> {
+    fn merge_into(
+        self,
+        stored: ProviderSettings,
+        preset: Preset,
+    ) -> CommandResult<ProviderSettings> {
         if self.tenant.is_some() && preset != Preset::Entra {
             return Err(CommandFailure::usage("only Entra ID uses --tenant").hint("--preset entra"));
         }
@@ -163,7 +167,8 @@ impl AddArgs {
             .filter(|old| admits.iter().all(|new| claim(new) != claim(old)))
             .collect();
         admits.extend(kept);
-        let given_or_stored = |given: Vec<String>, stored| if given.is_empty() { stored } else { given };
+        let given_or_stored =
+            |given: Vec<String>, stored| if given.is_empty() { stored } else { given };
         Ok(ProviderSettings {
             name: self.name,
             label: self.display_name.unwrap_or(stored.label),
@@ -195,7 +200,9 @@ fn read_keys(path: &Path) -> CommandResult<String> {
         .or_failure(CommandFailure::input, &error_prefix)?;
     // Reject an empty file, because empty keys would turn on discovery.
     if text.trim().is_empty() {
-        return Err(CommandFailure::input(format!("{error_prefix}: the file is empty")));
+        return Err(CommandFailure::input(format!(
+            "{error_prefix}: the file is empty"
+        )));
     }
     Ok(text)
 }
@@ -247,7 +254,8 @@ pub(super) async fn add(
             Preset::Entra => " --tenant UUID",
             Preset::Google | Preset::Gitlab | Preset::Github => "",
         };
-        let hint = format!("the same command with{issuer_option} --client-id ID --secret-file FILE");
+        let hint =
+            format!("the same command with{issuer_option} --client-id ID --secret-file FILE");
         return Err(CommandFailure::usage(format!(
             "the identity provider needs a client ID. {why}"
         ))

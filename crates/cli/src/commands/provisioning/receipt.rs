@@ -115,7 +115,8 @@ impl Line {
             Status::Confirmed => with_remark("has confirmed", &self.remark),
             Status::NoAccountFound => with_remark("no account found", &self.remark),
             Status::MarkedDone => {
-                let done_note = format!("marked as done by {} at {}", self.ticked_by, self.tick_time);
+                let done_note =
+                    format!("marked as done by {} at {}", self.ticked_by, self.tick_time);
                 // A provisioned app has still not confirmed, so show its reason too.
                 if self.protocol.is_empty() {
                     done_note

@@ -54,7 +54,12 @@ pub(super) async fn confirm(
         Err(error) => return Err(error.into()),
     };
     let new = OidcIssuerUrl::normalize(url).ok();
-    if !dry_run && (current_issuer.is_empty() || new.as_ref().is_none_or(|new| new.as_str() == current_issuer)) {
+    if !dry_run
+        && (current_issuer.is_empty()
+            || new
+                .as_ref()
+                .is_none_or(|new| new.as_str() == current_issuer))
+    {
         return Ok(None);
     }
     let stranded = Stranded::at(url, &context.client).await?;
@@ -119,7 +124,9 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
         };
         let json = json!({ "login_name": name, "dry_run": args.dry_run, "error": invited.as_ref().err().map_or("", String::as_str) });
         context.out.result(&json, escape(&text))?;
-        if invited.is_err() { failed_count += 1; }
+        if invited.is_err() {
+            failed_count += 1;
+        }
         Ok(())
     };
     if args.dry_run {
@@ -145,8 +152,10 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
         report(&resent.login_name, invited)?;
     }
     if failed_count > 0 {
-        let failure =
-            CommandFailure::partly_done(Cause::CheckFailed, format!("{failed_count} could not be invited"));
+        let failure = CommandFailure::partly_done(
+            Cause::CheckFailed,
+            format!("{failed_count} could not be invited"),
+        );
         return Err(failure.hint("quorid mfa reset NAME --link, then give the link to the user"));
     }
     Ok(())

@@ -92,7 +92,8 @@ async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResu
         .filter(uses_key)
         .map(|app| app.login_name.as_str())
         .collect();
-    if let (Some(first), Some(other)) = (app_names.first(), ids.iter().find(|other| **other != id)) {
+    if let (Some(first), Some(other)) = (app_names.first(), ids.iter().find(|other| **other != id))
+    {
         let why = format!("the key is still used by {}", app_names.join(", "));
         return Err(CommandFailure::usage(why)
             .hint(format!("quorid app modify {first} --saml-key {other}")));

@@ -68,7 +68,9 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
         .transpose()?;
     let password = match args.new_password.source() {
         _ if args.new_password.remove_password => PasswordChange::Remove,
-        Some(source) => PasswordChange::Set(read_new_password(source, &args.old_login_name, context)?),
+        Some(source) => {
+            PasswordChange::Set(read_new_password(source, &args.old_login_name, context)?)
+        }
         None => PasswordChange::Keep,
     };
     let edits = args.attributes.edits();
@@ -134,7 +136,11 @@ pub(crate) fn read_current_password(
     password::read(source, prompt, context.out)
 }
 
-fn read_new_password(source: PasswordInputSource, username: &str, context: &Context) -> CommandResult<Password> {
+fn read_new_password(
+    source: PasswordInputSource,
+    username: &str,
+    context: &Context,
+) -> CommandResult<Password> {
     let prompt = PasswordPrompt {
         text: &format!("New password for {}: ", escape(username)),
         twice: true,

@@ -18,7 +18,9 @@ struct OperatingSystemUser {
 pub(crate) fn full_name(username: &str, is_authenticated: bool) -> CommandResult<String> {
     let uid = rustix::process::getuid().as_raw();
     match operating_user(uid) {
-        Some(user) if !is_authenticated || user.login.eq_ignore_ascii_case(username) => Ok(user.full_name),
+        Some(user) if !is_authenticated || user.login.eq_ignore_ascii_case(username) => {
+            Ok(user.full_name)
+        }
         Some(_) | None if is_authenticated => Ok(username.to_owned()),
         Some(_) | None => Err(CommandFailure::usage(format!(
             "cannot find a name for user {uid} on this system, so a full name is required"

@@ -128,7 +128,10 @@ pub(crate) fn of_address(given: &str) -> String {
     let host = given.split_once("://").map_or(given, |(_, host)| host);
     let host = host.split('/').next().unwrap_or_default();
     let candidates = [host.to_owned(), format!("{host}:7400")];
-    candidates.into_iter().find(|address| address.parse::<Endpoint>().is_ok()).unwrap_or_else(|| ADDRESS.to_owned())
+    candidates
+        .into_iter()
+        .find(|address| address.parse::<Endpoint>().is_ok())
+        .unwrap_or_else(|| ADDRESS.to_owned())
 }
 
 pub(crate) fn of_tls(error: &TlsError) -> &'static str {

@@ -57,7 +57,8 @@ impl GivenFiles {
         ] {
             let Some(given) = given else { continue };
             let error_prefix = format!("cannot read {}", given.display());
-            let content = fs::read_to_string(given).or_failure(CommandFailure::input, error_prefix)?;
+            let content =
+                fs::read_to_string(given).or_failure(CommandFailure::input, error_prefix)?;
             copies.push(FileCopy { path, content });
         }
         Ok(copies)

@@ -72,7 +72,9 @@ impl LaunchMethod {
 
 /// Whether systemd runs the installed server.
 pub(super) fn is_service(installed: &LocalServerInstallation) -> bool {
-    installed.options.dir == Path::new(SYSTEM_DIR) && !installed.options.is_temporary && has_systemd()
+    installed.options.dir == Path::new(SYSTEM_DIR)
+        && !installed.options.is_temporary
+        && has_systemd()
 }
 
 pub(super) fn has_systemd() -> bool {
@@ -138,7 +140,9 @@ fn start_process(installed: &LocalServerInstallation) -> CommandResult<Child> {
             return Ok(std::io::stderr().into());
         }
         let file = File::options().create(true).append(true).open(&log_path);
-        Ok(file.or_failure(CommandFailure::io, log_path.display())?.into())
+        Ok(file
+            .or_failure(CommandFailure::io, log_path.display())?
+            .into())
     };
     let program =
         env::current_exe().or_failure(CommandFailure::io, "cannot find the quorid binary")?;

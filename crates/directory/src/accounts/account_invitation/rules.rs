@@ -218,7 +218,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         to_remove.extend(valid.drain(..excess));
         invitation.links = valid.iter().map(|link| link.id).chain([link.id]).collect();
         let token = link_token(link, &invitation.requested, time);
-        let mut events: Vec<_> = to_remove.iter().map(|link| removed_event(link.id)).collect();
+        let mut events: Vec<_> = to_remove
+            .iter()
+            .map(|link| removed_event(link.id))
+            .collect();
         events.push(StateChangeEvent::TokenStored(Box::new(token)));
         events.push(StateChangeEvent::InvitationStored(Box::new(invitation)));
         Ok(events)
@@ -253,7 +256,9 @@ impl<V: StateView> OperationExecution<'_, V> {
                 (InvitationState::Failed { time, reason }, false)
             }
             DeliveryOutcome::Deferred(error) => (deferred(error), false),
-            DeliveryOutcome::Unknown(error) if reached_unconfirmed_limit(self.view, &invitation)? => {
+            DeliveryOutcome::Unknown(error)
+                if reached_unconfirmed_limit(self.view, &invitation)? =>
+            {
                 let emails = AccountInvitation::UNKNOWN_MAX;
                 let reason = InvitationFailure::Refused(format!(
                     "the mail server has confirmed none of {emails} mails, which may have arrived: {error}"

@@ -71,7 +71,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             events.push(stored(token, grant));
             events
-        } else if is_repeated && (!has_grant_states || token.allows_retry(GrantState::Rotated, now)) {
+        } else if is_repeated && (!has_grant_states || token.allows_retry(GrantState::Rotated, now))
+        {
             Vec::new()
         } else if has_grant_states {
             let account = token.account;

@@ -81,7 +81,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             |new: &NewSecondFactor| tokens.iter().any(|known| known.digest == new.digest);
         let first_reusable = factors.iter().find(|factor| is_reusable(factor.kind));
         // A form that is sent twice adds nothing, and recovery codes alone do not count as MFA.
-        if factors.iter().any(is_known) || (first_reusable.is_none() && !has_second_factor(&account)) {
+        if factors.iter().any(is_known)
+            || (first_reusable.is_none() && !has_second_factor(&account))
+        {
             return Ok(Execution::unchanged(account));
         }
         let is_replaced =
@@ -297,7 +299,10 @@ impl SecondFactorChanges {
 pub(super) fn history(factors: &[AccountToken], created: bool) -> Vec<TokenEffect> {
     let is_reusable_token = |token: &&AccountToken| token.second_factor().is_some_and(is_reusable);
     let recovery_code = factors.iter().find(|token| !is_reusable_token(token));
-    let listed = factors.iter().filter(is_reusable_token).chain(recovery_code);
+    let listed = factors
+        .iter()
+        .filter(is_reusable_token)
+        .chain(recovery_code);
     listed
         .map(|factor| TokenEffect::new(factor, created))
         .collect()

@@ -73,7 +73,10 @@ impl AccountToken {
             };
             token.is_trusted = Some(
                 self.created.actor != ChangeAuthor::Account(user.id)
-                    || view.tokens_at(&user.id, None)?.iter().any(is_older_mfa_method),
+                    || view
+                        .tokens_at(&user.id, None)?
+                        .iter()
+                        .any(is_older_mfa_method),
             );
         }
         if self.login.is_by_provider() && self.provider.is_none() {

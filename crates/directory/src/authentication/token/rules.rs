@@ -91,7 +91,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             return Ok(Execution::unchanged(account));
         }
         let events = revocation_events(self.view, self.stamp.time, &account.id, tokens)?;
-        let changes = tokens.iter().filter_map(|token| history_effect(token, false));
+        let changes = tokens
+            .iter()
+            .filter_map(|token| history_effect(token, false));
         Ok(self.recorded(account, changes.collect(), events))
     }
 
@@ -282,7 +284,9 @@ fn replaced_tokens<E>(
         }
         // Anybody can begin a device login. Evict one from the IP address that has the most, so
         // that one client cannot cancel the logins of others.
-        TokenPurpose::DeviceLogin if has_grant_states && others.len() >= DirectoryLimit::Tokens.max() => {
+        TokenPurpose::DeviceLogin
+            if has_grant_states && others.len() >= DirectoryLimit::Tokens.max() =>
+        {
             let hosts: Vec<_> = others
                 .iter()
                 .map(|token| token.created.client.host())

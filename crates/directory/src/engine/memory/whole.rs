@@ -66,7 +66,9 @@ impl MemoryState {
             item: ExpiringItem::Reservation(reserved.clone()),
         });
         assert_eq!(
-            tombstone_expiries.chain(name_expiries).collect::<BTreeSet<_>>(),
+            tombstone_expiries
+                .chain(name_expiries)
+                .collect::<BTreeSet<_>>(),
             self.due
         );
         let is_permanent = |key: &UniqueValueKey| key.is_never_reused(&self.schema);

@@ -208,7 +208,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         if earlier.is_some_and(|request| request.counts_toward_limit(now)) {
             return refuse(Refusal::AlreadyAsked);
         }
-        if own_requests.iter().filter(|request| request.counts_toward_limit(now)).count() >= REQUESTS_PER_USER_MAX
+        if own_requests
+            .iter()
+            .filter(|request| request.counts_toward_limit(now))
+            .count()
+            >= REQUESTS_PER_USER_MAX
             || view.membership_requests(&key.group)?.len() >= REQUESTS_PER_GROUP_MAX
         {
             return refuse(Refusal::TooManyRequests);
@@ -333,7 +337,8 @@ pub(super) fn follow<V: StateView>(
     record: &ChangeRecord,
     object: &DirectoryObject,
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
-    let stopped_accepting = record.attributes.contains_key(&TAKES_REQUESTS) && !takes_requests(object);
+    let stopped_accepting =
+        record.attributes.contains_key(&TAKES_REQUESTS) && !takes_requests(object);
     if record.done == ObjectChangeKind::Deleted || stopped_accepting {
         return Ok(view
             .membership_requests(&object.id)?

@@ -3,7 +3,9 @@
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use strum::{IntoStaticStr, VariantArray};
 
-use super::{AttributeSyntax, ValueError, check_chars, app_tokens, provider, check_shape, uri, check_length};
+use super::{
+    AttributeSyntax, ValueError, app_tokens, check_chars, check_length, check_shape, provider, uri,
+};
 use crate::{
     apps::levels::Level,
     apps::{
@@ -184,7 +186,10 @@ impl OauthSyntax {
             Self::Grant => {
                 let (service, name) = text.split_once(':').unwrap_or_default();
                 let has_valid_length = (1..=Self::Scope.bytes_max()).contains(&name.len());
-                check_shape(has_valid_length && name.chars().all(is_scope_character), GRANT)?;
+                check_shape(
+                    has_valid_length && name.chars().all(is_scope_character),
+                    GRANT,
+                )?;
                 Ok(format!("{}:{name}", Username::parse(service)?.as_str()))
             }
             Self::Claim => {

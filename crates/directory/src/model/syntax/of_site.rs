@@ -4,7 +4,7 @@
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use unicode_normalization::{UnicodeNormalization as _, char::is_combining_mark};
 
-use super::{AttributeSyntax, ValueError, check_chars, check_shape, check_length};
+use super::{AttributeSyntax, ValueError, check_chars, check_length, check_shape};
 use crate::model::{id::ObjectId, name::Username, value::AttributeValue};
 
 const FLAG: &str = "true or false";
@@ -177,7 +177,10 @@ pub(super) fn ssh_key(text: String) -> Result<String, ValueError> {
     let embedded_type = blob
         .split_first_chunk::<4>()
         .and_then(|(length, rest)| rest.get(..usize::try_from(u32::from_be_bytes(*length)).ok()?));
-    check_shape(!name.is_empty() && embedded_type == Some(name.as_bytes()), SSH_KEY)?;
+    check_shape(
+        !name.is_empty() && embedded_type == Some(name.as_bytes()),
+        SSH_KEY,
+    )?;
     Ok(text)
 }
 

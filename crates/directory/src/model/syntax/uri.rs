@@ -3,7 +3,7 @@
 //! They only trim white space and normalise nothing else, because the addresses in requests are
 //! compared with them as strings.
 
-use super::{AttributeSyntax, ValueError, check_chars, check_shape, check_length};
+use super::{AttributeSyntax, ValueError, check_chars, check_length, check_shape};
 
 const REDIRECT_URI: &str =
     "an absolute URI such as https://app.example.org/callback, without `#` or `*`";

@@ -196,7 +196,10 @@ impl Mappers<'_, '_> {
 
     /// The template for a property or an attribute of users; `None` if nobody has it.
     fn source_of(&mut self, attribute: &str, mode: &str) -> Result<Option<String>, String> {
-        if let Some((claim, ..)) = STANDARD_CLAIMS.iter().find(|(_, source, _)| *source == attribute) {
+        if let Some((claim, ..)) = STANDARD_CLAIMS
+            .iter()
+            .find(|(_, source, _)| *source == attribute)
+        {
             return Ok(Some(format!("{{{claim}}}")));
         }
         match attribute {

@@ -108,7 +108,12 @@ pub(super) fn translate(context: &mut Context<'_>, source: &realm::Client, clien
 }
 
 /// Makes these roles visible to a client.
-fn expose_roles(context: &Context<'_>, condition: &str, roles: &BTreeSet<Role>, record: &mut Record) {
+fn expose_roles(
+    context: &Context<'_>,
+    condition: &str,
+    roles: &BTreeSet<Role>,
+    record: &mut Record,
+) {
     for role in roles.iter().filter(|role| !context.roles.administers(role)) {
         let attribute = if context.roles.common.contains(role) {
             FIXED_ROLE

@@ -30,7 +30,11 @@ impl DemoFailoverMeasurement {
     /// Prints the events of the change of leader as a time line.
     pub(super) fn show(&self, tour: &mut DemoTourState<'_>, written: &WriteResults) -> LabResult {
         let mut timeline = DemoTimeline::new(tour.cluster, self.began, &self.events);
-        let failure_kind = format!("leader {} {}", tour.name(self.old), self.failure_description);
+        let failure_kind = format!(
+            "leader {} {}",
+            tour.name(self.old),
+            self.failure_description
+        );
         timeline.begin_with(self.failure_kind, &failure_kind);
         timeline.add_leader_report(&self.heard);
         if let Some(resumed) = written.resumed(self.began.process) {
@@ -93,7 +97,11 @@ impl DemoFailoverMeasurement {
         tour.narrator.check(
             self.heard.leader() == new && self.heard.sender() != tour.name(self.old),
             "a server notified a listening client",
-            format!("{}, {heard_ms} ms after the {}", self.heard.sender(), self.failure_kind),
+            format!(
+                "{}, {heard_ms} ms after the {}",
+                self.heard.sender(),
+                self.failure_kind
+            ),
         )?;
         tour.narrator.check(
             pause.is_some_and(|pause| pause < PAUSE_MAX),

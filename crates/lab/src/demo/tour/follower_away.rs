@@ -50,7 +50,10 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
         .wait_event(follower, "snapshot_installed", began)
         .await?;
     let target_revision = tour.cluster.status(leader).await?.applied_index;
-    let status = tour.cluster.wait_applied(follower, target_revision, EVENT_TIMEOUT).await?;
+    let status = tour
+        .cluster
+        .wait_applied(follower, target_revision, EVENT_TIMEOUT)
+        .await?;
     let caught_up = began.process.elapsed();
     let written = tour.stop_writers(writers, CREATES).await?;
 
@@ -61,7 +64,10 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
         .and_then(|event| event.number("last_log"))
         .unwrap_or(0);
     tour.narrator.facts(&[
-        ("killed", format!("{name}, a follower, at revision {from_revision}")),
+        (
+            "killed",
+            format!("{name}, a follower, at revision {from_revision}"),
+        ),
         ("away for", ms(away)),
         (
             "meanwhile",
@@ -84,7 +90,8 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
         "caught_up_ms": whole_ms(caught_up),
     }));
     tour.narrator.check(
-        installed.number("revision").unwrap_or(0) >= purged && status.applied_index >= target_revision,
+        installed.number("revision").unwrap_or(0) >= purged
+            && status.applied_index >= target_revision,
         "a follower that was away for too long catches up from a snapshot",
         format!(
             "{name} from revision {from_revision} to {revision}, {} after its start",
@@ -97,7 +104,11 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
 
 /// Waits until the leader has purged entries after `follower_last_index`, so that the follower
 /// needs a snapshot. Returns the index of the last purged entry.
-async fn wait_purged(tour: &DemoTourState<'_>, leader: usize, follower_last_index: u64) -> LabResult<u64> {
+async fn wait_purged(
+    tour: &DemoTourState<'_>,
+    leader: usize,
+    follower_last_index: u64,
+) -> LabResult<u64> {
     let deadline = Instant::now() + EVENT_TIMEOUT;
     loop {
         let purged = tour.cluster.status(leader).await?.purged_index;

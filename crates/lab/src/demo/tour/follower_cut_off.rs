@@ -6,7 +6,7 @@ use crate::testbed::{ParsedServerLogLine, PartitionKind};
 use serde_json::json;
 
 use super::{
-    ClockReading, DemoTimeline, DemoTourState, NETWORK_EVENTS, EVENT_TIMEOUT, ledger, whole_ms,
+    ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, NETWORK_EVENTS, ledger, whole_ms,
 };
 use crate::{demo::narrator::ms, error::LabResult};
 
@@ -29,7 +29,9 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
     let leader = tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
     let follower = tour.follower_of(leader);
     let name = tour.name(follower);
-    let writers = tour.start_writers("unplugged", WRITE_INTERVAL, CREATES).await?;
+    let writers = tour
+        .start_writers("unplugged", WRITE_INTERVAL, CREATES)
+        .await?;
 
     let cut = ClockReading::now();
     let term = tour.cluster.status(leader).await?.term;
@@ -39,7 +41,10 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
     let healed = ClockReading::now();
     tour.cluster.heal().await?;
     let target_revision = tour.cluster.status(leader).await?.applied_index;
-    let status = tour.cluster.wait_applied(follower, target_revision, EVENT_TIMEOUT).await?;
+    let status = tour
+        .cluster
+        .wait_applied(follower, target_revision, EVENT_TIMEOUT)
+        .await?;
     let caught_up = healed.process.elapsed();
     tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
     let written = tour.stop_writers(writers, CREATES).await?;
@@ -67,7 +72,10 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.narrator.check(
         leader_now == leader && term_now == term,
         "the leader was not disturbed",
-        format!("{} is still the leader in term {term_now}", tour.name(leader_now)),
+        format!(
+            "{} is still the leader in term {term_now}",
+            tour.name(leader_now)
+        ),
     )?;
     tour.narrator.check(
         follows_again,

@@ -27,7 +27,10 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>, old: usize) -> LabResult {
     let target_revision = tour.cluster.status(leader).await?.applied_index;
     let began = ClockReading::now();
     tour.cluster.start(old).await?;
-    let status = tour.cluster.wait_applied(old, target_revision, EVENT_TIMEOUT).await?;
+    let status = tour
+        .cluster
+        .wait_applied(old, target_revision, EVENT_TIMEOUT)
+        .await?;
     let caught_up_at = Instant::now();
     let caught_up = whole_ms(caught_up_at - began.process);
     tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
@@ -60,7 +63,10 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>, old: usize) -> LabResult {
     )?;
     let by_snapshot = events.iter().any(|event| event.is("snapshot_installed"));
     tour.narrator.check(
-        !by_snapshot && status.applied_index >= target_revision && from_revision > 0 && from_revision < target_revision,
+        !by_snapshot
+            && status.applied_index >= target_revision
+            && from_revision > 0
+            && from_revision < target_revision,
         "it catches up from the log",
         format!(
             "from revision {from_revision} to {}, {caught_up} ms after its start",

@@ -7,7 +7,7 @@ use crate::testbed::PartitionKind;
 use serde_json::json;
 
 use super::{
-    ClockReading, DemoTimeline, DemoTourState, NETWORK_EVENTS, EVENT_TIMEOUT, WRITERS,
+    ClockReading, DemoTimeline, DemoTourState, EVENT_TIMEOUT, NETWORK_EVENTS, WRITERS,
     failover::DemoFailoverMeasurement, ledger, whole_ms,
 };
 use crate::error::LabResult;
@@ -46,7 +46,10 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult {
     tour.cluster.heal().await?;
     let stepped_down = tour.wait_event(old, "stepped_down", healed).await?;
     let target_revision = tour.cluster.status(new).await?.applied_index;
-    let status = tour.cluster.wait_applied(old, target_revision, EVENT_TIMEOUT).await?;
+    let status = tour
+        .cluster
+        .wait_applied(old, target_revision, EVENT_TIMEOUT)
+        .await?;
     let caught_up = healed.process.elapsed();
     tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
     let written = tour.stop_writers(writers, CREATES).await?;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{
-    ClockReading, DemoTourState, FAILOVER_EVENTS, EVENT_TIMEOUT, WRITERS,
+    ClockReading, DemoTourState, EVENT_TIMEOUT, FAILOVER_EVENTS, WRITERS,
     failover::DemoFailoverMeasurement, ledger,
 };
 use crate::error::LabResult;
@@ -24,7 +24,9 @@ pub(super) async fn run(tour: &mut DemoTourState<'_>) -> LabResult<usize> {
          acknowledged change. Clients retry their requests with the same request IDs, so nothing is done twice."
     ))?;
     let old = tour.cluster.wait_ready(EVENT_TIMEOUT).await?;
-    let writers = tour.start_writers("killed", WRITE_INTERVAL, CREATES).await?;
+    let writers = tour
+        .start_writers("killed", WRITE_INTERVAL, CREATES)
+        .await?;
 
     let killed = ClockReading::now();
     tour.cluster.kill9(old).await?;

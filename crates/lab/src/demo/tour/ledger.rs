@@ -58,10 +58,14 @@ impl DemoAcknowledgedAccounts {
             match self.usernames.get(&account.id) {
                 Some(name) => {
                     found += 1;
-                    if *name != account.login_name { difference.renamed += 1; }
+                    if *name != account.login_name {
+                        difference.renamed += 1;
+                    }
                 }
                 None => {
-                    if !self.possible.contains(&account.login_name) { difference.unexpected += 1; }
+                    if !self.possible.contains(&account.login_name) {
+                        difference.unexpected += 1;
+                    }
                 }
             }
         }

@@ -27,7 +27,7 @@ use tower::ServiceExt as _;
 use tracing::{debug, warn};
 
 use super::{
-    BUFFER_BYTES_MAX, IDLE, InFlightRequestCountGuard, CLOSING_TIMEOUT,
+    BUFFER_BYTES_MAX, CLOSING_TIMEOUT, IDLE, InFlightRequestCountGuard,
     forwarded::{client_address, is_without_tls},
     unread_responses::{UnreadResponseLimits, in_pieces, until_taken},
 };
@@ -144,7 +144,10 @@ pub async fn serve_reverse_proxies(
             continue;
         }
         let lost = Arc::new(Notify::new());
-        match port.untrusted_slots.take_for_request(address, Arc::clone(&lost)) {
+        match port
+            .untrusted_slots
+            .take_for_request(address, Arc::clone(&lost))
+        {
             Ok(slot) => {
                 let served = Arc::clone(&port).serve_untrusted(accepted, address, lost);
                 drop(runtime.spawn(async move {

@@ -132,7 +132,9 @@ async fn an_election_gets_time_for_its_fsyncs() {
     for committed in [false, true] {
         vote.committed = committed;
         voter.given.note(vote);
-        voter.given.record_persisted(&vote, Duration::from_millis(100));
+        voter
+            .given
+            .record_persisted(&vote, Duration::from_millis(100));
         advance(Duration::from_millis(349)).await;
         assert_eq!(voter.awaits_result(), !committed);
         advance(Duration::from_millis(1)).await;

@@ -35,7 +35,11 @@ struct Series {
 
 impl Outcomes {
     /// Converts the result of an email whose link has the secret `code`.
-    pub(super) fn classify(&mut self, sent: &Result<(), EmailError>, code: &str) -> DeliveryOutcome {
+    pub(super) fn classify(
+        &mut self,
+        sent: &Result<(), EmailError>,
+        code: &str,
+    ) -> DeliveryOutcome {
         let Err(error) = sent else {
             self.series = None;
             return DeliveryOutcome::Accepted;
@@ -101,11 +105,7 @@ fn blames_recipient(status: u16, text: &str) -> bool {
     let text = text.to_ascii_lowercase();
     let has_word = |prefixes: &[&str]| {
         let mut words = text.split_whitespace().filter(|word| !word.contains('@'));
-        words.any(|word| {
-            prefixes
-                .iter()
-                .any(|prefix| word.starts_with(prefix))
-        })
+        words.any(|word| prefixes.iter().any(|prefix| word.starts_with(prefix)))
     };
     // 500, 502 to 504 and 530 to 538 are about the command or the login.
     if !matches!(status, 501 | 540..) || has_word(&["sender"]) {
@@ -215,7 +215,10 @@ mod tests {
             )
         };
         for _ in 0..2 {
-            assert_eq!(outcomes.classify(&Ok(()), "secret"), DeliveryOutcome::Accepted);
+            assert_eq!(
+                outcomes.classify(&Ok(()), "secret"),
+                DeliveryOutcome::Accepted
+            );
             for number in 1..SERIES_MIN {
                 assert_eq!(refuse(&mut outcomes, number), "refused");
             }

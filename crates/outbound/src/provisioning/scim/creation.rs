@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use super::{
     PAGE,
-    identity::{Error, Desired, bits, take_over},
+    identity::{Desired, Error, bits, take_over},
     remote::{Kind, invalid_response},
     resource::{Attribute, Edit, Resource, compose, digest, digests},
     round::Sender,
@@ -177,7 +177,8 @@ impl Sender<'_> {
                 .request(Method::POST, kind.path(), Some(compose(kind, &values)))
                 .await;
         }
-        let created = Resource::new(created?).ok_or_else(|| invalid_response("has no usable id"))?;
+        let created =
+            Resource::new(created?).ok_or_else(|| invalid_response("has no usable id"))?;
         Ok((created, values))
     }
 

@@ -88,7 +88,9 @@ pub(in crate::provisioning) async fn examine(
         ] {
             let app = view.app.username();
             if applies {
-                findings.advice.push(format!("{why}; run: quorid modify {app} {option}"));
+                findings
+                    .advice
+                    .push(format!("{why}; run: quorid modify {app} {option}"));
             }
         }
         for user in &users {

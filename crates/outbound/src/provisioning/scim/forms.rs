@@ -88,7 +88,9 @@ impl Remote {
                     .current
                     .as_ref()
                     .is_some_and(|shown| !remaining.iter().any(|edit| shown.contradicts(edit)))
-                && remaining.iter().all(|edit| edit.attribute != Attribute::Active);
+                && remaining
+                    .iter()
+                    .all(|edit| edit.attribute != Attribute::Active);
             if (is_settled || refused.contains(&Feature::Patch)) && form != Form::Put {
                 continue;
             }
@@ -155,7 +157,9 @@ impl Remote {
                 .as_ref()
                 .is_some_and(|shown| shown.contradicts(edit))
         };
-        let has_wrong_state = remaining.iter().any(|edit| edit.attribute == Attribute::Active);
+        let has_wrong_state = remaining
+            .iter()
+            .any(|edit| edit.attribute == Attribute::Active);
         // Many targets do not store `externalId`, so that alone is not a failure.
         if all_edits
             .iter()
@@ -166,7 +170,9 @@ impl Remote {
         match first_failure {
             Some(failure) if !is_accepted || has_wrong_state => Err(failure),
             // The server may have failed temporarily on the only form that works, so retry.
-            Some(failure) if !failure.is_refusal() && remaining.iter().any(|edit| is_unchanged(&edit)) => {
+            Some(failure)
+                if !failure.is_refusal() && remaining.iter().any(|edit| is_unchanged(&edit)) =>
+            {
                 Err(failure)
             }
             _ if has_wrong_state && update.deactivates() => Err(Failure::new(
@@ -292,7 +298,10 @@ impl Remote {
                 }
                 Lookup::Absent | Lookup::Unreadable => Err(unsafe_put_error()),
             },
-            Form::Put => self.request(Method::PUT, &path, Some(full_resource())).await,
+            Form::Put => {
+                self.request(Method::PUT, &path, Some(full_resource()))
+                    .await
+            }
             Form::Singly => {
                 for edit in edits {
                     match self.patch(&path, vec![edit.operation(current)]).await {
@@ -315,7 +324,8 @@ impl Remote {
         } else {
             update.kind.name_attribute()
         };
-        let answer = Resource::new(answer).filter(|shown| !shown.value[required_attribute].is_null());
+        let answer =
+            Resource::new(answer).filter(|shown| !shown.value[required_attribute].is_null());
         if !update.deactivates()
             && let Some(shown) = &answer
         {

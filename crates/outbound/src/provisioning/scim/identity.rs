@@ -138,7 +138,9 @@ impl Sender<'_> {
             }
             Wanted::Gone if !copy.is_group && (is_repetition || !step.is_confirmed()) => {
                 copy.forget_others();
-                return self.deprovision(object, &[], false, copy, is_repetition).await;
+                return self
+                    .deprovision(object, &[], false, copy, is_repetition)
+                    .await;
             }
             Wanted::Gone | Wanted::Unmanaged | Wanted::Member(..) | Wanted::NoMember => {
                 return Ok(());
@@ -298,7 +300,11 @@ impl Sender<'_> {
     }
 
     /// Whether a resource belongs to another user or group of the directory.
-    pub(super) fn belongs_to_other(&self, object: ObjectId, resource: &Resource) -> Result<bool, Stop> {
+    pub(super) fn belongs_to_other(
+        &self,
+        object: ObjectId,
+        resource: &Resource,
+    ) -> Result<bool, Stop> {
         let view = self.worker.view()?;
         if let Ok(other) = resource.get(Attribute::ExternalId).parse::<ObjectId>()
             && view.copy(&other)?.is_some()

@@ -223,7 +223,8 @@ impl Lists {
     ) -> Option<RemoteCopy> {
         let before = copy.unwrap_or_else(RemoteCopy::absent);
         let is_first = self.namesakes.insert(id);
-        let is_known = before.namesake == user.id || (!is_first && before.others.contains(&user.id));
+        let is_known =
+            before.namesake == user.id || (!is_first && before.others.contains(&user.id));
         if is_known {
             return None;
         }
@@ -248,7 +249,11 @@ impl Lists {
         }
     }
 
-    async fn read_group(&mut self, sender: &mut Sender<'_>, mut remaining: Vec<ObjectId>) -> Outcome {
+    async fn read_group(
+        &mut self,
+        sender: &mut Sender<'_>,
+        mut remaining: Vec<ObjectId>,
+    ) -> Outcome {
         let Some(id) = remaining.pop() else {
             self.phase = Phase::Copies(None);
             return Ok(Ok(Vec::new()));

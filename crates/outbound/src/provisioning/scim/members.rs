@@ -100,7 +100,9 @@ impl Remote {
             Lookup::Found(shown) => Some(shown),
             Lookup::Unreadable => None,
         };
-        let is_gone = shown.as_ref().is_none_or(|shown| count_members(shown, users) == 0);
+        let is_gone = shown
+            .as_ref()
+            .is_none_or(|shown| count_members(shown, users) == 0);
         if is_gone && is_accepted {
             self.prove(Feature::MemberFilter);
             return Ok(());
@@ -131,11 +133,15 @@ impl Remote {
                 }
                 Err(again) => Err(again),
                 Ok(_) => match self.group(group).await? {
-                    Lookup::Found(after) if count_members(&after, users) > 0 => Err(still_member_error()),
+                    Lookup::Found(after) if count_members(&after, users) > 0 => {
+                        Err(still_member_error())
+                    }
                     Lookup::Found(_) | Lookup::Absent | Lookup::Unreadable => Ok(()),
                 },
             },
-            (_, shown) if must_remove_by_value => self.remove_by_value(group, shown.as_ref(), users).await,
+            (_, shown) if must_remove_by_value => {
+                self.remove_by_value(group, shown.as_ref(), users).await
+            }
             (Some(failure), _) if self.proven.contains(Feature::MemberFilter) => Err(failure),
             // Only members that are shown can be added again.
             (_, Some(shown)) if !is_gone && !self.misreads_values => {
@@ -228,7 +234,9 @@ impl Remote {
                     "it accepts the member, but does not show that member in the group",
                 ))
             }
-            Lookup::Found(after) if !is_added && count_members(&after, users) > 0 => Err(still_member_error()),
+            Lookup::Found(after) if !is_added && count_members(&after, users) > 0 => {
+                Err(still_member_error())
+            }
             Lookup::Found(_) | Lookup::Absent | Lookup::Unreadable => Ok(()),
         }
     }

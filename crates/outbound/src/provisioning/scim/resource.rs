@@ -113,7 +113,8 @@ impl Resource {
     }
 
     pub(super) fn has_address(&self, address: &str) -> bool {
-        self.addresses().any(|shown| eq_ignore_case(&shown, address))
+        self.addresses()
+            .any(|shown| eq_ignore_case(&shown, address))
     }
 
     /// Ids of a group's members. Some servers never show them.

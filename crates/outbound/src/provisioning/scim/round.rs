@@ -476,7 +476,11 @@ impl<'a> Sender<'a> {
                 copy.failures = 0;
                 copy.error = String::new();
                 let is_deactivated = matches!(step.wanted, Wanted::Inactive { .. });
-                copy.checked = if is_deactivated { round.revision } else { Revision(0) };
+                copy.checked = if is_deactivated {
+                    round.revision
+                } else {
+                    Revision(0)
+                };
             }
             Err(failure) => {
                 let blames_object = failure.blame != Blame::Target;
@@ -503,7 +507,9 @@ impl<'a> Sender<'a> {
         let is_obsolete = step.wanted == Wanted::Unmanaged
             || (copy.due.is_none() && matches!(step.wanted, Wanted::NoMember | Wanted::Gone));
         round.open.remove(&step.item);
-        round.results.insert(step.item, (!is_obsolete).then_some(copy));
+        round
+            .results
+            .insert(step.item, (!is_obsolete).then_some(copy));
     }
 
     fn repeat_time(&self) -> Time {

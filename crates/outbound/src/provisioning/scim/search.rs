@@ -214,7 +214,10 @@ impl Remote {
     }
 
     /// The users that match one of the filters, in as much of the list as the target shows.
-    pub(super) async fn filter_list(&mut self, filters: &[Filter<'_>]) -> Result<Vec<Resource>, Failure> {
+    pub(super) async fn filter_list(
+        &mut self,
+        filters: &[Filter<'_>],
+    ) -> Result<Vec<Resource>, Failure> {
         let mut listing = Listing::new(Kind::User);
         listing.matching(self, filters, LISTED_MAX).await
     }
@@ -289,7 +292,11 @@ impl Remote {
     }
 
     /// The resources with a name, from the whole list if there is no filter.
-    pub(super) async fn find_by_name(&mut self, kind: Kind, name: &str) -> Result<Vec<Resource>, Failure> {
+    pub(super) async fn find_by_name(
+        &mut self,
+        kind: Kind,
+        name: &str,
+    ) -> Result<Vec<Resource>, Failure> {
         match self.search(kind, Filter::Name(name)).await? {
             Some(found) => Ok(found),
             None => self.scan(kind, &[Filter::Name(name)]).await,
@@ -435,7 +442,8 @@ impl Listing {
             // A server that gives nothing but cursors would be asked for ever.
             self.is_done = page.resources.is_empty();
             self.cursor = Some(page.next_cursor);
-        } else if self.cursor.is_some() || page.resources.is_empty() || (has_all && !may_have_more) {
+        } else if self.cursor.is_some() || page.resources.is_empty() || (has_all && !may_have_more)
+        {
             self.is_done = true;
             self.is_whole = has_all;
         }

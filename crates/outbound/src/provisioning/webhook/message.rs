@@ -45,9 +45,10 @@ impl Message {
     pub(super) fn change(previous: Revision, change: &VisibleChange) -> Self {
         let (name, mut data) = match &change.record {
             HistoryRecord::Object(record) => object_event(record, change),
-            HistoryRecord::Directory(record) => {
-                ("directory.changed".to_owned(), directory_event(&record.change))
-            }
+            HistoryRecord::Directory(record) => (
+                "directory.changed".to_owned(),
+                directory_event(&record.change),
+            ),
         };
         let stamp = change.record.stamp();
         data["actor"] = stamp.author().into();
@@ -85,7 +86,13 @@ impl Message {
     }
 }
 
-fn chained_body(name: &str, time: Time, previous: Revision, revision: Revision, data: Value) -> String {
+fn chained_body(
+    name: &str,
+    time: Time,
+    previous: Revision,
+    revision: Revision,
+    data: Value,
+) -> String {
     let (time, previous, revision) = (time.to_string(), previous.0, revision.0);
     let mut message =
         json!({"type": name, "timestamp": time, "revision": revision, "previous": previous});

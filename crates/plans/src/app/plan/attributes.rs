@@ -116,7 +116,8 @@ impl Stored<'_> {
             // Keep existing keys: an admin may have chosen them.
             if !has_key {
                 spec.set(attribute, document_keys);
-            } else if document_keys.len() != current.len() || document_keys.iter().any(|key| !current.contains(key))
+            } else if document_keys.len() != current.len()
+                || document_keys.iter().any(|key| !current.contains(key))
             {
                 let name = &spec.name;
                 spec.warnings.push(format!(

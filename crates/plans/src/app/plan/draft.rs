@@ -27,7 +27,8 @@ impl Plan {
     /// Drafts everything except the creation of the account.
     pub(crate) async fn draft_changes(&self, drafting: &Client) -> Result {
         let groups = &self.group_changes;
-        let app = self.existing
+        let app = self
+            .existing
             .as_ref()
             .map_or(&self.spec.name, |account| &account.id);
         send(drafting, groups.revocations(&self.names)).await?;

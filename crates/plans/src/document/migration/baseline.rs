@@ -60,7 +60,11 @@ impl Baseline {
             .iter()
             .filter(|value| !self.has(key, value) && !source.contains(value));
         let limit = if is_single { 1 } else { usize::MAX };
-        from_source.chain(added_by_admin).take(limit).cloned().collect()
+        from_source
+            .chain(added_by_admin)
+            .take(limit)
+            .cloned()
+            .collect()
     }
 }
 

@@ -94,7 +94,10 @@ impl Migration<'_> {
         }
         let mut seen = BTreeSet::new();
         let missing = wanted.iter().filter(|member| {
-            member.matched.id().is_none_or(|id| !current_ids.contains(id))
+            member
+                .matched
+                .id()
+                .is_none_or(|id| !current_ids.contains(id))
                 && seen.insert((member.kind, key(&member.matched.name)))
         });
         changes

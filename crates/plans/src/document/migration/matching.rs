@@ -113,8 +113,8 @@ impl<'a> Matcher<'a> {
         let same_name = directory.get(kind, &record.name);
         // Versions before 0.4 stored no ids, and an admin can hand an object to the migration.
         let is_ambiguous = kind == Kind::Group && self.ambiguous.contains(&key(&record.name));
-        let without_source_id =
-            same_name.filter(|stored| directory.text(stored, SOURCE_ID).is_empty() && !is_ambiguous);
+        let without_source_id = same_name
+            .filter(|stored| directory.text(stored, SOURCE_ID).is_empty() && !is_ambiguous);
         let matched = self
             .by_source
             .get(&(kind, record.source_id.as_str()))
@@ -134,7 +134,9 @@ impl<'a> Matcher<'a> {
             && current_owner.is_empty()
             && !directory.values(stored, PROVIDER_ISSUER).is_empty();
         if current_owner != self.owner && !is_unmarked {
-            return skipped(Object::new(kind, &stored.name, "").name_taken_error(current_owner, self.owner));
+            return skipped(
+                Object::new(kind, &stored.name, "").name_taken_error(current_owner, self.owner),
+            );
         }
         let baseline_text = directory.text(stored, MIGRATED_VALUES);
         let baseline = Baseline::parse(baseline_text);

@@ -170,7 +170,8 @@ impl Migration<'_> {
             ));
         } else if !PresentedToken::can_be_chosen(text) {
             let min_chars = PresentedToken::CHOSEN_CHARS_MIN;
-            let is_kept = self.options.allows_short_secrets || (was_accepted && !secrets.is_missing);
+            let is_kept =
+                self.options.allows_short_secrets || (was_accepted && !secrets.is_missing);
             secrets.is_missing &= is_kept;
             warnings.push(if is_kept {
                 format!("has a secret that can be guessed; replace it soon: quorid app secret {name}")

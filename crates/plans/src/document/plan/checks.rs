@@ -118,8 +118,8 @@ pub(super) async fn references(
             ))
             .after(place));
         }
-        let referenced =
-            values_with_syntax(AttributeSyntax::Reference).filter(|name| !exists(Kind::Service, name));
+        let referenced = values_with_syntax(AttributeSyntax::Reference)
+            .filter(|name| !exists(Kind::Service, name));
         users.extend(
             members
                 .users
@@ -157,7 +157,9 @@ async fn cycles(wanted: &[Wanted], directory: &Directory, client: &Client) -> Re
         .map(|(object, groups)| (key(&object.name), groups.clone()))
         .collect();
     for (object, _) in nesting {
-        if let Some(path) = find_cycle(client, directory, &mut member_groups, &key(&object.name)).await? {
+        if let Some(path) =
+            find_cycle(client, directory, &mut member_groups, &key(&object.name)).await?
+        {
             return Err(
                 Error::input(format!("it would contain itself: {}", path.join(" > ")))
                     .after(&object.place),

@@ -55,7 +55,10 @@ impl Plan<'_> {
             .iter()
             .map(|step| step.members.remove.len())
             .sum();
-        let (lost, all) = (removed + members_of_deleted, self.compared_members + members_of_deleted);
+        let (lost, all) = (
+            removed + members_of_deleted,
+            self.compared_members + members_of_deleted,
+        );
         if exceeds_threshold(lost as u64, all as u64) {
             losses.push(format!("{lost} of {all} memberships would be removed"));
         }
@@ -86,7 +89,9 @@ impl Plan<'_> {
             .map(|(_, name)| name.clone())
             .chain(new.map(|group| key(&group.name)))
             .collect();
-        pending.retain(|name| self.will_have_value(steps, Kind::Group, name, ROLE, Role::Operator.as_str()));
+        pending.retain(|name| {
+            self.will_have_value(steps, Kind::Group, name, ROLE, Role::Operator.as_str())
+        });
         let mut seen = BTreeSet::new();
         let mut admins = BTreeSet::new();
         while let Some(group) = pending.pop() {

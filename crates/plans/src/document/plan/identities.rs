@@ -80,7 +80,8 @@ pub(super) async fn renamed(
                 .flat_map(|change| change.attributes);
             let last_rename = edits.find(|edit| edit.attribute == GROUP_NAME);
             previous_names.extend(
-                last_rename.and_then(|mut edit| edit.before.pop())
+                last_rename
+                    .and_then(|mut edit| edit.before.pop())
                     .map(|before| (key(&before), name.clone())),
             );
         }
@@ -88,7 +89,9 @@ pub(super) async fn renamed(
     let mut identities = Vec::new();
     for entry in missing {
         let new = entry.value.name.trim();
-        let reverted = previous_names.iter().filter(|(before, _)| *before == key(new));
+        let reverted = previous_names
+            .iter()
+            .filter(|(before, _)| *before == key(new));
         let mut candidates = entry
             .value
             .former_names

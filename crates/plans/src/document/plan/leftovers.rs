@@ -176,7 +176,9 @@ pub(super) async fn deletion(
 ) -> Result<Difference> {
     let mut difference = surplus(kind, stored);
     if kind == Kind::Group {
-        difference.members = CurrentMembers::read(client, directory, &stored.id).await?.count();
+        difference.members = CurrentMembers::read(client, directory, &stored.id)
+            .await?
+            .count();
     }
     Ok(difference)
 }

@@ -77,7 +77,8 @@ impl Planner {
             let name = row.name.as_str();
             if let Some(target) = self.names.get_mut(name)
                 && (row.is_accepted()
-                    || (row.account.is_some() && row.account.as_ref() == self.snapshot.by_name.get(name)))
+                    || (row.account.is_some()
+                        && row.account.as_ref() == self.snapshot.by_name.get(name)))
             {
                 *target = index;
             }

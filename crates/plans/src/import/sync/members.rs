@@ -190,7 +190,8 @@ impl Comparison<'_> {
             return Ok(None);
         }
         change.removes_all_origins = is_owned || is_mirrored;
-        let mut current_members = pin!(client.members(GroupName::meant_by(&stored.id), Read::Linearizable));
+        let mut current_members =
+            pin!(client.members(GroupName::meant_by(&stored.id), Read::Linearizable));
         while let Some(member) = current_members.try_next().await? {
             let has_origin = may_have_origin && member.origins.contains(&planner.writer.mark);
             if !member.group_name.is_empty() {

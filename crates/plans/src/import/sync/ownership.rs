@@ -170,7 +170,8 @@ pub(super) fn keep_valid(schema: &Schema, attribute: &mut Attribute, messages: &
         return;
     };
     // Readers check the descriptive values of users, and references may name later records.
-    let is_checked = (row.is_descriptive() && !row.kinds.contains(&ObjectKind::Group)) || row.syntax.is_reference();
+    let is_checked = (row.is_descriptive() && !row.kinds.contains(&ObjectKind::Group))
+        || row.syntax.is_reference();
     values.retain(|value| {
         let error = if is_checked {
             None

@@ -166,7 +166,13 @@ impl Planner {
         self.release_usernames(&swaps, &mut withdrawals);
         self.restrict_rejected(&rules, &mut dynamic_losses, &mut withdrawals);
         let movers = dynamic_losses.keys().copied().collect();
-        self.mark(&allowed_regains, movers, &mut lockouts, &mut members, &mut withdrawals);
+        self.mark(
+            &allowed_regains,
+            movers,
+            &mut lockouts,
+            &mut members,
+            &mut withdrawals,
+        );
 
         let losses = self.losses(&lockouts, &members, &dynamic_losses);
         let threshold_error = self.check_threshold(&losses, &mut lockouts, approved).err();
@@ -286,7 +292,9 @@ impl Planner {
             };
             let schema = &self.writer.schema;
             let (account, after) = self.before_and_after(index, record);
-            let mut joined = rules.groups_left(schema, &after, &account.attributes).into_iter();
+            let mut joined = rules
+                .groups_left(schema, &after, &account.attributes)
+                .into_iter();
             let checked = joined
                 .try_for_each(|group| self.privileges.check_joining(&account.login_name, &group));
             let groups = rules.groups_left(schema, &account.attributes, &after);
@@ -425,7 +433,9 @@ impl Planner {
         let what = match privileged {
             Some((name, _)) => format!("`{name}` would lose a role"),
             None if self.has_referrals
-                && lockouts.iter().any(|lockout| lockout.needs_approval && lockout.is_loss) =>
+                && lockouts
+                    .iter()
+                    .any(|lockout| lockout.needs_approval && lockout.is_loss) =>
             {
                 "users are missing, and may be on another server that an LDAP referral points \
                  to"

@@ -232,8 +232,13 @@ impl Planner {
                 .compare(&mut row, record)
                 .unwrap_or_else(|why| Action::Reject(why.to_string())),
             Err(invalid_line) => {
-                self.groups.forget_member(&normal_name(&invalid_line.login_name));
-                let key = format!("{}:{}", self.writer.source.key_prefix(), invalid_line.source_id);
+                self.groups
+                    .forget_member(&normal_name(&invalid_line.login_name));
+                let key = format!(
+                    "{}:{}",
+                    self.writer.source.key_prefix(),
+                    invalid_line.source_id
+                );
                 let account = self.snapshot.by_key.get(&*key.to_ascii_lowercase());
                 self.unreadable.extend(account);
                 row.name = invalid_line.login_name;
@@ -392,7 +397,8 @@ impl Planner {
         let restriction = status.restriction(&self.writer.schema);
         let earlier = *self.row_of[matched.index].get_or_insert(current);
         if earlier != current && !self.writer.source.mode.is_ldap() {
-            if restriction.is_none() && self.unterminated != Some((current, TruncatedField::Access)) {
+            if restriction.is_none() && self.unterminated != Some((current, TruncatedField::Access))
+            {
                 self.terminations.remove(&earlier);
             }
         } else if let Some(restriction) = restriction
@@ -472,7 +478,8 @@ impl Planner {
         };
         // Enabling and renaming an account at once suggests a reused key. A derived username never
         // changes, so check the full name instead.
-        let is_renamed = diff.login_name.is_some() || (had_derived_name && diff.real_name.is_some());
+        let is_renamed =
+            diff.login_name.is_some() || (had_derived_name && diff.real_name.is_some());
         if gain.is_enabled && is_renamed && !source.adopts && source.mode != Mode::Live {
             return Err(RecordError::ReusedKey {
                 name: account.login_name.clone(),

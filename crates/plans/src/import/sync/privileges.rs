@@ -75,7 +75,8 @@ impl Privileges {
 
     /// Whether a loss takes a privilege from an account.
     pub(super) fn is_affected(&self, account: &str, loss: &Loss) -> bool {
-        (loss.is_disabled && self.has_role(account)) || loss.groups.iter().any(|group| self.contains(group))
+        (loss.is_disabled && self.has_role(account))
+            || loss.groups.iter().any(|group| self.contains(group))
     }
 }
 

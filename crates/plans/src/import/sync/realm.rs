@@ -168,7 +168,10 @@ impl RealmPlanner {
         let (resolutions, predecessors) =
             self.conflicts.resolve(&mut self.planner, &mut withdrawals);
         let row_of = self.planner.row_of.clone();
-        let (mut plan, snapshot) = self.planner.finish_with_snapshot(import, approved, withdrawals).await?;
+        let (mut plan, snapshot) = self
+            .planner
+            .finish_with_snapshot(import, approved, withdrawals)
+            .await?;
         // The run has added the attributes for claims since it read the directory.
         plan.writer.schema = import.schema.clone();
         Ok(RealmPlan {

@@ -66,7 +66,10 @@ enum Target {
 
 impl Replica {
     /// The markers of other replicas that have not expired, each with its replica.
-    fn other_markers<'a>(&self, markers: &'a [String]) -> impl Iterator<Item = (&'a String, &'a str)> {
+    fn other_markers<'a>(
+        &self,
+        markers: &'a [String],
+    ) -> impl Iterator<Item = (&'a String, &'a str)> {
         let last_success = UNIX_EPOCH + Duration::from_millis(self.last_success.0);
         markers.iter().filter_map(move |mark| {
             let (time, replica) = mark.split_once(' ')?;
@@ -114,8 +117,7 @@ impl Planner {
                 }
             }
             let group = &self.groups.list[change.group];
-            if has_new_group && let (Some(stored), Some(entry)) = (&group.stored, &group.entry)
-            {
+            if has_new_group && let (Some(stored), Some(entry)) = (&group.stored, &group.entry) {
                 let name = format!("group {}", group.name);
                 regains.extend(regain(
                     Target::Group(change.group),
@@ -152,7 +154,8 @@ impl Planner {
         };
         let (account, after) = self.before_and_after(index, record);
         self.gains.get(&row).is_some_and(|gain| gain.is_enabled)
-            || !rules.groups_left(&self.writer.schema, &after, &account.attributes)
+            || !rules
+                .groups_left(&self.writer.schema, &after, &account.attributes)
                 .is_empty()
             || self.grants_more_access(&after, &account.attributes)
     }

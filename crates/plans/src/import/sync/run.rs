@@ -19,7 +19,7 @@ use crate::{
     Error, Result,
     import::{
         Import, Task,
-        accounts::{AccountImporter, ATTEMPTS_MAX},
+        accounts::{ATTEMPTS_MAX, AccountImporter},
         report::{Effect, Loss, Recorder, Rejection, Report},
     },
 };
@@ -48,7 +48,10 @@ impl Plan {
             .filter(|row| matches!(row.action, Action::Skip))
             .count();
         let failure = match self.threshold_error.take() {
-            Some(threshold_error) => Some(self.run_terminations(import, threshold_error, report).await?),
+            Some(threshold_error) => Some(
+                self.run_terminations(import, threshold_error, report)
+                    .await?,
+            ),
             None => self.run_all(import, report).await?,
         };
         let waiting = self.approval.saturating_sub(self.losses.len());
@@ -256,7 +259,9 @@ impl Plan {
     async fn lock_out(&self, import: &Import, lockout: &Lockout) -> Result<Result<Vec<String>>> {
         let mut result = self.restrict(import, lockout, &lockout.status).await;
         if result.is_err() {
-            result = self.restrict(import, lockout, &lockout.status.disabled()).await;
+            result = self
+                .restrict(import, lockout, &lockout.status.disabled())
+                .await;
         }
         match result.map_err(|error| error.after(&format!("cannot disable `{}`", lockout.name))) {
             Err(error) if !error.rejects_one_line(true) => Err(error),
@@ -264,7 +269,12 @@ impl Plan {
         }
     }
 
-    async fn restrict(&self, import: &Import, lockout: &Lockout, status: &Status) -> Result<Vec<String>> {
+    async fn restrict(
+        &self,
+        import: &Import,
+        lockout: &Lockout,
+        status: &Status,
+    ) -> Result<Vec<String>> {
         let Writer { schema, source, .. } = &self.writer;
         let client = &import.client;
         let name = AccountName::Id(lockout.id);

@@ -79,10 +79,13 @@ impl Status {
             }),
             None => implied,
         };
-        let clears_expiry = value(EXPIRES).is_none() && record.cleared.iter().any(|name| name == EXPIRES);
+        let clears_expiry =
+            value(EXPIRES).is_none() && record.cleared.iter().any(|name| name == EXPIRES);
         Self {
             presence,
-            end: time(EXPIRES).map(Expiry::At).or(clears_expiry.then_some(Expiry::Never)),
+            end: time(EXPIRES)
+                .map(Expiry::At)
+                .or(clears_expiry.then_some(Expiry::Never)),
             start: time(VALID_FROM),
         }
     }
@@ -96,7 +99,10 @@ impl Status {
                 .end
                 .clone()
                 .filter(|end| matches!(end, Expiry::At(time) if blocks_login(EXPIRES, time))),
-            start: self.start.clone().filter(|time| blocks_login(VALID_FROM, time)),
+            start: self
+                .start
+                .clone()
+                .filter(|time| blocks_login(VALID_FROM, time)),
         };
         (restriction != Self::default()).then_some(restriction)
     }

@@ -14,7 +14,7 @@ use quorid_formats::{SERVICE, account::ParsedAccount, keycloak};
 
 use super::{
     Mode, Source,
-    status::{self, SourceState, Presence, Status},
+    status::{self, Presence, SourceState, Status},
     text,
 };
 use crate::{
@@ -49,7 +49,8 @@ impl Writer {
         };
         Ok(Self {
             mark,
-            supports_bookkeeping: level::supports(client, schema, SOURCE_ATTRIBUTES, "sample").await?,
+            supports_bookkeeping: level::supports(client, schema, SOURCE_ATTRIBUTES, "sample")
+                .await?,
             deleted: HashMap::new(),
             held_back: HashSet::new(),
             schema: schema.clone(),

@@ -65,7 +65,11 @@ impl Dates {
     /// `applied` holds the points of the replay's backup and of the commands after the floor.
     /// `rest` holds the following commands that were read, or else a date that proves that none
     /// followed.
-    pub(super) fn ambiguous_revisions(&self, applied: &[Point], rest: &[Point]) -> Option<RangeInclusive<u64>> {
+    pub(super) fn ambiguous_revisions(
+        &self,
+        applied: &[Point],
+        rest: &[Point],
+    ) -> Option<RangeInclusive<u64>> {
         let floor = self.floor();
         let last = floor.max(*applied.last()?);
         let is_earlier = |at: &&Point| at.revision < last.revision || **at == floor;
@@ -83,7 +87,9 @@ impl Dates {
             Some(at) => before[at.saturating_sub(1)].revision + 1,
             None => last.revision + 1,
         };
-        let end = self.revision_before_clock_reset(rest).unwrap_or(last.revision);
+        let end = self
+            .revision_before_clock_reset(rest)
+            .unwrap_or(last.revision);
         (first <= end).then_some(first..=end)
     }
 
@@ -91,7 +97,10 @@ impl Dates {
     /// ahead for a long time, so the first point in `rest` may really be older than the target.
     fn revision_before_clock_reset(&self, rest: &[Point]) -> Option<u64> {
         let (next, read_until) = (*rest.first()?, rest.last()?.revision);
-        let named = self.named_points.iter().filter(|at| at.revision > read_until);
+        let named = self
+            .named_points
+            .iter()
+            .filter(|at| at.revision > read_until);
         let mut later: Vec<_> = rest.iter().chain(named).copied().collect();
         later.retain(|at| at.time >= *self.credible.start());
         let mut pauses = Vec::new();
@@ -188,7 +197,10 @@ mod tests {
 
         let ahead = point(5001, 99_000);
         let dates = dates(&[ahead]);
-        assert_eq!(dates.ambiguous_revisions(&[backup], &[ahead]), Some(5001..=5001));
+        assert_eq!(
+            dates.ambiguous_revisions(&[backup], &[ahead]),
+            Some(5001..=5001)
+        );
         assert!(!dates.is_final(ahead));
     }
 }

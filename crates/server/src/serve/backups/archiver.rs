@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::{info, warn};
 
 use super::{
-    RETRY_INTERVAL, Job, Link, Place, Result, ScheduledBackupTask, TICK, read_barrier,
+    Job, Link, Place, RETRY_INTERVAL, Result, ScheduledBackupTask, TICK, read_barrier,
     segments::SegmentStore,
     survey::{Ancestry, file_at},
 };
@@ -280,7 +280,12 @@ impl Archiver {
         }
         // Listing a day's segments takes many requests to a bucket.
         let is_costly = self.job.bucket.is_some() && self.gap.is_none();
-        self.next_scan = Instant::now() + if is_costly { RETRY_INTERVAL } else { SCAN_EVERY };
+        self.next_scan = Instant::now()
+            + if is_costly {
+                RETRY_INTERVAL
+            } else {
+                SCAN_EVERY
+            };
         Ok(())
     }
 
@@ -323,7 +328,8 @@ impl Archiver {
     ) -> Result<()> {
         let last = segment.last();
         let time = Time(segment.time_ms);
-        let name = SegmentName::format(&place.name_prefix(self.timeline), segment.first, last, time);
+        let name =
+            SegmentName::format(&place.name_prefix(self.timeline), segment.first, last, time);
         let recipients = self.job.recipients.clone();
         let threads = Arc::clone(&place.frontend.threads);
         let sealed = threads

@@ -15,7 +15,7 @@ use super::{
     Result, ScheduledBackupFailure,
     folder::{Folder, NewBackup},
 };
-use crate::backup::names::{VERIFIED_SUFFIX, Backup};
+use crate::backup::names::{Backup, VERIFIED_SUFFIX};
 
 /// Name of the local file.
 const SPOOL_FILE: &str = "next.backup";
@@ -37,7 +37,9 @@ pub(super) fn connect(settings: &Bucket, frontend: &Frontend) -> Result<Client> 
 /// Removes the local file that a killed process has left. The next backup reports any problem.
 pub(super) async fn clear_spool(spool: &Folder) {
     if let Ok(names) = spool.names().await {
-        let spooled = names.into_iter().filter(|name| name.starts_with(SPOOL_FILE));
+        let spooled = names
+            .into_iter()
+            .filter(|name| name.starts_with(SPOOL_FILE));
         let _ = spool.remove(spooled.collect()).await;
     }
 }
@@ -67,7 +69,10 @@ impl<'a> BucketStore<'a> {
         Ok(self.client.range(path, 0).await?)
     }
 
-    async fn verified_and_unverified(&self, name_prefix: &str) -> Result<(Vec<Backup>, Vec<Backup>)> {
+    async fn verified_and_unverified(
+        &self,
+        name_prefix: &str,
+    ) -> Result<(Vec<Backup>, Vec<Backup>)> {
         let objects = self.client.list(name_prefix, "").await?;
         let verified: BTreeSet<_> = objects
             .iter()
@@ -159,7 +164,11 @@ impl<'a> BucketStore<'a> {
     /// Removes these backups, if the access key has permission.
     pub(super) async fn remove(&self, names: Vec<String>) -> Result<()> {
         for name in names {
-            if !self.client.delete(&format!("{name}{VERIFIED_SUFFIX}")).await? {
+            if !self
+                .client
+                .delete(&format!("{name}{VERIFIED_SUFFIX}"))
+                .await?
+            {
                 break;
             }
             self.client.delete(&name).await?;

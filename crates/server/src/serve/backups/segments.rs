@@ -32,7 +32,10 @@ impl SegmentStore {
             }
             None => Backend::Directory(place.folder.subfolder(&SegmentName::folder(&name_prefix))),
         };
-        Ok(Self { name_prefix, backend })
+        Ok(Self {
+            name_prefix,
+            backend,
+        })
     }
 
     /// Returns the segments that end at this revision or later, sorted by their first revision.

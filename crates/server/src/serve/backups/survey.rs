@@ -11,7 +11,7 @@ use tracing::warn;
 use super::{Place, Result, ScheduledBackupFailure, read_barrier, segments::SegmentStore};
 use crate::backup::{
     header,
-    names::{FIRST_TIMELINE, Backup, SegmentName},
+    names::{Backup, FIRST_TIMELINE, SegmentName},
 };
 
 /// The content of a place.
@@ -59,7 +59,10 @@ impl Place<'_> {
     /// Lists the place. Begins the next timeline if the cluster has abandoned the last one.
     pub(super) async fn survey(&self) -> Result<Survey> {
         let (backups, other_servers) = self.list().await?;
-        let listed = backups.iter().chain(&other_servers).map(|backup| backup.timeline);
+        let listed = backups
+            .iter()
+            .chain(&other_servers)
+            .map(|backup| backup.timeline);
         let lowest_timeline = self.link.timeline.load(Ordering::Relaxed);
         let timeline = listed.fold(lowest_timeline.max(FIRST_TIMELINE), u32::max);
         let mut survey = Survey {
@@ -73,7 +76,10 @@ impl Place<'_> {
             let ends = survey.segments.iter().map(|segment| segment.last);
             let revision = ends.fold(base.revision, u64::max);
             (revision, file_at(revision, &base, &survey.segments))
-        } else if let Some(other) = other_servers.last().filter(|backup| backup.timeline == timeline) {
+        } else if let Some(other) = other_servers
+            .last()
+            .filter(|backup| backup.timeline == timeline)
+        {
             // Servers that share a directory share its timelines, because a restore merges them.
             (other.revision, other.name.clone())
         } else {

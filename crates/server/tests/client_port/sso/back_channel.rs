@@ -21,7 +21,7 @@ use super::{
 };
 use crate::permissions::{group, join};
 
-/// Listens on a local port for back-channel back-channel logouts, and registers the port as an
+/// Listens on a local port for back-channel logouts, and registers the port as an
 /// app's logout URL.
 pub(super) async fn listen(testbed: &SsoTestbed, app: &str) -> TcpListener {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
@@ -31,7 +31,7 @@ pub(super) async fn listen(testbed: &SsoTestbed, app: &str) -> TcpListener {
     listener
 }
 
-/// Receives a back-channel back-channel logout, and answers with this HTTP status. Returns the
+/// Receives a back-channel logout, and answers with this HTTP status. Returns the
 /// logout token.
 pub(super) async fn receive(listener: &TcpListener, status: &'static str) -> Value {
     receive_with(listener, |_| status).await

@@ -92,7 +92,9 @@ impl AccountInvitations<'_> {
         let command = service.own_command(Operation::Invitations(step));
         let line = service.audit().command_line(&command);
         let propose = Box::pin(service.propose_command(IfNotLeader::Refuse, command));
-        let audited = service.audit().execute(line, propose, audit::describe_accepted);
+        let audited = service
+            .audit()
+            .execute(line, propose, audit::describe_accepted);
         audited.await.map(drop)
     }
 }

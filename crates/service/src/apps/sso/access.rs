@@ -287,7 +287,10 @@ impl Sso<'_> {
             let (call, mut wanted) = match &previous_api {
                 Some(previous_api) => {
                     let scopes = exchangeable_scopes(&previous_api.api, &previous_api.scopes, &api);
-                    (access.exchange_by(&previous_api.api), ScopedApi::new(api, scopes))
+                    (
+                        access.exchange_by(&previous_api.api),
+                        ScopedApi::new(api, scopes),
+                    )
                 }
                 None => (
                     access.first_call(),

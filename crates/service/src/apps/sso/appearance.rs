@@ -160,7 +160,8 @@ impl LoginPageAppearanceChange {
         appearance.name = name.unwrap_or_else(|| std::mem::take(&mut appearance.name));
         appearance.color = color.unwrap_or_else(|| std::mem::take(&mut appearance.color));
         appearance.logo = logo.unwrap_or_else(|| std::mem::take(&mut appearance.logo));
-        appearance.dark_logo = dark_logo.unwrap_or_else(|| std::mem::take(&mut appearance.dark_logo));
+        appearance.dark_logo =
+            dark_logo.unwrap_or_else(|| std::mem::take(&mut appearance.dark_logo));
         appearance.texts.extend(texts);
         appearance.texts.retain(|_, value| !value.is_empty());
     }

@@ -245,7 +245,8 @@ impl Sso<'_> {
             && let Some(mut current) = stored
         {
             if current.saml_keys.len() > 1 {
-                current.saml_keys
+                current
+                    .saml_keys
                     .retain(|key| Certificate(key.public.clone()).id() != change.removed_saml_key);
             }
             if current.saml_keys.len() < saml_keys_min {
@@ -398,7 +399,9 @@ impl Sso<'_> {
                 .unwrap_or_default();
             let Certificate(public) = Certificate::issue(&private, key.published.0)
                 .or_fault("creating a SAML certificate")?;
-            configuration.saml_keys.push(SsoSigningKey { public, ..key });
+            configuration
+                .saml_keys
+                .push(SsoSigningKey { public, ..key });
         }
         Ok(())
     }

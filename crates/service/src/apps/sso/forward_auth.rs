@@ -100,8 +100,11 @@ impl ForwardAuth<'_> {
     /// Returns the value of the cookie for a new grant.
     #[must_use]
     pub fn seal_grant(self, redeemed: &Redeemed) -> String {
-        self.sso
-            .seal(self.issuer, GRANT_LABEL, redeemed.active.token.id.as_bytes())
+        self.sso.seal(
+            self.issuer,
+            GRANT_LABEL,
+            redeemed.active.token.id.as_bytes(),
+        )
     }
 
     /// Finds the app's active grant that a cookie refers to.

@@ -54,7 +54,9 @@ impl Sso<'_> {
         let subject = match &notice.subject {
             NoticeSubject::Known(subject) => Some(subject.clone()),
             NoticeSubject::Several => None,
-            NoticeSubject::Unrecorded if subject_format == Subject::Id => Some(notice.account.to_string()),
+            NoticeSubject::Unrecorded if subject_format == Subject::Id => {
+                Some(notice.account.to_string())
+            }
             NoticeSubject::Unrecorded => view
                 .object(&notice.account)?
                 .and_then(|account| subject_format.value_for(&account)),

@@ -49,8 +49,11 @@ impl Profile {
     /// The earliest expiry of a membership in the groups that a token names.
     pub(super) fn claimed_until(&self, claimed: &[String]) -> Time {
         let groups = self.applicant.group_names().iter();
-        let expiring = groups.filter(|(name, until)| *until < Time::NEVER && claimed.contains(name));
-        expiring.map(|(_, until)| *until).fold(Time::NEVER, Time::min)
+        let expiring =
+            groups.filter(|(name, until)| *until < Time::NEVER && claimed.contains(name));
+        expiring
+            .map(|(_, until)| *until)
+            .fold(Time::NEVER, Time::min)
     }
 
     /// The claim `sub` for an app or an API. Accounts without a value for it are denied access

@@ -360,7 +360,8 @@ impl Factors<'_> {
             .link
             .as_ref()
             .map_or(method, |_| LoginWay::ProviderAndFactor);
-        self.conclude(caller, first_step, (method, proof), browser).await
+        self.conclude(caller, first_step, (method, proof), browser)
+            .await
     }
 
     /// Logs a user in by a passkey alone, which must have verified the user.
@@ -396,8 +397,9 @@ impl Factors<'_> {
                 .audit()
                 .record_denied_login(caller, &user, &error.to_string());
         }
-        let proof = proof
-            .inspect_err(|error| logins.record_factor_check(caller, account, method, Some(error)))?;
+        let proof = proof.inspect_err(|error| {
+            logins.record_factor_check(caller, account, method, Some(error))
+        })?;
         let id = proof.token;
         let first_step = FirstStep::without_link(account, Principal::Token { id, account });
         self.conclude(caller, first_step, (method, Ok(proof)), browser)

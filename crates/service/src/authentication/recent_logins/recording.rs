@@ -66,7 +66,8 @@ impl Logins<'_> {
     ) -> Result<(), ServiceError> {
         let (view, now) = (self.service.node.read()?, self.service.clock.now());
         let stored = view.token(&given.id)?;
-        let Some((way, token)) = stored.and_then(|token| Some((login_method(token.purpose)?, token)))
+        let Some((way, token)) =
+            stored.and_then(|token| Some((login_method(token.purpose)?, token)))
         else {
             self.failed(caller, None, LoginWay::Token, LoginFailure::WrongToken);
             return Ok(());

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::{
     ChangeHistoryVisibility, ChangePageLimits, VisibleChange, client_view, yield_if_large,
 };
-use crate::{AtRevision, Caller, History, SCAN_STEP_MAX, ReadConsistency, ServiceError};
+use crate::{AtRevision, Caller, History, ReadConsistency, SCAN_STEP_MAX, ServiceError};
 
 /// Time limit of a search, unless [`ChangeSearch::is_complete`] is set.
 const TIME_LIMIT: Duration = Duration::from_millis(15);

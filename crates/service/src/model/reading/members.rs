@@ -108,8 +108,7 @@ impl Reader {
         let mut named = Vec::with_capacity(found.len());
         for GroupMembership { kind, member, .. } in &found {
             let is_nested_group = members.accounts.is_some() && !kind.is_account();
-            if is_nested_group || self.is_already_listed(members, member)?
-            {
+            if is_nested_group || self.is_already_listed(members, member)? {
                 continue;
             }
             let name = self.name_of(*kind, member)?;

@@ -261,7 +261,11 @@ async fn preview(visit: &Visit, upload: UploadedImportFile) -> Result<Reply, Ser
         file: name,
         state: Mutex::new(state),
     };
-    if !visit.web.imports.try_insert(visit.visitor.account.id, import) {
+    if !visit
+        .web
+        .imports
+        .try_insert(visit.visitor.account.id, import)
+    {
         let why = "Nothing was changed: your last import is still running, or this server is busy with other users' \
             imports. Try again later.";
         return reject(StatusCode::SERVICE_UNAVAILABLE, why);

@@ -98,7 +98,10 @@ pub(super) async fn groups(
 }
 
 /// Assigns a group to the app, unassigns one, or gives all users access.
-pub(crate) async fn change(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(crate) async fn change(
+    visit: &Visit,
+    selector: &ObjectSelector,
+) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
     let app = reading
         .find(selector)?

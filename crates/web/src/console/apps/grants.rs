@@ -141,7 +141,10 @@ fn form(
 }
 
 /// Lets a group grant a scope or a role, or removes such a grant.
-pub(crate) async fn change(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(crate) async fn change(
+    visit: &Visit,
+    selector: &ObjectSelector,
+) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
     let app = find(&reading, selector)?;
     let requested = requested(visit, &reading, &app)?;

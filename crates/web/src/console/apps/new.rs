@@ -426,7 +426,9 @@ fn spec(
     let has_metadata = needs_metadata(visit, kind);
     let (required, if_missing) = form.required;
     if preset.is_none() && !has_metadata && values(required).is_none() {
-        return Err(CreateError::Fields([(required, if_missing.to_owned())].into()));
+        return Err(CreateError::Fields(
+            [(required, if_missing.to_owned())].into(),
+        ));
     }
     let default_flows = || form.flows.iter().map(Flow::to_string).collect();
     let mut spec = AppSpec {

@@ -88,7 +88,10 @@ fn title(link: &NewTokenWithSecret) -> &'static str {
 }
 
 /// Creates a password link for an account, and shows the link once or sends it by email.
-pub(crate) async fn create(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(crate) async fn create(
+    visit: &Visit,
+    selector: &ObjectSelector,
+) -> Result<Reply, ServiceError> {
     let new = TokenCreationRequest::password_link(selector.clone(), None, None, None);
     let created = visit.service().tokens().create(&visit.caller, new).await?;
     let shown = &created.value.shown;
@@ -172,7 +175,11 @@ pub(crate) async fn follow(
     let code = form.as_ref().map_or(in_path, |form| form.get("code"));
     let holder = match PresentedToken::parse(code) {
         Some(token_from_link) => {
-            let holder = web.service.passwords().link_holder(&caller, &token_from_link).await?;
+            let holder = web
+                .service
+                .passwords()
+                .link_holder(&caller, &token_from_link)
+                .await?;
             holder.map(|holder| (token_from_link, holder))
         }
         None => None,
@@ -205,7 +212,10 @@ pub(crate) async fn follow(
         }
         None => link.page(&FormValues::default()).map(Reply::Page),
         Some(form) if has_passkey(form) => link.add_passkey(&caller, headers, form).await,
-        Some(form) => link.set_password(caller, token_from_link, headers, form).await,
+        Some(form) => {
+            link.set_password(caller, token_from_link, headers, form)
+                .await
+        }
     }
 }
 

@@ -69,10 +69,11 @@ pub(crate) async fn table(
     to: &str,
 ) -> Result<HtmlTable, ServiceError> {
     let (owner, stale) = (Some(selector), ReadConsistency::Stale);
-    let listed = visit
-        .service()
-        .tokens()
-        .list(&visit.caller, purpose, owner, None, usize::MAX, stale);
+    let listed =
+        visit
+            .service()
+            .tokens()
+            .list(&visit.caller, purpose, owner, None, usize::MAX, stale);
     let is_client_secret = purpose == TokenPurpose::ClientSecret;
     let rows = listed.await?.value.items.into_iter().map(|shown| {
         let token = shown.token;
@@ -137,7 +138,8 @@ fn form(visit: &Visit, to: &str) -> PageForm {
         )
         .field(HtmlFormField::new("scope", "Access", submitted("scope")).with_choices(scopes))
         .field(
-            HtmlFormField::new("lifetime", "Valid for", submitted("lifetime")).with_choices(lifetimes),
+            HtmlFormField::new("lifetime", "Valid for", submitted("lifetime"))
+                .with_choices(lifetimes),
         )
         .field(confirmation::field(visit))
 }
@@ -158,7 +160,10 @@ pub(crate) async fn revoke(visit: &Visit) -> Result<bool, ServiceError> {
 }
 
 /// Revokes an access token, or creates one and shows it once, for a web console form.
-pub(crate) async fn change(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(crate) async fn change(
+    visit: &Visit,
+    selector: &ObjectSelector,
+) -> Result<Reply, ServiceError> {
     if revoke(visit).await? {
         return Ok(Reply::To(to(selector)));
     }
@@ -178,7 +183,9 @@ pub(crate) async fn change(visit: &Visit, selector: &ObjectSelector) -> Result<R
                 ),
                 ..Page::new("New token")
             };
-            let page = page.section(section).link("Back to the tokens", to(selector));
+            let page = page
+                .section(section)
+                .link("Back to the tokens", to(selector));
             Ok(Reply::Page(page))
         }
         Err(error) => {

@@ -53,7 +53,9 @@ pub(crate) async fn change(
         return Ok(Reply::Page(not_found_page(visit)));
     };
     if !visit.is_form() {
-        return Ok(Reply::Page(confirmation_page(visit, &cluster, member, change)));
+        return Ok(Reply::Page(confirmation_page(
+            visit, &cluster, member, change,
+        )));
     }
     let result = match confirmation::caller(visit) {
         Ok(caller) => change.execute(visit.service(), &caller, name).await,

@@ -165,7 +165,8 @@ fn add_form(
     help: &str,
     kind: SuggestionKind,
 ) -> PageForm {
-    let hours = DURATIONS_HOURS.map(|hours| (hours.to_string(), language.duration(hours * 60 * 60_000)));
+    let hours =
+        DURATIONS_HOURS.map(|hours| (hours.to_string(), language.duration(hours * 60 * 60_000)));
     let mut terms = vec![("", language.text("desk-no-end"))];
     terms.extend(
         hours

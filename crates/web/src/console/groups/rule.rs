@@ -60,7 +60,11 @@ pub(crate) async fn answer(visit: &Visit, id: ObjectId) -> Result<Reply, Service
 }
 
 /// Stores a confirmed rule, or returns the plan to confirm.
-async fn plan_or_apply(visit: &Visit, id: ObjectId, rule: &str) -> quorid_plans::Result<Option<Plan>> {
+async fn plan_or_apply(
+    visit: &Visit,
+    id: ObjectId,
+    rule: &str,
+) -> quorid_plans::Result<Option<Plan>> {
     let client = visit.client(visit.caller.clone());
     let rule = Some(rule).filter(|rule| !rule.is_empty());
     let plan = Plan::new(&client, GroupName::meant_by(&id.to_string()), rule).await?;

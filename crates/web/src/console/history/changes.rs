@@ -37,7 +37,10 @@ const PAGE: ChangePageLimits = ChangePageLimits {
 /// Length after which a value, such as an SSH key, is cut off.
 const VALUE_CHARS_MAX: usize = 80;
 
-pub(crate) async fn history(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(crate) async fn history(
+    visit: &Visit,
+    selector: &ObjectSelector,
+) -> Result<Reply, ServiceError> {
     let number = |name| visit.query.get(name).parse().ok().map(Revision);
     let (own, mention) = (number("own"), number("mention"));
     let from = (own.is_some() || mention.is_some()).then_some(ObjectHistoryCursor { own, mention });

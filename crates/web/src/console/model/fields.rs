@@ -129,7 +129,8 @@ pub(crate) fn fields(
         let current = form_value(reading, zone, row, object)?;
         field.value.clone_from(&current);
         field.was = Some(value_fingerprint(&current));
-        let sent = submitted.and_then(|submitted| Some((submitted, changed_value(submitted.form, row)?)));
+        let sent =
+            submitted.and_then(|submitted| Some((submitted, changed_value(submitted.form, row)?)));
         if let Some((submitted, sent)) = sent {
             if submitted.is_conflict && sent != current {
                 field.error = Some(match current.as_str() {
@@ -373,7 +374,8 @@ fn changed_value(form: &FormValues, row: &SchemaAttribute) -> Option<String> {
     let old_fingerprint = form.find(&format!("was-{name}"));
     let is_original = |text: &str| old_fingerprint == Some(value_fingerprint(text).as_str());
     // A browser sends nothing for an unselected checkbox.
-    let has_boxes = old_fingerprint.is_some() && (row.syntax == AttributeSyntax::Flag || boxes(row).is_some());
+    let has_boxes =
+        old_fingerprint.is_some() && (row.syntax == AttributeSyntax::Flag || boxes(row).is_some());
     if form.find(&name).is_none() && (!has_boxes || is_original("false")) {
         return None;
     }

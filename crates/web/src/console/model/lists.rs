@@ -173,7 +173,8 @@ fn table(
     objects: &[DirectoryObject],
 ) -> Result<HtmlTable, ServiceError> {
     let language = visit.language;
-    let has_selection = !query.is_of_groups() && visit.has(Role::UserManager) && !objects.is_empty();
+    let has_selection =
+        !query.is_of_groups() && visit.has(Role::UserManager) && !objects.is_empty();
     let has_menus = has_selection && query.kind == ListKind::Users;
     let mut rows = Vec::new();
     for object in objects {
@@ -206,7 +207,12 @@ fn table(
         language.text("desk-no-account-found")
     };
     let mut table = HtmlTable::new(&head, empty, rows);
-    for (heading, column) in table.head.iter_mut().skip(has_selection.into()).zip(columns) {
+    for (heading, column) in table
+        .head
+        .iter_mut()
+        .skip(has_selection.into())
+        .zip(columns)
+    {
         let is_sorted = query.sorted_by() == Some(*column);
         heading.order = match (is_sorted, query.is_descending) {
             (false, _) => None,

@@ -89,7 +89,10 @@ pub(crate) async fn after_form(
 ) -> Result<Reply, ServiceError> {
     match outcome {
         Ok(reply) => Ok(reply),
-        Err((status, text)) => Ok(page(visit, selector, None).await?.error(status, text).into()),
+        Err((status, text)) => Ok(page(visit, selector, None)
+            .await?
+            .error(status, text)
+            .into()),
     }
 }
 
@@ -204,7 +207,10 @@ fn version(visit: &Visit) -> Option<Revision> {
 
 /// Changes attributes of an object, unless another client has changed it since the web console form
 /// was created.
-pub(crate) async fn change(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(crate) async fn change(
+    visit: &Visit,
+    selector: &ObjectSelector,
+) -> Result<Reply, ServiceError> {
     let reading = visit.reading().await?;
     let found = reading.find(selector)?;
     let object = found.ok_or_else(|| missing(&reading, selector))?;
@@ -238,7 +244,13 @@ pub(crate) async fn change(visit: &Visit, selector: &ObjectSelector) -> Result<R
             // The form of a service account can make it an app.
             let may_become_app = object.kind == ObjectKind::Service && !is_oauth_client(&object);
             if is_app_page(visit) || may_become_app {
-                let page_with_input = || page(visit, selector, Some(submitted_form(FormFieldErrors::new(), false)));
+                let page_with_input = || {
+                    page(
+                        visit,
+                        selector,
+                        Some(submitted_form(FormFieldErrors::new(), false)),
+                    )
+                };
                 match apps::plan::of_edits(visit, &object, &edits).await {
                     Ok(Some(plan)) if apps::plan::is_dry_run(visit) => {
                         let mut page = page_with_input().await?;
@@ -264,7 +276,11 @@ pub(crate) async fn change(visit: &Visit, selector: &ObjectSelector) -> Result<R
                         changed.is_ok_and(|changed| changed.value.object.is_set(DISABLED));
                     let is_newly_disabled_user =
                         is_disabled && !object.is_set(DISABLED) && object.kind == ObjectKind::User;
-                    let done = if is_newly_disabled_user { "disabled" } else { "saved" };
+                    let done = if is_newly_disabled_user {
+                        "disabled"
+                    } else {
+                        "saved"
+                    };
                     return Ok(Reply::To(path_here(visit, selector).done(done)));
                 }
                 Ok(_) => {
@@ -359,7 +375,10 @@ pub(crate) async fn deletion_page(
     Ok(page.section(effects).section(button))
 }
 
-pub(crate) async fn delete(visit: &Visit, selector: &ObjectSelector) -> Result<Reply, ServiceError> {
+pub(crate) async fn delete(
+    visit: &Visit,
+    selector: &ObjectSelector,
+) -> Result<Reply, ServiceError> {
     let removal = DeleteRequest {
         target: selector.clone(),
         expected_version: version(visit),

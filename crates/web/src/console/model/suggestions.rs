@@ -28,7 +28,9 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         (SuggestionKind::Accounts, ObjectKind::ACCOUNTS),
         (SuggestionKind::Users, ObjectKind::USERS),
     ] {
-        if is_requested(kind) || (is_requested(SuggestionKind::Members) && kind != SuggestionKind::Users) {
+        if is_requested(kind)
+            || (is_requested(SuggestionKind::Members) && kind != SuggestionKind::Users)
+        {
             let found = by_text(&reading, kinds, typed, SUGGESTIONS_MAX).await?;
             lines.extend(found.iter().map(|object| match object.kind {
                 ObjectKind::Group => format!("{}\tgroup", object.name()),

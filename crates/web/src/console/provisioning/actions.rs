@@ -270,7 +270,11 @@ pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceE
             format!(
                 "{}{}&after={}",
                 protocol_url(Url::TargetPlan(app), protocol),
-                if lists_existing_users { "&existing" } else { "" },
+                if lists_existing_users {
+                    "&existing"
+                } else {
+                    ""
+                },
                 preview.next
             ),
         )

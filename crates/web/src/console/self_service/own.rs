@@ -159,7 +159,8 @@ pub(crate) async fn change_password(
         return Ok(Reply::To(next));
     }
     let forms = LoginForms::of_console(&visit.web, language, &next);
-    let login_result = forms.with_password(&visit.caller, headers, account.username(), new.expose());
+    let login_result =
+        forms.with_password(&visit.caller, headers, account.username(), new.expose());
     Ok(match login_result.await {
         Ok(outcome) => outcome.console_response(language, &next),
         // The password was changed, but no new session could be started, so the visitor has to log

@@ -77,7 +77,9 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
         .servers_with_own_mail
         .join(", ");
     let overridden = (!overridden.is_empty()).then(|| {
-        format!("the [mail] table in the configuration file overrides these settings on: {overridden}")
+        format!(
+            "the [mail] table in the configuration file overrides these settings on: {overridden}"
+        )
     });
     let page = Page::new(TITLE)
         .lead("These settings apply to all servers. They are saved only if the SMTP server accepts the login and the sender.")

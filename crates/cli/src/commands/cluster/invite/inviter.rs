@@ -289,7 +289,10 @@ impl<'a> InviterSession<'a> {
     /// default.
     pub(super) async fn add_renewals(&self, name: &str) {
         let client = &self.context.client;
-        let pem = self.invitee.as_ref().map_or("", |invitee| &invitee.certificate);
+        let pem = self
+            .invitee
+            .as_ref()
+            .map_or("", |invitee| &invitee.certificate);
         let (Ok(status), Ok(certificate)) = (
             client.certificates().await,
             CertificateDer::from_pem_slice(pem.as_bytes()),
@@ -353,11 +356,15 @@ impl<'a> InviterSession<'a> {
 
 /// Returns an error message if clients reach another server at one of `hosts`, because the new
 /// server could then impersonate it. Servers on the same host may share its address.
-fn host_conflict(other_servers: &[(String, String)], hosts: &[String], from: &str) -> Option<String> {
+fn host_conflict(
+    other_servers: &[(String, String)],
+    hosts: &[String],
+    from: &str,
+) -> Option<String> {
     let is_requested = |host: &String| hosts.iter().any(|known| known.eq_ignore_ascii_case(host));
     let mut other_servers = other_servers.iter();
-    let (name, host) =
-        other_servers.find(|(_, host)| is_requested(host) && host != from && host != "localhost")?;
+    let (name, host) = other_servers
+        .find(|(_, host)| is_requested(host) && host != from && host != "localhost")?;
     Some(format!("clients reach server {name} at {host}"))
 }
 

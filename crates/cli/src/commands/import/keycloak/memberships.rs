@@ -55,7 +55,8 @@ impl Memberships {
     ) -> CommandResult {
         for (id, index) in migration.stored_groups() {
             let missing_rows = index.and_then(|index| self.joining.remove(&index));
-            let mut missing_rows: BTreeSet<_> = missing_rows.unwrap_or_default().into_iter().collect();
+            let mut missing_rows: BTreeSet<_> =
+                missing_rows.unwrap_or_default().into_iter().collect();
             let mut leaving = Vec::new();
             let mut members = pin!(client.members(GroupName::meant_by(id), Read::Linearizable));
             while let Some(member) = members.try_next().await? {
@@ -67,7 +68,9 @@ impl Memberships {
                     Standing::Missing => index.is_none(),
                     Standing::Unrelated => false,
                 };
-                if leaves { leaving.push(member); }
+                if leaves {
+                    leaving.push(member);
+                }
             }
             if let Some(index) = index {
                 self.joining

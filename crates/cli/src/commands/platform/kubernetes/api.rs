@@ -99,7 +99,11 @@ impl Api {
                 self.core_api_path(&format!("secrets/{name}")),
                 json!({ "resourceVersion": old.version }),
             ),
-            None => (Method::POST, self.core_api_path("secrets"), json!({ "name": name })),
+            None => (
+                Method::POST,
+                self.core_api_path("secrets"),
+                json!({ "name": name }),
+            ),
         };
         let body = json!({ "metadata": metadata, "data": data });
         let written = self.send(method, &path, Some(body)).await?;

@@ -108,7 +108,11 @@ impl<V: StateView> Report<'_, V> {
                 // Report expiries and other effects of time since the previous record separately,
                 // so that they are not attributed to this record's author.
                 let before_record = entries(before)?;
-                changes.extend(compare(&previous_entries, &before_record, Some(&Cause::Time(stamp.time))));
+                changes.extend(compare(
+                    &previous_entries,
+                    &before_record,
+                    Some(&Cause::Time(stamp.time)),
+                ));
                 let record = record.into_object();
                 let mut stamp = stamp;
                 if let Some(step) = record.as_ref().filter(|record| record.is_rule_step()) {

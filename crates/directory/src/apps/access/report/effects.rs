@@ -75,9 +75,9 @@ impl ChangedObjects {
             {
                 continue;
             }
-            changed
-                .services
-                .extend(assigned_apps(before.as_ref()).symmetric_difference(&assigned_apps(after.as_ref())));
+            changed.services.extend(
+                assigned_apps(before.as_ref()).symmetric_difference(&assigned_apps(after.as_ref())),
+            );
             if let Some(object) = before.as_ref().or(after.as_ref()) {
                 changed.add(object.kind, *id);
                 changed
@@ -98,7 +98,10 @@ impl ChangedObjects {
 
     /// The changed accounts, the members of the changed groups, and everyone with access to the
     /// changed services.
-    fn affected_accounts<V: StateView>(&self, moment: Moment<'_, V>) -> Result<BTreeSet<ObjectId>, V::Error> {
+    fn affected_accounts<V: StateView>(
+        &self,
+        moment: Moment<'_, V>,
+    ) -> Result<BTreeSet<ObjectId>, V::Error> {
         let period = Period {
             first: moment,
             last: moment,

@@ -194,7 +194,11 @@ impl<'a, V: StateView> Catalog<'a, V> {
             .transpose()
     }
 
-    fn service_entries(&self, applicant: &Applicant, with_unassigned: bool) -> Result<Vec<Entry>, V::Error> {
+    fn service_entries(
+        &self,
+        applicant: &Applicant,
+        with_unassigned: bool,
+    ) -> Result<Vec<Entry>, V::Error> {
         let account = &applicant.account;
         let is_user = account.kind == ObjectKind::User;
         let mut entries = Vec::new();

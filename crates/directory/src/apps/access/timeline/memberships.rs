@@ -149,7 +149,11 @@ impl Events {
         Ok(())
     }
 
-    fn add_restorable<V: StateView>(&mut self, view: &V, deleted: &ObjectId) -> Result<(), V::Error> {
+    fn add_restorable<V: StateView>(
+        &mut self,
+        view: &V,
+        deleted: &ObjectId,
+    ) -> Result<(), V::Error> {
         for former in view.former_memberships(deleted)? {
             self.add_at_deletion(former.member, former.kind, former.group);
         }
@@ -208,7 +212,11 @@ impl<V: StateView> Timeline<'_, V> {
         let events = equal_range(index.of_member(member), group, |event| event.group);
         let (earlier, later) =
             events.split_at(events.partition_point(|event| event.revision <= revision));
-        let before = |event: &Event| index.recorded_expiries(event.step).map(|[before, _]| before);
+        let before = |event: &Event| {
+            index
+                .recorded_expiries(event.step)
+                .map(|[before, _]| before)
+        };
         let after = |event: &Event| index.recorded_expiries(event.step).map(|[_, after]| after);
         let mut deletions = self
             .deletions()
@@ -219,7 +227,9 @@ impl<V: StateView> Timeline<'_, V> {
             revision < *deleted && later.first().is_none_or(|next| *deleted < next.revision)
         });
         let recorded_expiry = match (earlier.last(), later.first()) {
-            (Some(last), _) if is_deleted_first && self.was_restored_without_group(last, revision)? => {
+            (Some(last), _)
+                if is_deleted_first && self.was_restored_without_group(last, revision)? =>
+            {
                 Some(ABSENT)
             }
             (Some(last), _) if is_deleted_first => after(last),

@@ -144,7 +144,11 @@ impl Planner {
     }
 
     /// The new names of linked groups; `None` for one that must keep its old name.
-    fn new_names(&self, claims: &[Claim<'_>], linked_groups: &HashSet<usize>) -> Vec<Option<String>> {
+    fn new_names(
+        &self,
+        claims: &[Claim<'_>],
+        linked_groups: &HashSet<usize>,
+    ) -> Vec<Option<String>> {
         let old_key = |claim: &Claim<'_>| {
             claim
                 .linked

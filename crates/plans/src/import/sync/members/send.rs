@@ -146,7 +146,11 @@ impl Plan {
             ),
             Joiner::Group(inner) => {
                 let inner = &self.groups.list[inner];
-                let id = if is_real_run { inner.id.as_deref() } else { None };
+                let id = if is_real_run {
+                    inner.id.as_deref()
+                } else {
+                    None
+                };
                 (
                     id.map(|id| MemberName::Group(GroupName::meant_by(id))),
                     inner.name.clone(),

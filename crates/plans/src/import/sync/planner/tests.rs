@@ -185,7 +185,10 @@ fn a_bad_row_spares_only_the_users_whose_row_it_may_be() {
     ] {
         let planner = plan(writer(Mode::Sync), &[&ana, &ben], records);
         let lockouts = planner.lockouts(&planner.absence());
-        let names: Vec<_> = lockouts.iter().map(|lockout| lockout.name.as_str()).collect();
+        let names: Vec<_> = lockouts
+            .iter()
+            .map(|lockout| lockout.name.as_str())
+            .collect();
         assert_eq!(names, expected, "{records:?}");
     }
 }

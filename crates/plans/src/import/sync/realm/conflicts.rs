@@ -161,7 +161,8 @@ impl Conflicts {
                 email: why_taken(conflict.email_holder),
             };
             if resolution.username.is_some() && planner.rows[conflict.row].account.is_none() {
-                planner.rows[conflict.row].action = Action::Reject(name_taken_message(planner, &conflict));
+                planner.rows[conflict.row].action =
+                    Action::Reject(name_taken_message(planner, &conflict));
             } else {
                 resolutions.insert(conflict.row, resolution);
             }

@@ -34,7 +34,10 @@ impl RealmPlan {
         report: &mut Recorder<R>,
     ) -> Result<Outcome, R::Error> {
         if let Some(threshold_error) = self.plan.threshold_error.clone() {
-            let failure = self.plan.run_terminations(import, threshold_error, report).await?;
+            let failure = self
+                .plan
+                .run_terminations(import, threshold_error, report)
+                .await?;
             return Ok(Outcome {
                 failure: Some(failure),
                 ..Outcome::default()

@@ -233,7 +233,9 @@ impl Sweep {
 
     /// Returns the cursor if storing it would save the next leader at least one step.
     fn cursor_to_store(&mut self, now: Time) -> Option<SweepCursor> {
-        if self.rows_since_stored < STEP_ROWS || now.0.abs_diff(self.cursor_stored_at.0) < NOTE_INTERVAL_MS {
+        if self.rows_since_stored < STEP_ROWS
+            || now.0.abs_diff(self.cursor_stored_at.0) < NOTE_INTERVAL_MS
+        {
             return None;
         }
         self.rows_since_stored = 0;

@@ -102,7 +102,8 @@ pub(super) fn missing_choice(columns: &[ImportColumn]) -> Option<String> {
             })
     };
     if !names.is_empty() {
-        let may_mark_inactive = |column: &ImportColumn| column.is_undecided && may_limit_logins(&column.name);
+        let may_mark_inactive =
+            |column: &ImportColumn| column.is_undecided && may_limit_logins(&column.name);
         let advice = if columns.iter().any(may_mark_inactive) {
             ": one of the columns may mark users who must not log in"
         } else {

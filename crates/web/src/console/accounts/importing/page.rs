@@ -77,7 +77,8 @@ fn form() -> PageSection {
 fn import_page(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Page {
     let state = import.state.lock();
     let done = state.created + state.unchanged + state.rejected.count();
-    let action_form = |action: Action, submit| PageForm::new(Url::Import, submit).hidden(ACTION, action);
+    let action_form =
+        |action: Action, submit| PageForm::new(Url::Import, submit).hidden(ACTION, action);
     let mut section = PageSection::new(&import.file);
     if !state.ignored.is_empty() {
         section = section.fact("Ignored columns", state.ignored.join(", "));

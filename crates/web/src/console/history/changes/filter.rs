@@ -18,8 +18,12 @@ const PARAMETERS: [&str; 5] = ["object", "by", "kind", "change", "before"];
 type Choice<T> = (&'static str, &'static str, fn(&T) -> bool);
 
 const KINDS: [Choice<HistoryRecord>; 4] = [
-    ("person", "users", |record| has_kind(record, ObjectKind::User)),
-    ("group", "groups", |record| has_kind(record, ObjectKind::Group)),
+    ("person", "users", |record| {
+        has_kind(record, ObjectKind::User)
+    }),
+    ("group", "groups", |record| {
+        has_kind(record, ObjectKind::Group)
+    }),
     ("service", "apps and services", |record| {
         has_kind(record, ObjectKind::Service)
     }),

@@ -114,7 +114,9 @@ struct ListScan<'a> {
 
 impl ListScan<'_> {
     fn should_continue(&self) -> bool {
-        let has_time = self.deadline.is_none_or(|deadline| Instant::now() < deadline);
+        let has_time = self
+            .deadline
+            .is_none_or(|deadline| Instant::now() < deadline);
         !self.search.has_ended() && (has_time || self.search.examined() < EXAMINED_MIN)
     }
 
@@ -239,7 +241,10 @@ impl ListScan<'_> {
                     .is_none_or(|after| compare(&position, after) == Ordering::Greater);
                 let index =
                     first.partition_point(|(known, _)| compare(known, &position) == Ordering::Less);
-                if is_after_cursor && index <= self.limit && self.query.accepts(self.reading, &object) {
+                if is_after_cursor
+                    && index <= self.limit
+                    && self.query.accepts(self.reading, &object)
+                {
                     first.truncate(self.limit);
                     first.insert(index, (position, object));
                 }
