@@ -15,12 +15,12 @@ use tokio::{
 
 use crate::{
     clients::connect,
-    deliveries,
     disk::SimDisk,
     member_changes::change_members,
     middlebox::{SimConnectionRefusalReason, SimNetworkMiddlebox},
     observer::{SimDiskRollbackFaultPhase, SimulationRunRecorder},
     plan::{ScheduledSimFault, SimFault},
+    provisioning,
     seams::true_time_ms,
     settings::{CLIENT_HOSTS, CLIENT_PORT, FOLLOWER_HOSTS, SimulationSettings, WORKERS},
     trace::note,

@@ -21,7 +21,6 @@ use crate::{
     certificates::SimCertificateFolder,
     client_credentials::MachineWorkload,
     clients::{SimClientTargetServers, probe, worker},
-    deliveries,
     disk::SimDiskDataLossCounts,
     followers::follower,
     judge::{self, SimFinalCheckReport, SimFinalChecker},
@@ -31,7 +30,7 @@ use crate::{
     observer::SimulationRunRecorder,
     one_time_codes::SimAuthenticatorUsers,
     plan::{ScheduledSimFault, plan},
-    read_leases,
+    provisioning, read_leases,
     settings::{
         APP_HOST, BROWSER_HOST, CLIENT_HOSTS, FOLLOWER_HOSTS, PROBER_HOST, SimulationSettings,
         WORKERS,

@@ -20,11 +20,11 @@ use clap::ValueEnum as _;
 use quorid_history::report::{TestRunReport, shortened};
 
 use crate::{
-    backups, client_credentials, deliveries, member_changes,
+    backups, client_credentials, member_changes,
     mutant::{OF_BACKUPS, SimInjectedBug},
     one_time_codes,
     plan::KINDS,
-    read_leases,
+    provisioning, read_leases,
     run::LARGE_GROUPS_DELETED,
     settings::SimulationSettings,
     sso,

@@ -10,7 +10,7 @@
 use std::{borrow::Cow, fmt};
 
 use crate::{
-    accounts::dormancy,
+    accounts::inactivity,
     engine::{
         command::Principal,
         event::ObjectChangeKind,

@@ -147,7 +147,7 @@ impl Run<'_> {
             match &line.content {
                 Ok(_) => has_users = true,
                 Err(invalid_line) => {
-                    drop(first_problem.get_or_insert_with(|| invalid_line.message.clone()))
+                    first_problem.get_or_insert_with(|| invalid_line.message.clone());
                 }
             }
             planner.add(line);

@@ -29,7 +29,7 @@ use super::{
     navigation::{self, Home},
     not_found_page, overview, permissions, providers, provisioning, search,
     self_service::{own, own_apps, own_links, profile},
-    site::{appearance, backups, domain, mail, sources},
+    site::{appearance, backups, domain, email, sources},
     visit::Visit,
 };
 use crate::{

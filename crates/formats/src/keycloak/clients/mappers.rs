@@ -210,7 +210,7 @@ impl Mappers<'_, '_> {
             _ => Ok(self
                 .context
                 .claim_attribute(attribute)?
-                .map(|name| format!("{{{reading}:{name}}}"))),
+                .map(|name| format!("{{{mode}:{name}}}"))),
         }
     }
 
