@@ -117,7 +117,7 @@ async fn a_new_user_gets_in_by_the_email_and_is_not_warned_of_the_first_password
 #[tokio::test(flavor = "multi_thread")]
 async fn an_invited_user_is_warned_of_a_password_that_somebody_else_sets() {
     let (site, email) = start(1).await;
-    succeed(&site, "create ana Ana --set mail=ana@example.org --invite");
+    succeed(&site, "create ana Ana --set email=ana@example.org --invite");
     email.wait_for(1).await;
 
     let file = site.write_file("password", PASSWORD);

@@ -88,7 +88,7 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
     };
     let (assign_posix_number, attributes) = (args.attributes.posix, args.attributes.values());
     if args.invite {
-        if values(&attributes, "mail").is_empty() {
+        if values(&attributes, "email").is_empty() && values(&attributes, "mail").is_empty() {
             let failure = CommandFailure::usage("--invite needs an email address");
             return Err(failure.hint("--set email=ADDRESS"));
         }
