@@ -75,7 +75,7 @@ pub enum RequestError {
     #[error("{0}")]
     Etag(String),
     #[error(
-        "read.consistency is {0}; use CONSISTENCY_LINEARIZABLE (1), CONSISTENCY_AT_LEAST_REVISION (2) or CONSISTENCY_STALE (3)"
+        "read.consistency is {0}; use CONSISTENCY_LINEARIZABLE (1), CONSISTENCY_AT_LEAST_REVISION (2), CONSISTENCY_STALE (3) or CONSISTENCY_LEASED (4)"
     )]
     ReadOptions(i32),
     #[error(transparent)]

@@ -131,7 +131,7 @@ impl StateBackupReader {
         Ok(chunk)
     }
 
-    /// Completes when `next` was not called for 10 seconds, because the reader of the backup has
+    /// Completes when `next` was not called for five minutes, because the reader of the backup has
     /// stalled.
     pub fn stalled(&self) -> impl Future<Output = ()> + Send + use<> {
         stalled(Arc::clone(&self.progress))

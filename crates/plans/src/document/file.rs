@@ -131,7 +131,7 @@ pub struct ServiceEntry {
 #[serde(deny_unknown_fields)]
 pub struct ProviderEntry {
     pub name: String,
-    /// google, entra, gitlab, github or oidc. The default is that of a well-known issuer, or the one with the provider's name, or else oidc.
+    /// google, entra, adfs, okta, keycloak, gitlab, github or oidc. The default is that of a well-known issuer, or the one with the provider's name, or else oidc.
     pub preset: Option<String>,
     /// The address before /.well-known/openid-configuration. The default is that of the preset.
     pub issuer: Option<String>,
