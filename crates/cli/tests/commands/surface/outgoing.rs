@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use super::{Facts, commands::wait_for_wiki, log_in, run, sources, start};
 
 /// Source files that send requests by HTTP, each with the snapshot that has their samples.
-const SENDERS: [(&str, Option<&str>); 12] = [
+const SENDERS: [(&str, Option<&str>); 13] = [
     // Kubernetes defines these requests, and `make kubernetes-test` sends them to a real cluster.
     ("cli/src/commands/platform/kubernetes/api.rs", None),
     // Asks Quorid's own servers.
@@ -32,31 +32,28 @@ const SENDERS: [(&str, Option<&str>); 12] = [
     ("outbound/src/bucket.rs", None),
     // AWS defines these requests, and `make recovery-test` sends them to a mock.
     ("outbound/src/bucket/role.rs", None),
+    ("outbound/src/logout_notices.rs", Some("logout-notices.txt")),
+    // RFC 6749 defines these requests, and the tests of the file compare them byte for byte.
+    ("outbound/src/oauth.rs", None),
     (
         "outbound/src/provisioning/scim/remote.rs",
         Some("scim-requests.txt"),
     ),
     ("outbound/src/provisioning/webhook.rs", Some("webhooks.txt")),
-    ("outbound/src/logout_notices.rs", Some("logout-notices.txt")),
-    // RFC 6749 defines these requests, and the tests of the file compare them byte for byte.
-    ("outbound/src/oauth.rs", None),
     // OTLP defines these messages, and the names of spans are no promise.
     ("runtime/src/traces/export.rs", None),
     // The providers of `make golden-test` get these requests.
     ("service/src/providers/remote.rs", None),
+    // Asks Quorid's own servers.
+    ("web/src/console/site/domain.rs", None),
 ];
-
-fn builds_request(source: &str) -> bool {
-    let mut uses = source.match_indices("Request::");
-    uses.any(|(at, _)| !source[..at].ends_with(char::is_alphanumeric))
-}
 
 #[test]
 fn every_sender_has_samples() {
     let sources = sources::all();
     let senders = sources
         .iter()
-        .filter(|(_, text)| text.contains("http_client") && builds_request(text));
+        .filter(|(_, text)| text.contains("http_client") && text.contains("Request::"));
     assert_eq!(
         senders.map(|(path, _)| path.as_str()).collect::<Vec<_>>(),
         SENDERS.map(|(path, _)| path),
