@@ -39,7 +39,7 @@ class Site:
 
     def add(self, name: str, *options: str) -> None:
         """Adds an app, an API or a machine that has the scope of the page."""
-        added = json.loads(self.cluster.command("app", "add", name, *options, "--output", "json"))
+        added = json.loads(self.cluster.command("app", "create", name, *options, "--output", "json"))
         self.secrets[added["client_id"]] = added["client_secret"]
         self.operator.change_members("staff", add=name)
 

@@ -26,7 +26,7 @@ use crate::{
     names::Names,
 };
 
-/// Multi-valued attributes that `quorid app add` appends to.
+/// Multi-valued attributes that `quorid app modify` appends to.
 const LISTS: [&str; 10] = [
     REDIRECT_URI,
     LOGOUT_URI,
