@@ -96,10 +96,13 @@ const NOUNS: [(&str, &str); 6] = [
 ];
 
 /// Options that users type, each with the one that they mean. The parser finds similar spellings.
-const OPTIONS: [(&str, &str); 12] = [
+const OPTIONS: [(&str, &str); 15] = [
     ("authority", "ca-dir"),
     ("brake-creation", "limit-creations"),
+    ("ca", "tls-ca"),
+    ("cert", "tls-cert"),
     ("fresh-login", "reauthenticate"),
+    ("key", "tls-key"),
     ("lacks", "unsupported"),
     ("logout-notice", "backchannel-logout"),
     ("new-operator", "new-admin"),

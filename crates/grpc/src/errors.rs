@@ -330,7 +330,7 @@ pub(crate) fn shutting_down() -> Status {
 
 /// Text of the response to all requests while the server starts.
 pub const STARTING: &str = "not ready: this server is starting; it is waiting for the other servers in its cluster, \
-    or to be added to the cluster\n";
+    or to be added to the cluster; its log has the details\n";
 
 /// Creates the gRPC error for calls while the server starts. Clients then use another server.
 pub fn starting() -> Status {

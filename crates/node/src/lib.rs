@@ -211,6 +211,8 @@ pub struct ServerStatus {
     pub level: FeatureLevel,
     /// The highest feature level that this server supports.
     pub supports: FeatureLevel,
+    /// Time for which this server still keeps the feature level from rising automatically.
+    pub level_hold: Duration,
     /// For each member by server id, the index of the last committed log entry that the member is
     /// known to have. Servers exchange these numbers every second.
     pub acknowledged: BTreeMap<u64, u64>,
@@ -542,6 +544,7 @@ impl RaftNode {
             shortage: self.shortage(),
             level: view.level()?,
             supports: self.inner.config.supports,
+            level_hold: self.inner.level_hold.remaining(),
             acknowledged: self.inner.roll.acknowledged(),
         })
     }

@@ -123,6 +123,7 @@ pub fn seeds() -> Vec<Vec<u8>> {
         groups: 2,
         level: 1,
         supported_level: 2,
+        level_hold_seconds: 60,
         row_sum: "00ff".to_owned(),
         clock_ahead_ms: Some(-3_600_000),
         clock_is_wrong: true,

@@ -61,6 +61,7 @@ impl Frontend {
             uptime_seconds: self.started.elapsed().as_secs(),
             level: status.level.0,
             supported_level: status.supports.0,
+            level_hold_seconds: status.level_hold.as_secs(),
             row_sum,
             clock_ahead_ms: status.clock_ahead_ms,
             clock_is_wrong: status.clock_is_wrong,

@@ -27,7 +27,11 @@ impl LevelHold {
     }
 
     pub(crate) fn is_active(self) -> bool {
-        self.started.elapsed() < self.length
+        !self.remaining().is_zero()
+    }
+
+    pub(crate) fn remaining(self) -> Duration {
+        self.length.saturating_sub(self.started.elapsed())
     }
 }
 
@@ -110,7 +114,7 @@ impl RaftNode {
             let why = match support {
                 Ok(support) if support.highest >= self.oldest_served() => continue,
                 Ok(_) => format!("runs a version before 0.5; {}", StartRefusal::UPGRADE_STEP),
-                Err(error) => error.to_string(),
+                Err(_) => "does not answer; start a majority of the servers".to_owned(),
             };
             let name = member.server.name;
             obstacles.push(MembershipError::LevelNotSupported { name, why });

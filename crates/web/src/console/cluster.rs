@@ -251,8 +251,8 @@ fn warnings(overview: &ClusterStatusReport) -> Option<String> {
     let common = levels.map(|(_, supported)| supported).min()?;
     if common > level && reports().count() == overview.members.len() {
         lines.push(format!(
-            "All servers support feature level {common}, which follows after raise_level_after. To \
-             raise it now, run: quorid cluster raise-level."
+            "The feature level will rise to {common} automatically. To see when, run: quorid cluster \
+             status."
         ));
     }
     for (member, report) in reports() {

@@ -3,7 +3,7 @@
 
 use clap::Args;
 use quorid_api::Client;
-use quorid_directory::DirectorySetting;
+use quorid_directory::{DirectorySetting, FeatureLevel};
 use serde_json::json;
 
 use crate::shared::{
@@ -16,8 +16,9 @@ Examples:
   quorid cluster raise-level                 to the highest level that every server supports
   quorid cluster raise-level 16
 
-Raise the level only after every server runs the new version. Once it is raised, servers that run an older version
-cannot be members of the cluster. The level cannot be lowered. Requires an admin certificate.";
+The level also rises automatically, a day after the last server is upgraded; the server setting raise_level_after
+changes that time. Once it is raised, servers that run an older version cannot be members of the cluster. The level
+cannot be lowered. Requires an admin certificate.";
 
 #[derive(Args, Debug)]
 pub(crate) struct RaiseFeatureLevelArgs {
@@ -52,6 +53,9 @@ pub(super) async fn run(args: RaiseFeatureLevelArgs, context: &Context) -> Comma
         args.confirmation.require(consequence, context).await?;
     }
     let level = context.client.raise_level(args.level).await?;
+    if args.level.is_none() && level < FeatureLevel::SUPPORTED.0 {
+        context.out.warn("some servers run an older version and do not support a higher level; see: quorid cluster status");
+    }
     note_visible_attributes(context).await;
     let line = format!("the directory is at feature level {level}");
     context.out.result(&json!({ "level": level }), line)

@@ -453,10 +453,15 @@ impl FeatureLevels {
     fn to_text(self, members: &[ClusterMemberStatus]) -> Option<String> {
         let answered = members.iter().all(|member| member.status.is_ok());
         if self.all > self.level && answered {
+            let (last, status) =
+                answers(members).max_by_key(|(_, status)| status.level_hold_seconds)?;
+            let wait = Duration::from_secs(status.level_hold_seconds);
             return Some(format!(
-                "all servers support feature level {}, which follows after raise_level_after; to \
-                 raise it now: quorid cluster raise-level",
-                self.all
+                "the feature level rises to {} in {} (raise_level_after on {}); to raise it now: \
+                 quorid cluster raise-level",
+                self.all,
+                humantime::format_duration(wait),
+                last.name
             ));
         }
         if self.any <= self.level {

@@ -247,7 +247,7 @@ fn status_says_what_there_is_to_do_about_the_feature_level() {
         (
             &[Some(2), Some(2)],
             Some(
-                "all servers support feature level 2, which follows after raise_level_after; to raise it now: quorid cluster raise-level",
+                "the feature level rises to 2 in 0s (raise_level_after on s2); to raise it now: quorid cluster raise-level",
             ),
         ),
         (
@@ -264,6 +264,13 @@ fn status_says_what_there_is_to_do_about_the_feature_level() {
         assert_eq!(last, expected, "{levels:?}");
         assert_eq!(to_json(&view, &members, None)["level"], 1);
     }
+    let (view, mut members) = at_levels(&[Some(2), Some(2)]);
+    members[0]
+        .status
+        .as_mut()
+        .expect("an answer")
+        .level_hold_seconds = 7_200;
+    assert!(to_text(&view, &members).contains("rises to 2 in 2h (raise_level_after on s1)"));
     let (view, members) = at_levels(&[Some(3), Some(2)]);
     assert_eq!(to_json(&view, &members, None)["supported_level"], 2);
 }
