@@ -103,7 +103,7 @@ struct Run {
 pub(crate) fn run(seed: u64, only: Option<&[usize]>) -> anyhow::Result<TestRunReport> {
     let mut settings = SimulationSettings::for_backups(seed);
     let certificates = SimCertificateFolder::make(settings.machines)?;
-    let data = tempfile::tempdir()?;
+    let data = crate::certificates::temporary_folder()?;
     settings.certificates = certificates.folder().into();
     settings.data = data.path().into();
     note!("seed {seed}: {settings}");

@@ -12,6 +12,14 @@ use rcgen::{
 };
 use tempfile::TempDir;
 
+/// Creates a folder whose name contains the process id. If the name existed, as after a killed run,
+/// tempfile would draw more random numbers from the seed, which would change the run.
+pub(crate) fn temporary_folder() -> std::io::Result<TempDir> {
+    tempfile::Builder::new()
+        .prefix(&format!("quorid-sim-{}-", std::process::id()))
+        .tempdir()
+}
+
 /// Temporary folder with certificates and keys for a simulated cluster. It is deleted when this
 /// value is dropped.
 pub(crate) struct SimCertificateFolder(TempDir);
@@ -19,13 +27,7 @@ pub(crate) struct SimCertificateFolder(TempDir);
 impl SimCertificateFolder {
     /// Creates a certificate authority, a certificate for each server, and one for an admin.
     pub(crate) fn make(servers: &[&str]) -> anyhow::Result<Self> {
-        // The folder's name contains the process id, so that concurrent runs use different names.
-        // If the name existed, tempfile would draw more random numbers from the seed, which would
-        // change the run.
-        let folder = tempfile::Builder::new()
-            .prefix(&format!("quorid-sim-{}-", std::process::id()))
-            .tempdir()
-            .context("making a folder for certificates")?;
+        let folder = temporary_folder().context("making a folder for certificates")?;
         let folder = Self(folder);
         let key = KeyPair::generate_for(&PKCS_ED25519)?;
         let mut ca = params("Simulated CA", "quorid-ca", 1);

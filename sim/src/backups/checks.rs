@@ -209,7 +209,7 @@ impl Checker {
 
 impl BucketCopy {
     fn read(bucket: &Bucket, now_ms: u64) -> anyhow::Result<Self> {
-        let folder = TempDir::new()?;
+        let folder = crate::certificates::temporary_folder()?;
         bucket.copy_to(folder.path())?;
         let archive = Archive::directory(folder.path());
         Ok(Self {
