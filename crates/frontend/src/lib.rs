@@ -1,4 +1,4 @@
-//! What the client interfaces (gRPC, LDAP, SCIM and the web) share: state, callers, the request
+//! Shared code of the interfaces (gRPC, LDAP, SCIM and the web): state, callers, the request
 //! envelope and metrics.
 //!
 //! Each interface parses requests into the types of `quorid_directory`, calls the service, and

@@ -79,7 +79,7 @@ impl Impact {
         Ok(Self::among(users, requirement, is_of_app))
     }
 
-    /// Whom a requirement affects among the users for whom it is set.
+    /// The impact of a requirement on the users for whom it is set.
     #[must_use]
     pub fn among(
         mut users: Vec<AffectedUser>,

@@ -49,7 +49,7 @@ pub struct RestoreOptions {
     pub revocations: Revocations,
 }
 
-/// What a restore revokes, in addition to all sessions and links.
+/// The revocations of a restore, in addition to all sessions and links.
 #[derive(Debug, Clone, Default)]
 pub struct Revocations {
     /// Revokes all server certificates issued up to this time, including those of servers that

@@ -83,7 +83,7 @@ pub trait ObjectView {
     /// Whether single sign-on is set up.
     fn has_sso(&self) -> Result<bool, Self::Error>;
 
-    /// What is recorded of a user's use of an app.
+    /// The record of a user's use of an app.
     fn checklist_line(
         &self,
         account: &ObjectId,

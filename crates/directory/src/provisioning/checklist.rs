@@ -59,7 +59,7 @@ pub struct Line {
     /// Start of the last day (UTC) on which the user logged in to the app, or the app refreshed
     /// their tokens.
     pub last_opened: Option<Time>,
-    /// Who marked the line as done, and when.
+    /// Author and time of marking the line as done.
     pub tick: Option<ChangeMetadata>,
 }
 

@@ -24,7 +24,7 @@ pub(super) struct Failure {
     retry_after: Option<String>,
 }
 
-/// What is at fault for a failure, as far as the response shows.
+/// The cause of a failure, as far as the response shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Blame {
     /// The target works, but refuses this object.

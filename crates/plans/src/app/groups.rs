@@ -138,7 +138,7 @@ impl AppGroups {
         self.0.iter()
     }
 
-    /// Who has access to an app, with the names of its groups.
+    /// The audience of an app, with the names of its groups.
     pub fn open_to(&self, app: &Account) -> OpenTo<String> {
         let names = self
             .groups_of(&app.id)

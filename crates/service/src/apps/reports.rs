@@ -65,7 +65,7 @@ impl From<Fault> for Error {
 /// A request for one page of a report.
 #[derive(Debug)]
 pub struct Request {
-    /// What to report on.
+    /// The subject of the report.
     pub query: Query,
     /// The time of the report, or the end of its period; `None` for the present.
     pub time: Option<Time>,

@@ -276,7 +276,7 @@ impl Delegation<'_> {
         Ok(summaries(&view, ids)?)
     }
 
-    /// What a request for a group gives, which every user may know. `None` if the group takes no
+    /// The terms of a group request, which every user may know. `None` if the group takes no
     /// requests.
     pub fn offer(self, group: &ObjectId) -> Result<Option<Offer>, ServiceError> {
         let view = self.service.node.read()?;

@@ -73,7 +73,7 @@ pub(super) struct Documents {
     pub(super) keys: KeySet,
 }
 
-/// What the cached documents depend on: the version of a provider's settings, or the URL of a
+/// The key of the cached documents: the version of a provider's settings, or the URL of a
 /// client's keys.
 #[derive(Clone, PartialEq, Eq)]
 enum Origin {

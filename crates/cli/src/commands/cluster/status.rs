@@ -35,7 +35,7 @@ const LEASE_ADVICE_ROUND_TRIP_MS: u64 = 20;
 /// Time after which an overview reports a server as starting. It may be waiting to be replaced.
 const OVERVIEW_TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// What to request from each member.
+/// The details to request from each member.
 #[derive(Clone, Copy)]
 pub(super) enum StatusQuery {
     /// Its status, unless it is still starting.

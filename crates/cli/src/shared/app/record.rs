@@ -52,7 +52,7 @@ pub(crate) struct SsoAppCliOutput {
     groups: Vec<String>,
     /// Whether everyone has access.
     everybody: bool,
-    /// What the service account acts as: `app`, `agent`, `api`, `machine` and `provider`.
+    /// Kinds of the service account: `app`, `agent`, `api`, `machine` and `provider`.
     kinds: Vec<&'static str>,
     /// The flows by which it can get tokens.
     flows: Vec<&'static str>,

@@ -33,7 +33,7 @@ fn below(path: &[&'static str]) -> Vec<String> {
     }
 }
 
-/// What a configuration type expects at a key.
+/// The shape that a configuration type expects at a key.
 enum ExpectedConfigValueShape {
     Value,
     Table(&'static [&'static str]),

@@ -21,7 +21,7 @@ const KEPT: [&str; 3] = [EMPLOYEE_NUMBER, "external_id", "valid_from"];
 const UNTERMINATED: &str = "it would rename its user or extend their access, but the file ends without a line \
      break and may be cut off; if it is complete, add one";
 
-/// What the last field of a possibly truncated file determines.
+/// The effect of the last field of a possibly truncated file.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum TruncatedField {
     /// The user's identity, or whether they can log in.
