@@ -1,5 +1,8 @@
 //! Generates Rust types and services from the protobuf files in `proto/`. Needs no `protoc`.
 
+#[path = "build/methods.rs"]
+mod methods;
+
 use std::{env, error::Error, fs, path::PathBuf};
 
 use prost::Message as _;
@@ -77,6 +80,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     )?;
     let out = PathBuf::from(env::var("OUT_DIR")?);
     fs::write(out.join("descriptors.bin"), files.encode_to_vec())?;
+    fs::write(out.join("methods.rs"), methods::table(&files))?;
     let json = |attribute: &str| format!(r#"#[cfg_attr(feature = "json", {attribute})]"#);
     let mut builder = tonic_prost_build::configure();
     let messages = files.file.iter().flat_map(|file| &file.message_type);
@@ -96,7 +100,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     }
     builder
         .message_attribute(".quorid.v1.LackingFeature", json("serde(transparent)"))
-.message_attribute(".quorid.v1.AccessPath", json("serde(transparent)"))
+        .message_attribute(".quorid.v1.AccessPath", json("serde(transparent)"))
         .bytes(".quorid.v1.BackupRows")
         // The protobuf messages in this list contain secrets, so they get no `Debug`
         // implementation, which would print them.

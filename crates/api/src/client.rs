@@ -32,7 +32,7 @@ use crate::{
     report::Draft,
     request_id::{WithLateId, new_request_id},
     retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries, RetryingRpcSender},
-    rpc::{AnyRequest, SHORT_PAGE, UnaryRpcRequest, WriteRpcRequest},
+    rpc::{AnyRequest, RpcRequest, SHORT_PAGE, WriteRequest},
     session::RevisionsSeenByClient,
     watch::watch_elections,
 };
@@ -397,7 +397,7 @@ impl Client {
         self.inner.caller.finder.addresses()
     }
 
-    pub(crate) async fn read<R: UnaryRpcRequest>(
+    pub(crate) async fn read<R: RpcRequest>(
         &self,
         read: Read,
         request: R,
@@ -411,14 +411,14 @@ impl Client {
             .await
     }
 
-    pub(crate) async fn write<R: WriteRpcRequest>(&self, request: R) -> Result<R::Answer, Error> {
+    pub(crate) async fn write<R: WriteRequest>(&self, request: R) -> Result<R::Answer, Error> {
         let plan = self.plan(CallTargetServers::Leader, true);
         self.write_by_plan(plan, request).await
     }
 
     /// Sends a change with the time limits of `plan`, or only validates it if this client makes dry
     /// runs.
-    pub(crate) async fn write_by_plan<R: WriteRpcRequest>(
+    pub(crate) async fn write_by_plan<R: WriteRequest>(
         &self,
         mut plan: CallRoutingAndRetryPolicy,
         mut request: R,
@@ -454,7 +454,7 @@ impl Client {
     }
 
     /// Asks a server to validate a change without making it (a dry run).
-    async fn validate<R: WriteRpcRequest>(&self, change: Change) -> Result<R::Answer, Error> {
+    async fn validate<R: WriteRequest>(&self, change: Change) -> Result<R::Answer, Error> {
         let request = ValidateRequest {
             request: Some(change),
         };
@@ -491,7 +491,7 @@ impl Client {
         }
     }
 
-    pub(crate) async fn call<R: UnaryRpcRequest>(
+    pub(crate) async fn call<R: RpcRequest>(
         &self,
         plan: &CallRoutingAndRetryPolicy,
         request: R,

@@ -20,7 +20,7 @@ use crate::{
         TransferLeadershipRequest,
     },
     retries::{CallRoutingAndRetryPolicy, CallTargetServers, FailedCallTries},
-    rpc::UnaryRpcRequest,
+    rpc::RpcRequest,
     server::ServerConnectionPool,
 };
 
@@ -321,7 +321,7 @@ impl Client {
     /// refused, the first try may have succeeded. It has succeeded if the membership is now as
     /// requested and was not before. `is_done` decides this from the views of the cluster before
     /// the call and now.
-    async fn change_membership<R: UnaryRpcRequest<Answer = ClusterView>>(
+    async fn change_membership<R: RpcRequest<Answer = ClusterView>>(
         &self,
         request: R,
         is_done: impl Fn(&ClusterView, &ClusterView) -> bool,

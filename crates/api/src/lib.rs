@@ -53,6 +53,8 @@ mod config;
 mod connect;
 mod connection;
 mod deleted;
+#[doc(hidden)]
+pub mod encoded;
 mod endpoint;
 mod error;
 mod error_details;

@@ -14,7 +14,7 @@ use crate::{
         validate_request::Request as Change,
     },
     retries::{CallTargetServers, FailedCallTries},
-    rpc::UnaryRpcRequest,
+    rpc::RpcRequest,
 };
 
 /// Changes that a client has [collected](Client::drafting) instead of making them. Clones share
@@ -108,7 +108,7 @@ impl Client {
         self.report(request).await
     }
 
-    async fn report_page<R: UnaryRpcRequest>(
+    async fn report_page<R: RpcRequest>(
         self,
         request: R,
         page: fn(&R::Answer) -> &Option<AccessPage>,
@@ -121,7 +121,7 @@ impl Client {
     }
 
     /// A report may take seconds, so one attempt gets all the time.
-    async fn report<R: UnaryRpcRequest>(&self, request: R) -> Result<R::Answer, Error> {
+    async fn report<R: RpcRequest>(&self, request: R) -> Result<R::Answer, Error> {
         let mut plan = self.plan(CallTargetServers::Leader, false);
         plan.attempt_timeout = plan.deadline;
         self.call(&plan, request, &mut FailedCallTries::default())

@@ -2,13 +2,12 @@
 
 use std::sync::OnceLock;
 
-use futures_util::future::BoxFuture;
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::{
     connection::Http2Connection,
-    rpc::{AnyAnswer, AnyRequest, RpcResponseWithRevision, WriteRpcRequest},
+    rpc::{AnyRequest, PendingReply, WriteRequest},
     session::RevisionsSeenByClient,
 };
 
@@ -30,7 +29,7 @@ impl<'a, R> WithLateId<'a, R> {
     }
 }
 
-impl<R: WriteRpcRequest> AnyRequest for WithLateId<'_, R> {
+impl<R: WriteRequest> AnyRequest for WithLateId<'_, R> {
     fn name(&self) -> &'static str {
         R::NAME
     }
@@ -39,17 +38,13 @@ impl<R: WriteRpcRequest> AnyRequest for WithLateId<'_, R> {
         self.id.get().is_none() && !self.session.is_fresh()
     }
 
-    fn send(
-        &self,
-        via: Http2Connection,
-        until: Instant,
-    ) -> BoxFuture<'_, RpcResponseWithRevision<AnyAnswer>> {
+    fn send(&self, connection: Http2Connection, until: Instant) -> PendingReply {
         let id = self
             .id
             .get_or_init(|| new_request_id(self.session.revision()));
         let mut request = self.request.clone();
         *request.request_id() = id.to_string();
-        Box::pin(async move { request.ask(via, until).await.boxed() })
+        request.send_to(connection, until)
     }
 }
 

@@ -3,25 +3,18 @@
 use quorid_api::proto::{
     self, CancelInvitationsRequest, InvitationResult, InvitationResults, ListInvitationsRequest,
     ListInvitationsResponse, SendInvitationsRequest,
-    account_invitations_server::AccountInvitations,
 };
 use quorid_directory::{AccountInvitation, InvitationStage, ObjectSelector};
 use quorid_service::{InvitationList, InvitationOutcome, InvitationQuery, Issuer, ShownInvitation};
 
 use super::{
     RequestError,
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult},
     convert::{self, pages, timestamp},
     errors::CallError,
 };
 
 const _: () = assert!(quorid_api::INVITATIONS_MAX == AccountInvitation::BATCH_MAX);
-
-grpc_service!(AccountInvitations {
-    send_invitations(SendInvitationsRequest) -> InvitationResults;
-    cancel_invitations(CancelInvitationsRequest) -> InvitationResults;
-    list_invitations(ListInvitationsRequest) -> ListInvitationsResponse;
-});
 
 impl GrpcCall<'_> {
     pub(super) async fn send_invitations(
@@ -52,7 +45,7 @@ impl GrpcCall<'_> {
         Ok(cancelled.await?.map(results))
     }
 
-    async fn list_invitations(
+    pub(super) async fn list_invitations(
         self,
         request: ListInvitationsRequest,
     ) -> GrpcResult<ListInvitationsResponse> {

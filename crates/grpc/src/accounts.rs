@@ -2,26 +2,16 @@
 
 use quorid_api::proto::{
     self, CheckPasswordRequest, CreateAccountRequest, DeleteAccountRequest, GetAccountRequest,
-    ListAccountsRequest, ListAccountsResponse, UpdateAccountRequest, accounts_server::Accounts,
+    ListAccountsRequest, ListAccountsResponse, UpdateAccountRequest,
 };
 use quorid_directory::{InvalidSearchFilter, ObjectSelector};
 use quorid_service::LoginCredentials;
 
 use super::{
     RequestError,
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult},
     convert::{self, pages},
 };
-
-grpc_service!(Accounts {
-    get_account(GetAccountRequest) -> proto::Account;
-    list_accounts(ListAccountsRequest) -> ListAccountsResponse;
-    create_account(CreateAccountRequest) -> proto::Account;
-    update_account(UpdateAccountRequest) -> proto::Account;
-    delete_account(DeleteAccountRequest) -> ();
-    check_password(CheckPasswordRequest) -> proto::Account;
-    list_dormant_accounts(proto::ListDormantAccountsRequest) -> proto::ListDormantAccountsResponse;
-});
 
 impl GrpcCall<'_> {
     pub(super) async fn get_account(
@@ -42,7 +32,7 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn list_dormant_accounts(
+    pub(super) async fn list_dormant_accounts(
         self,
         request: proto::ListDormantAccountsRequest,
     ) -> GrpcResult<proto::ListDormantAccountsResponse> {

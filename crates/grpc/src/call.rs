@@ -1,16 +1,21 @@
 //! Unary gRPC calls, which clients send either as separate calls or on a stream of requests.
 
+use futures_util::stream::BoxStream;
 use quorid_directory::Schema;
 use quorid_frontend::Frontend;
 use quorid_service::{AtRevision, Caller, DirectoryService, ReadConsistency, ServiceError};
+use tonic::Status;
 
 use crate::errors::CallError;
 
 /// Result of a unary gRPC call. The revision becomes a header of the response.
 pub(super) type GrpcResult<T> = Result<AtRevision<T>, CallError>;
 
+/// The responses of a streaming gRPC call.
+pub(super) type ResponseStream<T> = BoxStream<'static, Result<T, Status>>;
+
 /// A unary gRPC call of one client. Each unary method of the API is a method of this type, in the
-/// file of its service.
+/// file of its service, with the name that it has in `quorid_api::unary_methods!`.
 #[derive(Clone, Copy)]
 pub(super) struct GrpcCall<'a> {
     pub(super) frontend: &'a Frontend,
@@ -25,6 +30,12 @@ impl<'a> GrpcCall<'a> {
             service: &frontend.service,
             caller,
         }
+    }
+
+    /// Answers with a value that was not read at a particular revision.
+    pub(super) fn at_current_revision<T>(self, value: T) -> GrpcResult<T> {
+        let revision = self.service.revision();
+        Ok(AtRevision { value, revision })
     }
 
     /// Returns a schema for a request that names these attributes. If this server's schema is
@@ -45,28 +56,3 @@ impl<'a> GrpcCall<'a> {
         }
     }
 }
-
-/// Implements a gRPC service trait. Each listed unary method calls the method of [`GrpcCall`] with
-/// the same name. Other methods, such as streams, are written out after the list and copied
-/// unchanged.
-macro_rules! grpc_service {
-    ($Service:ident {
-        $($method:ident($Request:ty) -> $Response:ty;)*
-    } $($other:tt)*) => {
-        #[tonic::async_trait]
-        impl $Service for $crate::GrpcApiServices {
-            $(async fn $method(
-                &self,
-                request: tonic::Request<$Request>,
-            ) -> Result<tonic::Response<$Response>, tonic::Status> {
-                let caller = $crate::caller(&request)?;
-                let call = $crate::call::GrpcCall::new(&self.0, &caller);
-                let done = call.$method(request.into_inner()).await?;
-                Ok($crate::answer(done.value, done.revision))
-            })*
-            $($other)*
-        }
-    };
-}
-
-pub(super) use grpc_service;

@@ -1,12 +1,11 @@
 //! gRPC service `quorid.v1.Changes`.
 
-use std::{pin::Pin, sync::Arc};
+use std::sync::Arc;
 
-use futures_util::{Stream, stream};
+use futures_util::stream;
 use quorid_api::proto::{
     self, GetChangeRequest, ListChangesRequest, ListChangesResponse, ListHistoryRequest,
     ListHistoryResponse, RevertChangeRequest, WatchChangesRequest, WatchChangesResponse,
-    changes_server::Changes,
 };
 use quorid_directory::Revision;
 use quorid_frontend::Frontend;
@@ -16,47 +15,39 @@ use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
 use super::{
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult, ResponseStream},
     caller,
     convert::{self, pages},
     errors,
 };
 
-grpc_service!(Changes {
-    list_changes(ListChangesRequest) -> ListChangesResponse;
-    get_change(GetChangeRequest) -> proto::Change;
-    list_history(ListHistoryRequest) -> ListHistoryResponse;
-    revert_change(RevertChangeRequest) -> proto::Change;
+pub(super) async fn watch_changes(
+    frontend: &Arc<Frontend>,
+    request: Request<WatchChangesRequest>,
+) -> Result<Response<ResponseStream<WatchChangesResponse>>, Status> {
+    let caller = caller(&request)?;
+    let request = request.into_inner();
+    let since = match (request.since_revision, request.from_the_oldest) {
+        (0, false) => ChangeSubscriptionStart::Now,
+        (0, true) => ChangeSubscriptionStart::Oldest,
+        (revision, _) => ChangeSubscriptionStart::Revision(Revision(revision)),
+    };
+    let history = frontend.service.history();
+    let watch = history.watch_changes(&caller, since).await;
+    let state = WatchChangesStreamState {
+        frontend: Arc::clone(frontend),
+        phase: frontend.phase.clone(),
+        watch: watch.map_err(errors::to_status)?,
+    };
+    let changes = stream::unfold(Some(state), next_changes);
+    Ok(Response::new(Box::pin(changes)))
 }
-    type WatchChangesStream =
-        Pin<Box<dyn Stream<Item = Result<WatchChangesResponse, Status>> + Send>>;
-
-    async fn watch_changes(
-        &self,
-        request: Request<WatchChangesRequest>,
-    ) -> Result<Response<Self::WatchChangesStream>, Status> {
-        let caller = caller(&request)?;
-        let request = request.into_inner();
-        let since = match (request.since_revision, request.from_the_oldest) {
-            (0, false) => ChangeSubscriptionStart::Now,
-            (0, true) => ChangeSubscriptionStart::Oldest,
-            (revision, _) => ChangeSubscriptionStart::Revision(Revision(revision)),
-        };
-        let watch = self.0.service.history().watch_changes(&caller, since).await;
-        let watch = watch.map_err(errors::to_status)?;
-        let state = WatchChangesStreamState {
-            frontend: Arc::clone(&self.0),
-            phase: self.0.phase.clone(),
-            watch,
-        };
-        Ok(Response::new(Box::pin(stream::unfold(
-            Some(state),
-            next_changes,
-        ))))
-    });
 
 impl GrpcCall<'_> {
-    async fn list_changes(self, request: ListChangesRequest) -> GrpcResult<ListChangesResponse> {
+    pub(super) async fn list_changes(
+        self,
+        request: ListChangesRequest,
+    ) -> GrpcResult<ListChangesResponse> {
         let size = convert::page_size(request.page_size)?;
         let consistency = convert::consistency(request.read)?;
         let since = Revision(request.since_revision);
@@ -72,7 +63,7 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn get_change(self, request: GetChangeRequest) -> GrpcResult<proto::Change> {
+    pub(super) async fn get_change(self, request: GetChangeRequest) -> GrpcResult<proto::Change> {
         let consistency = convert::consistency(request.read)?;
         let revision = Revision(request.revision);
         let found = self
@@ -82,7 +73,10 @@ impl GrpcCall<'_> {
         Ok(found.await?.map(|change| convert::change(&change)))
     }
 
-    async fn list_history(self, request: ListHistoryRequest) -> GrpcResult<ListHistoryResponse> {
+    pub(super) async fn list_history(
+        self,
+        request: ListHistoryRequest,
+    ) -> GrpcResult<ListHistoryResponse> {
         let object = convert::object_name(&request.name)?;
         let size = convert::page_size(request.page_size)?;
         let from = pages::HISTORY.start(&request.page_token)?;
@@ -102,7 +96,10 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn revert_change(self, request: RevertChangeRequest) -> GrpcResult<proto::Change> {
+    pub(super) async fn revert_change(
+        self,
+        request: RevertChangeRequest,
+    ) -> GrpcResult<proto::Change> {
         let id = convert::request_id(&request.request_id)?;
         let revision = Revision(request.revision);
         let reverted = self

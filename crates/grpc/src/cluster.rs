@@ -1,100 +1,70 @@
 //! gRPC service `quorid.v1.Cluster`: status and membership of the Raft cluster, settings,
 //! certificate revocations and backups.
 
-use std::{pin::Pin, sync::Arc};
+use std::sync::Arc;
 
-use futures_util::{Stream, StreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorid_api::proto::{
     self, AddServerRequest, BackupPart, BackupRequest, ChangeSettingsRequest, ClusterView,
     GetClusterRequest, GetServerRequest, GetSettingsRequest, ListRevocationsRequest,
     MoveServerRequest, RaiseLevelRequest, RaiseLevelResponse, RemoveServerRequest,
     ReplaceServerRequest, Revocations, RevokeCertificatesRequest, ServerStatus, Settings,
-    TransferLeadershipRequest, WatchClusterRequest, cluster_server::Cluster, revocation,
+    TransferLeadershipRequest, revocation,
 };
 use quorid_directory::{
     CommonName, DirectorySetting, FeatureLevel, HolderName, Revision, SettingChange,
     SettingValueUnit, Time,
 };
-use quorid_frontend::servers::view;
+use quorid_frontend::{Frontend, servers::view};
 use quorid_net::{
     named_server::{NamedServer, NamedServerError, check_name, check_reachable},
     ports::ShutdownPhase,
 };
 use quorid_service::{
-    AtRevision, ObservedCluster, RevocationTimesByHolder, ServerReplacementRequest, ServiceError,
+    AtRevision, ObservedCluster, RevocationTimesByHolder, ServerReplacementRequest,
 };
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
 use super::{
     RequestError, answer, backup,
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult, ResponseStream},
     caller, convert, errors,
 };
 
-grpc_service!(Cluster {
-    get_server(GetServerRequest) -> ServerStatus;
-    add_server(AddServerRequest) -> ClusterView;
-    remove_server(RemoveServerRequest) -> ClusterView;
-    replace_server(ReplaceServerRequest) -> ClusterView;
-    move_server(MoveServerRequest) -> ClusterView;
-    transfer_leadership(TransferLeadershipRequest) -> ClusterView;
-    get_settings(GetSettingsRequest) -> Settings;
-    change_settings(ChangeSettingsRequest) -> Settings;
-    revoke_certificates(RevokeCertificatesRequest) -> Revocations;
-    list_revocations(ListRevocationsRequest) -> Revocations;
-    raise_level(RaiseLevelRequest) -> RaiseLevelResponse;
+/// Streams the members and the leader of the cluster. Like `GetCluster`, it needs no login.
+pub(super) fn watch_cluster(frontend: &Frontend) -> ResponseStream<ClusterView> {
+    let watch = ClusterWatch {
+        cluster: frontend.service.cluster().watch(),
+        phase: frontend.phase.clone(),
+        last_view: None,
+    };
+    Box::pin(stream::unfold(Some(watch), next_view))
 }
-    async fn get_cluster(
-        &self,
-        _request: Request<GetClusterRequest>,
-    ) -> Result<Response<ClusterView>, Status> {
-        let cluster = Arc::clone(&self.0.service.cluster().watch().borrow());
-        Ok(Response::new(view(&cluster)))
-    }
 
-    type WatchClusterStream = Pin<Box<dyn Stream<Item = Result<ClusterView, Status>> + Send>>;
-
-    async fn watch_cluster(
-        &self,
-        _request: Request<WatchClusterRequest>,
-    ) -> Result<Response<Self::WatchClusterStream>, Status> {
-        let watch = WatchClusterStreamState {
-            cluster: self.0.service.cluster().watch(),
-            phase: self.0.phase.clone(),
-            last_view: None,
-        };
-        Ok(Response::new(Box::pin(stream::unfold(
-            Some(watch),
-            next_view,
-        ))))
-    }
-
-    type BackupStream = Pin<Box<dyn Stream<Item = Result<BackupPart, Status>> + Send>>;
-
-    async fn backup(
-        &self,
-        request: Request<BackupRequest>,
-    ) -> Result<Response<Self::BackupStream>, Status> {
-        let caller = caller(&request)?;
-        let BackupRequest {
-            min_revision,
-            with_cluster_secret,
-        } = request.into_inner();
-        let backup = self
-            .0
-            .service.cluster().backup(&caller, Revision(min_revision), with_cluster_secret);
-        let backup = backup.await.map_err(errors::to_status)?;
-        let revision = backup.about.revision;
-        let stalled = backup.stalled();
-        let parts = backup::parts(backup)
-            .map(|part| part.map_err(|fault| errors::to_status(fault.into())));
-        let parts: Self::BackupStream = Box::pin(parts.take_until(Box::pin(stalled)));
-        Ok(answer(parts, revision))
-    });
+pub(super) async fn backup(
+    frontend: &Frontend,
+    request: Request<BackupRequest>,
+) -> Result<Response<ResponseStream<BackupPart>>, Status> {
+    let caller = caller(&request)?;
+    let request = request.into_inner();
+    let min_revision = Revision(request.min_revision);
+    let cluster = frontend.service.cluster();
+    let backup = cluster.backup(&caller, min_revision, request.with_cluster_secret);
+    let backup = backup.await.map_err(errors::to_status)?;
+    let revision = backup.about.revision;
+    let stalled = Box::pin(backup.stalled());
+    let parts = backup::parts(backup).map_err(|fault| errors::to_status(fault.into()));
+    Ok(answer(Box::pin(parts.take_until(stalled)), revision))
+}
 
 impl GrpcCall<'_> {
-    async fn get_server(self, request: GetServerRequest) -> GrpcResult<ServerStatus> {
+    pub(super) async fn get_cluster(self, _: GetClusterRequest) -> GrpcResult<ClusterView> {
+        let cluster = Arc::clone(&self.service.cluster().watch().borrow());
+        self.at_current_revision(view(&cluster))
+    }
+
+    pub(super) async fn get_server(self, request: GetServerRequest) -> GrpcResult<ServerStatus> {
         let min_revision = Revision(request.min_revision);
         let service = self.service;
         let report = service
@@ -108,18 +78,7 @@ impl GrpcCall<'_> {
         })
     }
 
-    /// Returns the response to a membership change, with the current revision of this server.
-    fn changed(
-        self,
-        cluster: Result<Arc<ObservedCluster>, ServiceError>,
-    ) -> GrpcResult<ClusterView> {
-        Ok(AtRevision {
-            value: view(&*cluster?),
-            revision: self.service.revision(),
-        })
-    }
-
-    async fn add_server(self, request: AddServerRequest) -> GrpcResult<ClusterView> {
+    pub(super) async fn add_server(self, request: AddServerRequest) -> GrpcResult<ClusterView> {
         let server = NamedServer {
             name: checked_field("server_name", request.server_name, check_name)?,
             client_address: checked_field(
@@ -129,24 +88,27 @@ impl GrpcCall<'_> {
             )?,
             peer_address: checked_field("peer_address", request.peer_address, check_reachable)?,
         };
-        let service = self.service;
-        let added = service
-            .cluster()
-            .add_server(self.caller, server, request.learner);
-        self.changed(added.await)
+        let cluster = self.service.cluster();
+        let cluster = cluster
+            .add_server(self.caller, server, request.learner)
+            .await?;
+        self.at_current_revision(view(&cluster))
     }
 
-    async fn remove_server(self, request: RemoveServerRequest) -> GrpcResult<ClusterView> {
+    pub(super) async fn remove_server(
+        self,
+        request: RemoveServerRequest,
+    ) -> GrpcResult<ClusterView> {
         let name = required_field("server_name", request.server_name)?;
-        self.changed(
-            self.service
-                .cluster()
-                .remove_server(self.caller, &name)
-                .await,
-        )
+        let cluster = self.service.cluster();
+        let cluster = cluster.remove_server(self.caller, &name).await?;
+        self.at_current_revision(view(&cluster))
     }
 
-    async fn replace_server(self, request: ReplaceServerRequest) -> GrpcResult<ClusterView> {
+    pub(super) async fn replace_server(
+        self,
+        request: ReplaceServerRequest,
+    ) -> GrpcResult<ClusterView> {
         let replacement = ServerReplacementRequest {
             lost: required_field("server_name", request.server_name)?,
             name: optional_field("new_server_name", request.new_server_name, check_name)?,
@@ -157,44 +119,42 @@ impl GrpcCall<'_> {
             )?,
             peer_address: optional_field("peer_address", request.peer_address, check_reachable)?,
         };
-        let replaced = self
-            .service
-            .cluster()
-            .replace_server(self.caller, replacement);
-        self.changed(replaced.await)
+        let cluster = self.service.cluster();
+        let cluster = cluster.replace_server(self.caller, replacement).await?;
+        self.at_current_revision(view(&cluster))
     }
 
-    async fn move_server(self, request: MoveServerRequest) -> GrpcResult<ClusterView> {
+    pub(super) async fn move_server(self, request: MoveServerRequest) -> GrpcResult<ClusterView> {
         let name = required_field("server_name", request.server_name)?;
         let client = optional_field("client_address", request.client_address, check_reachable)?;
         let peers = optional_field("peer_address", request.peer_address, check_reachable)?;
-        let moved = self
-            .service
-            .cluster()
-            .move_server(self.caller, &name, client, peers);
-        self.changed(moved.await)
+        let cluster = self.service.cluster();
+        let cluster = cluster
+            .move_server(self.caller, &name, client, peers)
+            .await?;
+        self.at_current_revision(view(&cluster))
     }
 
-    async fn transfer_leadership(
+    pub(super) async fn transfer_leadership(
         self,
         request: TransferLeadershipRequest,
     ) -> GrpcResult<ClusterView> {
         let name = request.server_name;
         let to = (!name.is_empty()).then_some(name.as_str());
-        self.changed(
-            self.service
-                .cluster()
-                .transfer_leadership(self.caller, to)
-                .await,
-        )
+        let cluster = self.service.cluster();
+        let cluster = cluster.transfer_leadership(self.caller, to).await?;
+        self.at_current_revision(view(&cluster))
     }
 
-    async fn get_settings(self, _: GetSettingsRequest) -> GrpcResult<Settings> {
+    pub(super) async fn get_settings(self, _: GetSettingsRequest) -> GrpcResult<Settings> {
         let found = self.service.cluster().settings(self.caller).await?;
         Ok(found.map(|values| settings(&values)))
     }
 
-    async fn change_settings(self, request: ChangeSettingsRequest) -> GrpcResult<Settings> {
+    pub(super) async fn change_settings(
+        self,
+        request: ChangeSettingsRequest,
+    ) -> GrpcResult<Settings> {
         let changes = setting_changes(&request.changes)?;
         let id = convert::request_id(&request.request_id)?;
         let changed = self
@@ -204,7 +164,7 @@ impl GrpcCall<'_> {
         Ok(changed.await?.map(|values| settings(&values)))
     }
 
-    async fn revoke_certificates(
+    pub(super) async fn revoke_certificates(
         self,
         request: RevokeCertificatesRequest,
     ) -> GrpcResult<Revocations> {
@@ -220,12 +180,18 @@ impl GrpcCall<'_> {
         Ok(revoked.map(|all| revocations(&all)))
     }
 
-    async fn list_revocations(self, _: ListRevocationsRequest) -> GrpcResult<Revocations> {
+    pub(super) async fn list_revocations(
+        self,
+        _: ListRevocationsRequest,
+    ) -> GrpcResult<Revocations> {
         let found = self.service.cluster().revocations(self.caller).await?;
         Ok(found.map(|all| revocations(&all)))
     }
 
-    async fn raise_level(self, request: RaiseLevelRequest) -> GrpcResult<RaiseLevelResponse> {
+    pub(super) async fn raise_level(
+        self,
+        request: RaiseLevelRequest,
+    ) -> GrpcResult<RaiseLevelResponse> {
         let to = (request.level != 0).then_some(FeatureLevel(request.level));
         let raised = self.service.cluster().raise_level(self.caller, to).await?;
         Ok(raised.map(|level| RaiseLevelResponse { level: level.0 }))
@@ -233,7 +199,7 @@ impl GrpcCall<'_> {
 }
 
 /// State of a `WatchCluster` gRPC stream.
-struct WatchClusterStreamState {
+struct ClusterWatch {
     cluster: watch::Receiver<Arc<ObservedCluster>>,
     phase: watch::Receiver<ShutdownPhase>,
     /// Members and leader of the Raft cluster, as last sent to the client.
@@ -244,8 +210,8 @@ struct WatchClusterStreamState {
 /// leader of the cluster change. When the server shuts down, the stream ends with an error that
 /// makes the client use another server.
 async fn next_view(
-    watch: Option<WatchClusterStreamState>,
-) -> Option<(Result<ClusterView, Status>, Option<WatchClusterStreamState>)> {
+    watch: Option<ClusterWatch>,
+) -> Option<(Result<ClusterView, Status>, Option<ClusterWatch>)> {
     let mut watch = watch?;
     loop {
         let current = view(&watch.cluster.borrow_and_update());

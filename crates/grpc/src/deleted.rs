@@ -3,24 +3,18 @@
 use quorid_api::proto::{
     FreeNameRequest, ListDeletedRequest, ListDeletedResponse, ListReservedNamesRequest,
     ListReservedNamesResponse, PurgeRequest, RestoreRequest, RestoreResponse,
-    deleted_server::Deleted,
 };
 
 use super::{
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult},
     convert::{self, pages},
 };
 
-grpc_service!(Deleted {
-    list_deleted(ListDeletedRequest) -> ListDeletedResponse;
-    restore(RestoreRequest) -> RestoreResponse;
-    purge(PurgeRequest) -> ();
-    list_reserved_names(ListReservedNamesRequest) -> ListReservedNamesResponse;
-    free_name(FreeNameRequest) -> ();
-});
-
 impl GrpcCall<'_> {
-    async fn list_deleted(self, request: ListDeletedRequest) -> GrpcResult<ListDeletedResponse> {
+    pub(super) async fn list_deleted(
+        self,
+        request: ListDeletedRequest,
+    ) -> GrpcResult<ListDeletedResponse> {
         let size = convert::page_size(request.page_size)?;
         let after = pages::DELETED.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
@@ -35,7 +29,7 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn restore(self, request: RestoreRequest) -> GrpcResult<RestoreResponse> {
+    pub(super) async fn restore(self, request: RestoreRequest) -> GrpcResult<RestoreResponse> {
         let target = convert::object_name(&request.name)?;
         let id = convert::request_id(&request.request_id)?;
         let restored = self
@@ -46,7 +40,7 @@ impl GrpcCall<'_> {
         Ok(restored.map(|shown| convert::restored(&shown)))
     }
 
-    async fn purge(self, request: PurgeRequest) -> GrpcResult<()> {
+    pub(super) async fn purge(self, request: PurgeRequest) -> GrpcResult<()> {
         let target = convert::object_name(&request.name)?;
         let id = convert::request_id(&request.request_id)?;
         Ok(self
@@ -57,7 +51,7 @@ impl GrpcCall<'_> {
             .map(drop))
     }
 
-    async fn list_reserved_names(
+    pub(super) async fn list_reserved_names(
         self,
         request: ListReservedNamesRequest,
     ) -> GrpcResult<ListReservedNamesResponse> {
@@ -74,7 +68,7 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn free_name(self, request: FreeNameRequest) -> GrpcResult<()> {
+    pub(super) async fn free_name(self, request: FreeNameRequest) -> GrpcResult<()> {
         let name = convert::username(&request.login_name)?;
         let id = convert::request_id(&request.request_id)?;
         Ok(self

@@ -1,20 +1,16 @@
 //! gRPC service `quorid.v1.Mail`: tests of a server's email settings.
 
-use quorid_api::proto::{SendTestMailRequest, SendTestMailResponse, mail_server::Mail};
+use quorid_api::proto::{SendTestMailRequest, SendTestMailResponse};
 use quorid_directory::AttributeSyntax;
 use quorid_service::AtRevision;
 
 use super::{
     RequestError,
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult},
 };
 
-grpc_service!(Mail {
-    send_test_mail(SendTestMailRequest) -> SendTestMailResponse;
-});
-
 impl GrpcCall<'_> {
-    async fn send_test_mail(
+    pub(super) async fn send_test_mail(
         self,
         request: SendTestMailRequest,
     ) -> GrpcResult<SendTestMailResponse> {

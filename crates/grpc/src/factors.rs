@@ -2,21 +2,18 @@
 
 use quorid_api::proto::{
     ListFactorsRequest, ListFactorsResponse, ResetFactorsRequest, ResetFactorsResponse,
-    factors_server::Factors,
 };
 
 use super::{
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult},
     convert,
 };
 
-grpc_service!(Factors {
-    list_factors(ListFactorsRequest) -> ListFactorsResponse;
-    reset_factors(ResetFactorsRequest) -> ResetFactorsResponse;
-});
-
 impl GrpcCall<'_> {
-    async fn list_factors(self, request: ListFactorsRequest) -> GrpcResult<ListFactorsResponse> {
+    pub(super) async fn list_factors(
+        self,
+        request: ListFactorsRequest,
+    ) -> GrpcResult<ListFactorsResponse> {
         let account = convert::account_name(&request.account)?;
         let consistency = convert::consistency(request.read)?;
         let service = self.service;

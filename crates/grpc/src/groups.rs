@@ -3,32 +3,20 @@
 use quorid_api::proto::{
     self, AddTimedMembersRequest, ChangeMembersRequest, CreateGroupRequest, DeleteGroupRequest,
     GetGroupRequest, ListGroupsRequest, ListGroupsResponse, ListMembersRequest,
-    ListMembersResponse, UpdateGroupRequest, groups_server::Groups,
+    ListMembersResponse, UpdateGroupRequest,
 };
 use quorid_service::{ChangeRequest, DeleteRequest};
 
 use super::{
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult},
     convert::{self, pages},
 };
 
-grpc_service!(Groups {
-    get_group(GetGroupRequest) -> proto::Group;
-    list_groups(ListGroupsRequest) -> ListGroupsResponse;
-    create_group(CreateGroupRequest) -> proto::Group;
-    update_group(UpdateGroupRequest) -> proto::Group;
-    delete_group(DeleteGroupRequest) -> ();
-    change_members(ChangeMembersRequest) -> proto::Group;
-    add_timed_members(AddTimedMembersRequest) -> proto::Group;
-    list_members(ListMembersRequest) -> ListMembersResponse;
-    request_membership(proto::RequestMembershipRequest) -> ();
-    withdraw_request(proto::WithdrawRequestRequest) -> ();
-    answer_request(proto::AnswerRequestRequest) -> ();
-    list_membership_requests(proto::ListMembershipRequestsRequest) -> proto::ListMembershipRequestsResponse;
-});
-
 impl GrpcCall<'_> {
-    async fn list_groups(self, request: ListGroupsRequest) -> GrpcResult<ListGroupsResponse> {
+    pub(super) async fn list_groups(
+        self,
+        request: ListGroupsRequest,
+    ) -> GrpcResult<ListGroupsResponse> {
         let size = convert::page_size(request.page_size)?;
         let after = pages::GROUPS.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
@@ -43,7 +31,10 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn list_members(self, request: ListMembersRequest) -> GrpcResult<ListMembersResponse> {
+    pub(super) async fn list_members(
+        self,
+        request: ListMembersRequest,
+    ) -> GrpcResult<ListMembersResponse> {
         let group = convert::group_name(&request.name)?;
         let size = convert::page_size(request.page_size)?;
         let after = pages::MEMBERS.start(&request.page_token)?;

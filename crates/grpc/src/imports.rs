@@ -2,7 +2,7 @@
 
 use quorid_api::proto::{
     self, ImportClientSecretRequest, ImportCredentialsRequest, ImportedCredentials,
-    import_credentials_request::Person, imports_server::Imports,
+    import_credentials_request::Person,
 };
 use quorid_directory::TokenLabel;
 use quorid_factors::{ImportedPasskey, TotpSeed};
@@ -11,17 +11,12 @@ use zeroize::Zeroizing;
 
 use super::{
     RequestError,
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult},
     convert,
 };
 
-grpc_service!(Imports {
-    import_credentials(ImportCredentialsRequest) -> proto::Account;
-    import_client_secret(ImportClientSecretRequest) -> ();
-});
-
 impl GrpcCall<'_> {
-    async fn import_credentials(
+    pub(super) async fn import_credentials(
         self,
         request: ImportCredentialsRequest,
     ) -> GrpcResult<proto::Account> {
@@ -50,7 +45,10 @@ impl GrpcCall<'_> {
         Ok(imported.map(|shown| convert::account(&shown)))
     }
 
-    async fn import_client_secret(self, request: ImportClientSecretRequest) -> GrpcResult<()> {
+    pub(super) async fn import_client_secret(
+        self,
+        request: ImportClientSecretRequest,
+    ) -> GrpcResult<()> {
         let secret = Zeroizing::new(request.secret);
         let app = convert::account_name(&request.account)?;
         let label = TokenLabel::parse(&request.label)

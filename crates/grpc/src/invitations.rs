@@ -3,55 +3,40 @@
 
 use quorid_api::proto::{
     HoldRequest, HoldResponse, SharedMailSettings, SharedSettings, TakeRequest, TakeResponse,
-    invitations_server::Invitations,
 };
 use quorid_outbound::email::EmailSettings;
 use quorid_service::{Exchange, InvitationId, InviteCommandMessage};
-use tonic::{Request, Response, Status};
 
-use super::{GrpcApiServices, RequestError, caller, errors::to_status};
+use super::{
+    RequestError,
+    call::{GrpcCall, GrpcResult},
+};
 
-#[tonic::async_trait]
-impl Invitations for GrpcApiServices {
-    async fn hold(&self, request: Request<HoldRequest>) -> Result<Response<HoldResponse>, Status> {
-        let caller = caller(&request)?;
-        let HoldRequest {
-            invitation_id,
-            invited,
-            request,
-            answer,
-            last,
-        } = request.into_inner();
-        let id = id(&invitation_id)?;
-        let message = InviteCommandMessage {
-            answer: (!answer.is_empty()).then_some(Exchange { request, answer }),
-            last,
+impl GrpcCall<'_> {
+    pub(super) async fn hold(self, request: HoldRequest) -> GrpcResult<HoldResponse> {
+        let id = id(&request.invitation_id)?;
+        let exchange = Exchange {
+            request: request.request,
+            answer: request.answer,
         };
-        let waiting = self
-            .0
-            .service
-            .invitations()
-            .renew(&caller, id, &invited, message);
-        let waiting = waiting
-            .await
-            .map_err(to_status)?
-            .map(|waiting| HoldResponse {
-                request: waiting.request,
-                client_address: waiting.from.to_string(),
-            });
-        Ok(Response::new(waiting.unwrap_or_default()))
+        let message = InviteCommandMessage {
+            answer: (!exchange.answer.is_empty()).then_some(exchange),
+            last: request.last,
+        };
+        let invitations = self.service.invitations();
+        let waiting = invitations.renew(self.caller, id, &request.invited, message);
+        let response = waiting.await?.map(|waiting| HoldResponse {
+            request: waiting.request,
+            client_address: waiting.from.to_string(),
+        });
+        self.at_current_revision(response.unwrap_or_default())
     }
 
-    async fn take(&self, request: Request<TakeRequest>) -> Result<Response<TakeResponse>, Status> {
-        let caller = caller(&request)?;
-        let asked = request.into_inner();
-        let id = id(&asked.invitation_id)?;
-        let service = &self.0.service;
-        let taken = service
-            .invitations()
-            .submit_request(&caller, &id, asked.request);
-        let taken = taken.map_err(to_status)?;
-        let shared = &self.0.shared;
+    pub(super) async fn take(self, request: TakeRequest) -> GrpcResult<TakeResponse> {
+        let id = id(&request.invitation_id)?;
+        let invitations = self.service.invitations();
+        let taken = invitations.submit_request(self.caller, &id, request.request)?;
+        let shared = &self.frontend.shared;
         // This call needs no login, so addresses and email settings are sent only with the answer
         // to an invitation.
         let private_settings = match taken.answer {
@@ -70,19 +55,20 @@ impl Invitations for GrpcApiServices {
                     .flat_map(|http| &http.proxies)
                     .map(ToString::to_string)
                     .collect(),
-                url: self.0.url().unwrap_or_default(),
+                url: self.frontend.url().unwrap_or_default(),
                 fallback: Some(shared.fallback.clone()),
                 mail: shared.mail.as_ref().map(shared_email),
                 language: shared.language.to_owned(),
-                floating_ip: self.0.entrance.floating_ip(),
-                has_acme: service
+                floating_ip: self.frontend.entrance.floating_ip(),
+                has_acme: self
+                    .service
                     .certificates()
                     .stored()
                     .is_ok_and(|stored| stored.acme.is_some()),
                 ..SharedSettings::default()
             },
         };
-        Ok(Response::new(TakeResponse {
+        self.at_current_revision(TakeResponse {
             held: taken.held,
             answer: taken.answer.unwrap_or_default(),
             settings: Some(SharedSettings {
@@ -97,7 +83,7 @@ impl Invitations for GrpcApiServices {
                 has_password_length_min: shared.password_length_min.is_some(),
                 ..private_settings
             }),
-        }))
+        })
     }
 }
 

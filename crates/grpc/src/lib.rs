@@ -12,6 +12,7 @@ mod changes;
 mod cluster;
 mod convert;
 mod deleted;
+mod dispatch;
 mod email;
 pub mod errors;
 mod factors;
@@ -37,20 +38,12 @@ mod validate;
 
 use std::sync::Arc;
 
-use axum::{middleware, response::IntoResponse as _};
-use quorid_api::proto::{
-    account_invitations_server::AccountInvitationsServer, accounts_server::AccountsServer,
-    certificates_server::CertificatesServer, changes_server::ChangesServer,
-    cluster_server::ClusterServer, deleted_server::DeletedServer,
-    deliveries_server::DeliveriesServer, doctor_server::DoctorServer,
-    factors_server::FactorsServer, groups_server::GroupsServer, imports_server::ImportsServer,
-    invitations_server::InvitationsServer, logins_server::LoginsServer, mail_server::MailServer,
-    providers_server::ProvidersServer, reports_server::ReportsServer,
-    requests_server::RequestsServer, schema_server::SchemaServer, site_server::SiteServer,
-    sources_server::SourcesServer, sso_server::SsoServer, tokens_server::TokensServer,
+use axum::{middleware, response::IntoResponse as _, routing::any};
+use quorid_directory::Revision;
+use quorid_frontend::{
+    Frontend, caller_of,
+    methods::{API_SERVICES, DESCRIPTORS},
 };
-use quorid_directory::{Revision, SsoConfiguration};
-use quorid_frontend::{Frontend, caller_of, methods::DESCRIPTORS};
 use quorid_service::{Caller, Interface};
 use tonic::{
     Request, Response, Status,
@@ -64,78 +57,28 @@ use self::errors::RequestError;
 pub use self::invitations::shared_email;
 pub use self::local::local_client;
 
-/// Maximum size in bytes of a gRPC message from a client.
-const MESSAGE_BYTES_MAX: usize = 64 * 1024;
-
 /// Name of the gRPC response header with the revision of the directory. Error responses have the
 /// header too.
 const REVISION_HEADER: &str = "quorid-revision";
 
-/// Implementation of all gRPC services of the package `quorid.v1`.
-struct GrpcApiServices(Arc<Frontend>);
-
 /// Creates the router for all gRPC services, with the middleware for their calls.
 pub fn router(frontend: &Arc<Frontend>) -> axum::Router {
-    let api = Arc::new(GrpcApiServices(Arc::clone(frontend)));
-    let mut routes = Routes::default();
-    macro_rules! add_services {
-        ($($Server:ident),*) => {
-            $(routes = routes.add_service(
-                $Server::from_arc(Arc::clone(&api)).max_decoding_message_size(MESSAGE_BYTES_MAX),
-            );)*
-        };
-    }
-    add_services!(
-        AccountsServer,
-        AccountInvitationsServer,
-        GroupsServer,
-        RequestsServer,
-        SchemaServer,
-        TokensServer,
-        FactorsServer,
-        LoginsServer,
-        ChangesServer,
-        DeletedServer,
-        DeliveriesServer,
-        ProvidersServer,
-        ImportsServer,
-        ClusterServer,
-        MailServer,
-        SiteServer,
-        CertificatesServer,
-        DoctorServer,
-        SourcesServer,
-        InvitationsServer
-    );
-    // The single sign-on service accepts larger messages, because they can contain the login page's
-    // logos.
-    let sso_bytes_max = MESSAGE_BYTES_MAX + 2 * SsoConfiguration::LOGO_BYTES_MAX;
-    routes = routes
-        .add_service(
-            ReportsServer::from_arc(Arc::clone(&api))
-                .max_decoding_message_size(quorid_api::Draft::BYTES_MAX),
-        )
-        .add_service(SsoServer::from_arc(api).max_decoding_message_size(sso_bytes_max))
-        .add_service(health::service(frontend));
     let reflection_builder = || {
         DESCRIPTORS.into_iter().fold(
             reflection::Builder::configure(),
             reflection::Builder::register_encoded_file_descriptor_set,
         )
     };
-    routes = routes
-        .add_service(
-            reflection_builder()
-                .build_v1()
-                .expect("the descriptors were made by the build"),
-        )
-        .add_service(
-            reflection_builder()
-                .build_v1alpha()
-                .expect("the descriptors were made by the build"),
-        );
-    routes
-        .into_axum_router()
+    let built = "the descriptors were made by the build";
+    let mut router = Routes::new(health::service(frontend))
+        .add_service(reflection_builder().build_v1().expect(built))
+        .add_service(reflection_builder().build_v1alpha().expect(built))
+        .into_axum_router();
+    for service in API_SERVICES.iter() {
+        let methods = any(dispatch::dispatch).with_state(Arc::clone(frontend));
+        router = router.route(&format!("/{service}/{{*method}}"), methods);
+    }
+    router
         .layer(middleware::from_fn_with_state(
             Arc::clone(frontend),
             call_middleware::wrap,

@@ -2,23 +2,20 @@
 
 use quorid_api::proto::{
     self, CountLoginsRequest, CountLoginsResponse, ListAllLoginsRequest, ListAllLoginsResponse,
-    ListLoginsRequest, ListLoginsResponse, LoginHour, logins_server::Logins,
+    ListLoginsRequest, ListLoginsResponse, LoginHour,
 };
 use quorid_service::{LoginCounts, LoginEntry, LoginFailure};
 
 use super::{
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult},
     convert::{self, pages, timestamp},
 };
 
-grpc_service!(Logins {
-    list_logins(ListLoginsRequest) -> ListLoginsResponse;
-    list_all_logins(ListAllLoginsRequest) -> ListAllLoginsResponse;
-    count_logins(CountLoginsRequest) -> CountLoginsResponse;
-});
-
 impl GrpcCall<'_> {
-    async fn list_logins(self, request: ListLoginsRequest) -> GrpcResult<ListLoginsResponse> {
+    pub(super) async fn list_logins(
+        self,
+        request: ListLoginsRequest,
+    ) -> GrpcResult<ListLoginsResponse> {
         let account = convert::account_name(&request.account)?;
         let consistency = convert::consistency(request.read)?;
         let logins = self.service.logins();
@@ -30,7 +27,7 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn list_all_logins(
+    pub(super) async fn list_all_logins(
         self,
         request: ListAllLoginsRequest,
     ) -> GrpcResult<ListAllLoginsResponse> {
@@ -58,7 +55,10 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn count_logins(self, _: CountLoginsRequest) -> GrpcResult<CountLoginsResponse> {
+    pub(super) async fn count_logins(
+        self,
+        _: CountLoginsRequest,
+    ) -> GrpcResult<CountLoginsResponse> {
         let hourly = self.service.logins().hourly(self.caller, 24).await?;
         Ok(hourly.map(|hourly| CountLoginsResponse {
             hours: hourly.hours.into_iter().map(hour).collect(),

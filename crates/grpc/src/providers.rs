@@ -5,7 +5,7 @@ use quorid_api::{
     proto::{
         ListProviderLinksRequest, ListProviderLinksResponse, ListProvidersRequest,
         ListProvidersResponse, RemoveProviderLinkRequest, SaveProviderRequest, TestProviderRequest,
-        TestProviderResponse, providers_server::Providers,
+        TestProviderResponse,
     },
 };
 use quorid_frontend::provider_settings;
@@ -17,20 +17,12 @@ use zeroize::Zeroizing;
 
 use super::{
     RequestError,
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult},
     convert,
 };
 
-grpc_service!(Providers {
-    list_providers(ListProvidersRequest) -> ListProvidersResponse;
-    save_provider(SaveProviderRequest) -> proto::Provider;
-    test_provider(TestProviderRequest) -> TestProviderResponse;
-    list_provider_links(ListProviderLinksRequest) -> ListProviderLinksResponse;
-    remove_provider_link(RemoveProviderLinkRequest) -> ListProviderLinksResponse;
-});
-
 impl GrpcCall<'_> {
-    async fn list_providers(
+    pub(super) async fn list_providers(
         self,
         request: ListProvidersRequest,
     ) -> GrpcResult<ListProvidersResponse> {
@@ -41,7 +33,10 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn save_provider(self, request: SaveProviderRequest) -> GrpcResult<proto::Provider> {
+    pub(super) async fn save_provider(
+        self,
+        request: SaveProviderRequest,
+    ) -> GrpcResult<proto::Provider> {
         let secret = Zeroizing::new(request.client_secret);
         let given = request.settings.unwrap_or_default();
         let preset =
@@ -73,7 +68,10 @@ impl GrpcCall<'_> {
             .map(provider))
     }
 
-    async fn test_provider(self, request: TestProviderRequest) -> GrpcResult<TestProviderResponse> {
+    pub(super) async fn test_provider(
+        self,
+        request: TestProviderRequest,
+    ) -> GrpcResult<TestProviderResponse> {
         let error = match self
             .service
             .providers()
@@ -90,7 +88,7 @@ impl GrpcCall<'_> {
         })
     }
 
-    async fn list_provider_links(
+    pub(super) async fn list_provider_links(
         self,
         request: ListProviderLinksRequest,
     ) -> GrpcResult<ListProviderLinksResponse> {
@@ -104,7 +102,7 @@ impl GrpcCall<'_> {
             .map(links))
     }
 
-    async fn remove_provider_link(
+    pub(super) async fn remove_provider_link(
         self,
         request: RemoveProviderLinkRequest,
     ) -> GrpcResult<ListProviderLinksResponse> {

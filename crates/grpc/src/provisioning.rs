@@ -6,7 +6,6 @@ use quorid_api::proto::{
     self, ControlReceiverRequest, GetReceiptRequest, ListReceiversRequest, ListReceiversResponse,
     PreviewDeliveriesRequest, PreviewDeliveriesResponse, TestReceiverRequest, TestReceiverResponse,
     TickOffRequest, control_receiver_request::Control as RequestedControl,
-    deliveries_server::Deliveries,
 };
 use quorid_directory::{
     Revision,
@@ -20,21 +19,12 @@ use zeroize::Zeroizing;
 
 use super::{
     RequestError,
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult},
     convert::{self, timestamp},
 };
 
-grpc_service!(Deliveries {
-    list_receivers(ListReceiversRequest) -> ListReceiversResponse;
-    control_receiver(ControlReceiverRequest) -> proto::Receiver;
-    test_receiver(TestReceiverRequest) -> TestReceiverResponse;
-    preview_deliveries(PreviewDeliveriesRequest) -> PreviewDeliveriesResponse;
-    get_receipt(GetReceiptRequest) -> proto::Receipt;
-    tick_off(TickOffRequest) -> proto::Receipt;
-});
-
 impl GrpcCall<'_> {
-    async fn list_receivers(
+    pub(super) async fn list_receivers(
         self,
         request: ListReceiversRequest,
     ) -> GrpcResult<ListReceiversResponse> {
@@ -51,7 +41,7 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn control_receiver(
+    pub(super) async fn control_receiver(
         self,
         request: ControlReceiverRequest,
     ) -> GrpcResult<proto::Receiver> {
@@ -94,7 +84,10 @@ impl GrpcCall<'_> {
             .map(target))
     }
 
-    async fn test_receiver(self, request: TestReceiverRequest) -> GrpcResult<TestReceiverResponse> {
+    pub(super) async fn test_receiver(
+        self,
+        request: TestReceiverRequest,
+    ) -> GrpcResult<TestReceiverResponse> {
         let app = convert::account_name(&request.app)?;
         let protocol = protocol(&request.protocol)?;
         let sent = self
@@ -120,7 +113,7 @@ impl GrpcCall<'_> {
         })
     }
 
-    async fn preview_deliveries(
+    pub(super) async fn preview_deliveries(
         self,
         request: PreviewDeliveriesRequest,
     ) -> GrpcResult<PreviewDeliveriesResponse> {
@@ -148,7 +141,10 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn get_receipt(self, request: GetReceiptRequest) -> GrpcResult<proto::Receipt> {
+    pub(super) async fn get_receipt(
+        self,
+        request: GetReceiptRequest,
+    ) -> GrpcResult<proto::Receipt> {
         let account = convert::account_name(&request.account)?;
         let wait = Duration::from_millis(request.wait_ms.into());
         let deliveries = self.service.deliveries();
@@ -158,7 +154,7 @@ impl GrpcCall<'_> {
             .map(receipt))
     }
 
-    async fn tick_off(self, request: TickOffRequest) -> GrpcResult<proto::Receipt> {
+    pub(super) async fn tick_off(self, request: TickOffRequest) -> GrpcResult<proto::Receipt> {
         let account = convert::account_name(&request.account)?;
         let app = convert::account_name(&request.app)?;
         let id = convert::request_id(&request.request_id)?;

@@ -7,8 +7,7 @@ use std::collections::BTreeMap;
 use prost_types::Timestamp;
 use quorid_api::proto::{
     self, AccessEffects, ListAccessChangesRequest, ListAccessChangesResponse, ListAccessRequest,
-    ListAccessResponse, PreviewAccessRequest, reports_server::Reports,
-    validate_request::Request as Planned,
+    ListAccessResponse, PreviewAccessRequest, validate_request::Request as Planned,
 };
 use quorid_directory::{
     ChangeMetadata, ObjectKind, ObjectSelector, Revision, Schema, Time,
@@ -24,18 +23,15 @@ use quorid_service::{
 
 use super::{
     RequestError,
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult},
     convert::{self, pages, timestamp},
 };
 
-grpc_service!(Reports {
-    list_access(ListAccessRequest) -> ListAccessResponse;
-    list_access_changes(ListAccessChangesRequest) -> ListAccessChangesResponse;
-    preview_access(PreviewAccessRequest) -> AccessEffects;
-});
-
 impl GrpcCall<'_> {
-    async fn list_access(self, message: ListAccessRequest) -> GrpcResult<ListAccessResponse> {
+    pub(super) async fn list_access(
+        self,
+        message: ListAccessRequest,
+    ) -> GrpcResult<ListAccessResponse> {
         let mut request = request(message.query.unwrap_or_default())?;
         let reports = self.service.reports(&*self.frontend.threads);
         let mut certificates = BTreeMap::new();
@@ -59,7 +55,7 @@ impl GrpcCall<'_> {
         Ok(response)
     }
 
-    async fn list_access_changes(
+    pub(super) async fn list_access_changes(
         self,
         message: ListAccessChangesRequest,
     ) -> GrpcResult<ListAccessChangesResponse> {
@@ -96,7 +92,10 @@ impl GrpcCall<'_> {
         Ok(message.await.map_err(ServiceError::from)?)
     }
 
-    async fn preview_access(self, message: PreviewAccessRequest) -> GrpcResult<AccessEffects> {
+    pub(super) async fn preview_access(
+        self,
+        message: PreviewAccessRequest,
+    ) -> GrpcResult<AccessEffects> {
         let schema = self
             .service
             .objects()

@@ -17,9 +17,8 @@ use futures_util::{FutureExt as _, Stream, future::BoxFuture};
 use quorid_api::{
     SHORT_PAGE,
     proto::{
-        ExchangeError, ExchangeRequest, ExchangeResponse, ValidateRequest, ValidateResponse,
+        ExchangeError, ExchangeRequest, ExchangeResponse,
         exchange_request::Request as StreamRequest, exchange_response::Answer as StreamResponse,
-        requests_server::Requests,
     },
 };
 use quorid_frontend::{
@@ -42,10 +41,7 @@ use tokio::{
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::{
-    RequestError,
-    call::{GrpcCall, grpc_service},
-    call_middleware::DEADLINE_MAX,
-    caller, errors, revision_in,
+    RequestError, call::GrpcCall, call_middleware::DEADLINE_MAX, caller, errors, revision_in,
 };
 
 /// Maximum number of unfinished requests on a gRPC stream. The server rejects further requests.
@@ -58,49 +54,43 @@ const UNAUTHENTICATED_MAX: usize = 256;
 /// requests until the client has received these refusals.
 const REFUSED_MAX: usize = 8;
 
-grpc_service!(Requests {
-    validate(ValidateRequest) -> ValidateResponse;
+pub(super) fn exchange(
+    frontend: &Arc<Frontend>,
+    request: Request<Streaming<ExchangeRequest>>,
+) -> Result<Response<MultiplexedResponseStream>, Status> {
+    let caller = caller(&request)?;
+    let parent = traces::parent(request.metadata().as_ref());
+    let mut phase = frontend.phase.clone();
+    let remote = request.extensions().get::<Remote>().cloned();
+    let caller_info = RequestStreamCallerInfo {
+        frontend: Arc::clone(frontend),
+        caller,
+        remote: remote.clone(),
+        parent,
+    };
+    let revoked = async move {
+        match remote {
+            Some(remote) => remote.until_revoked().await,
+            None => future::pending().await,
+        }
+    };
+    let closing = async move {
+        tokio::select! {
+            () = ShutdownPhase::Closing.reached(&mut phase) => errors::shutting_down(),
+            () = revoked => errors::to_status(AccessDenied::CertificateRevoked.into()),
+        }
+    };
+    Ok(Response::new(MultiplexedResponseStream {
+        caller_info: Arc::new(caller_info),
+        requests: Some(request.into_inner()),
+        closing: closing.boxed(),
+        in_flight: HashMap::new(),
+        calls: JoinSet::new(),
+        refused: Vec::new(),
+        idle_timer: StreamIdleTimer::now(),
+        final_error: None,
+    }))
 }
-    type ExchangeStream = MultiplexedResponseStream;
-
-    async fn exchange(
-        &self,
-        request: Request<Streaming<ExchangeRequest>>,
-    ) -> Result<Response<MultiplexedResponseStream>, Status> {
-        let caller = caller(&request)?;
-        let parent = traces::parent(request.metadata().as_ref());
-        let mut phase = self.0.phase.clone();
-        let remote = request.extensions().get::<Remote>().cloned();
-        let caller_info = RequestStreamCallerInfo {
-            frontend: Arc::clone(&self.0),
-            caller,
-            remote: remote.clone(),
-            parent,
-        };
-        let revoked = async move {
-            match remote {
-                Some(remote) => remote.until_revoked().await,
-                None => future::pending().await,
-            }
-        };
-        let closing = async move {
-            tokio::select! {
-                () = ShutdownPhase::Closing.reached(&mut phase) => errors::shutting_down(),
-                () = revoked => errors::to_status(AccessDenied::CertificateRevoked.into()),
-            }
-        };
-        Ok(Response::new(MultiplexedResponseStream {
-            caller_info: Arc::new(caller_info),
-            requests: Some(request.into_inner()),
-            closing: closing.boxed(),
-            in_flight: HashMap::new(),
-            calls: JoinSet::new(),
-            refused: Vec::new(),
-            idle_timer: StreamIdleTimer::now(),
-            final_error: None,
-        }))
-    }
-);
 
 /// Client of a gRPC request stream, and the shared server state needed to execute its requests.
 struct RequestStreamCallerInfo {

@@ -2,21 +2,15 @@
 
 use quorid_api::proto::{
     AddAttributeRequest, AttributeDefinition, ListAttributesRequest, ListAttributesResponse,
-    schema_server::Schema,
 };
 
 use super::{
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult},
     convert,
 };
 
-grpc_service!(Schema {
-    list_attributes(ListAttributesRequest) -> ListAttributesResponse;
-    add_attribute(AddAttributeRequest) -> AttributeDefinition;
-});
-
 impl GrpcCall<'_> {
-    async fn list_attributes(
+    pub(super) async fn list_attributes(
         self,
         request: ListAttributesRequest,
     ) -> GrpcResult<ListAttributesResponse> {
@@ -31,7 +25,10 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn add_attribute(self, request: AddAttributeRequest) -> GrpcResult<AttributeDefinition> {
+    pub(super) async fn add_attribute(
+        self,
+        request: AddAttributeRequest,
+    ) -> GrpcResult<AttributeDefinition> {
         let definition = convert::definition(request.attribute.unwrap_or_default())?;
         let id = convert::request_id(&request.request_id)?;
         let added = self

@@ -5,28 +5,13 @@ use std::time::Duration;
 use quorid_api::proto::{
     CertificateStatus, ChangeCertificatesRequest, ChangeSiteRequest, GetCertificatesRequest,
     GetSiteRequest, RunChecksRequest, RunChecksResponse, SiteSettings,
-    certificates_server::Certificates, doctor_server::Doctor, site_server::Site,
 };
 use quorid_service::AtRevision;
 
-use super::call::{GrpcCall, GrpcResult, grpc_service};
-
-grpc_service!(Site {
-    get_site(GetSiteRequest) -> SiteSettings;
-    change_site(ChangeSiteRequest) -> SiteSettings;
-});
-
-grpc_service!(Certificates {
-    get_certificates(GetCertificatesRequest) -> CertificateStatus;
-    change_certificates(ChangeCertificatesRequest) -> CertificateStatus;
-});
-
-grpc_service!(Doctor {
-    run_checks(RunChecksRequest) -> RunChecksResponse;
-});
+use super::call::{GrpcCall, GrpcResult};
 
 impl GrpcCall<'_> {
-    async fn get_certificates(
+    pub(super) async fn get_certificates(
         self,
         request: GetCertificatesRequest,
     ) -> GrpcResult<CertificateStatus> {
@@ -39,7 +24,7 @@ impl GrpcCall<'_> {
         Ok(self.frontend.certificate_status(stored).await?)
     }
 
-    async fn change_certificates(
+    pub(super) async fn change_certificates(
         self,
         request: ChangeCertificatesRequest,
     ) -> GrpcResult<CertificateStatus> {
@@ -49,7 +34,7 @@ impl GrpcCall<'_> {
         Ok(self.frontend.certificates(self.caller).await?)
     }
 
-    async fn run_checks(self, _: RunChecksRequest) -> GrpcResult<RunChecksResponse> {
+    pub(super) async fn run_checks(self, _: RunChecksRequest) -> GrpcResult<RunChecksResponse> {
         // The caller may just have applied a fix.
         let checks = Box::pin(self.frontend.run_checks(self.caller, Duration::ZERO)).await?;
         Ok(AtRevision {
@@ -60,11 +45,11 @@ impl GrpcCall<'_> {
         })
     }
 
-    async fn get_site(self, _: GetSiteRequest) -> GrpcResult<SiteSettings> {
+    pub(super) async fn get_site(self, _: GetSiteRequest) -> GrpcResult<SiteSettings> {
         Ok(self.frontend.site(self.caller).await?)
     }
 
-    async fn change_site(self, request: ChangeSiteRequest) -> GrpcResult<SiteSettings> {
+    pub(super) async fn change_site(self, request: ChangeSiteRequest) -> GrpcResult<SiteSettings> {
         self.frontend.change_site(self.caller, &request).await?;
         Ok(self.frontend.site(self.caller).await?)
     }

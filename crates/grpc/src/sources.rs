@@ -2,21 +2,13 @@
 
 use quorid_api::proto::{
     ListSourcesRequest, RecordFileSyncRequest, RemoveSourceRequest, SetSourceRequest, SourceList,
-    SyncSourceRequest, sources_server::Sources,
+    SyncSourceRequest,
 };
 
-use super::call::{GrpcCall, GrpcResult, grpc_service};
-
-grpc_service!(Sources {
-    list_sources(ListSourcesRequest) -> SourceList;
-    set_source(SetSourceRequest) -> SourceList;
-    remove_source(RemoveSourceRequest) -> SourceList;
-    sync_source(SyncSourceRequest) -> SourceList;
-    record_file_sync(RecordFileSyncRequest) -> SourceList;
-});
+use super::call::{GrpcCall, GrpcResult};
 
 impl GrpcCall<'_> {
-    async fn list_sources(self, request: ListSourcesRequest) -> GrpcResult<SourceList> {
+    pub(super) async fn list_sources(self, request: ListSourcesRequest) -> GrpcResult<SourceList> {
         let name = &request.unstored_of;
         Ok(self
             .frontend
@@ -24,22 +16,28 @@ impl GrpcCall<'_> {
             .await?)
     }
 
-    async fn set_source(self, request: SetSourceRequest) -> GrpcResult<SourceList> {
+    pub(super) async fn set_source(self, request: SetSourceRequest) -> GrpcResult<SourceList> {
         Ok(Box::pin(self.frontend.set_source(self.caller, request)).await?)
     }
 
-    async fn remove_source(self, request: RemoveSourceRequest) -> GrpcResult<SourceList> {
+    pub(super) async fn remove_source(
+        self,
+        request: RemoveSourceRequest,
+    ) -> GrpcResult<SourceList> {
         Ok(self
             .frontend
             .remove_source(self.caller, &request.name)
             .await?)
     }
 
-    async fn sync_source(self, request: SyncSourceRequest) -> GrpcResult<SourceList> {
+    pub(super) async fn sync_source(self, request: SyncSourceRequest) -> GrpcResult<SourceList> {
         Ok(self.frontend.request_sync(self.caller, &request).await?)
     }
 
-    async fn record_file_sync(self, request: RecordFileSyncRequest) -> GrpcResult<SourceList> {
+    pub(super) async fn record_file_sync(
+        self,
+        request: RecordFileSyncRequest,
+    ) -> GrpcResult<SourceList> {
         Ok(self.frontend.record_file_sync(self.caller, request).await?)
     }
 }

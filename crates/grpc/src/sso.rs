@@ -2,27 +2,23 @@
 
 use quorid_api::proto::{
     ChangeSsoRequest, ClaimsPreview, GetSsoRequest, PreviewClaimsRequest, SsoConfiguration,
-    sso_server::Sso,
 };
 
 use super::{
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult},
     convert,
 };
 
-grpc_service!(Sso {
-    get_sso(GetSsoRequest) -> SsoConfiguration;
-    change_sso(ChangeSsoRequest) -> SsoConfiguration;
-    preview_claims(PreviewClaimsRequest) -> ClaimsPreview;
-});
-
 impl GrpcCall<'_> {
-    async fn get_sso(self, _: GetSsoRequest) -> GrpcResult<SsoConfiguration> {
+    pub(super) async fn get_sso(self, _: GetSsoRequest) -> GrpcResult<SsoConfiguration> {
         let found = self.service.sso().overview(self.caller).await?;
         Ok(found.map(|sso| convert::sso_configuration(sso, self.frontend)))
     }
 
-    async fn change_sso(self, request: ChangeSsoRequest) -> GrpcResult<SsoConfiguration> {
+    pub(super) async fn change_sso(
+        self,
+        request: ChangeSsoRequest,
+    ) -> GrpcResult<SsoConfiguration> {
         let change = convert::sso_change(request)?;
         let service = self.service;
         let changed = service
@@ -33,7 +29,10 @@ impl GrpcCall<'_> {
             .map(|sso| convert::sso_configuration(sso, self.frontend)))
     }
 
-    async fn preview_claims(self, request: PreviewClaimsRequest) -> GrpcResult<ClaimsPreview> {
+    pub(super) async fn preview_claims(
+        self,
+        request: PreviewClaimsRequest,
+    ) -> GrpcResult<ClaimsPreview> {
         let request = convert::preview_request(request)?;
         let preview = self.service.sso().preview(self.caller, request).await?;
         Ok(preview.map(convert::claims_preview))

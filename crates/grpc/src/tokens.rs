@@ -2,23 +2,19 @@
 
 use quorid_api::proto::{
     CreatePasswordLinkRequest, CreatePasswordLinkResponse, CreateTokenRequest, CreateTokenResponse,
-    ListTokensRequest, ListTokensResponse, RevokeTokensRequest, tokens_server::Tokens,
+    ListTokensRequest, ListTokensResponse, RevokeTokensRequest,
 };
 
 use super::{
-    call::{GrpcCall, GrpcResult, grpc_service},
+    call::{GrpcCall, GrpcResult},
     convert::{self, pages},
 };
 
-grpc_service!(Tokens {
-    create_token(CreateTokenRequest) -> CreateTokenResponse;
-    create_password_link(CreatePasswordLinkRequest) -> CreatePasswordLinkResponse;
-    list_tokens(ListTokensRequest) -> ListTokensResponse;
-    revoke_tokens(RevokeTokensRequest) -> ();
-});
-
 impl GrpcCall<'_> {
-    async fn create_token(self, request: CreateTokenRequest) -> GrpcResult<CreateTokenResponse> {
+    pub(super) async fn create_token(
+        self,
+        request: CreateTokenRequest,
+    ) -> GrpcResult<CreateTokenResponse> {
         let new = convert::new_token(request)?;
         let created = self.service.tokens().create(self.caller, new).await?;
         Ok(created.map(|created| CreateTokenResponse {
@@ -27,7 +23,7 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn create_password_link(
+    pub(super) async fn create_password_link(
         self,
         request: CreatePasswordLinkRequest,
     ) -> GrpcResult<CreatePasswordLinkResponse> {
@@ -40,7 +36,10 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn list_tokens(self, request: ListTokensRequest) -> GrpcResult<ListTokensResponse> {
+    pub(super) async fn list_tokens(
+        self,
+        request: ListTokensRequest,
+    ) -> GrpcResult<ListTokensResponse> {
         let size = convert::page_size(request.page_size)?;
         let after = pages::TOKENS.start(&request.page_token)?;
         let consistency = convert::consistency(request.read)?;
@@ -68,7 +67,7 @@ impl GrpcCall<'_> {
         }))
     }
 
-    async fn revoke_tokens(self, request: RevokeTokensRequest) -> GrpcResult<()> {
+    pub(super) async fn revoke_tokens(self, request: RevokeTokensRequest) -> GrpcResult<()> {
         let tokens = convert::revoked_tokens(request.tokens)?;
         let id = convert::request_id(&request.request_id)?;
         Ok(self
