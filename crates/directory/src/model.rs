@@ -36,6 +36,10 @@ use std::{
 
 use self::id::ObjectId;
 
+pub(crate) const MINUTE_MS: u64 = 60 * 1_000;
+pub(crate) const HOUR_MS: u64 = 60 * MINUTE_MS;
+pub(crate) const DAY_MS: u64 = 24 * HOUR_MS;
+
 /// A revision of the directory: the log index of the last command that changed it. It is 0 before
 /// the first command.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -72,7 +76,6 @@ impl Time {
     /// Midnight (UTC) at the start of the day that contains this time.
     #[must_use]
     pub const fn day(self) -> Self {
-        const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
         Self(self.0 - self.0 % DAY_MS)
     }
 }
@@ -336,6 +339,11 @@ impl ChangeMetadata {
     pub fn address(&self) -> Option<&ClientAddress> {
         (!self.is_by_server()).then_some(&self.client)
     }
+}
+
+/// The first characters of a text, to limit its size in an error or a stored record.
+pub(crate) fn truncate(text: &str, chars_max: usize) -> String {
+    text.chars().take(chars_max).collect()
 }
 
 /// Position of the first character that is not visible ASCII, counted from 1.

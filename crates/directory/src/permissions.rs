@@ -63,6 +63,7 @@ use std::{collections::BTreeSet, convert::Infallible, fmt};
 
 pub(crate) use admins::has_permanent_admin;
 use by_token::check_token;
+pub use joining::is_privileged;
 use strum::IntoStaticStr;
 pub use vouching::is_held_by_stranger;
 pub(crate) use vouching::vouched_after;
@@ -88,7 +89,6 @@ use crate::{
         id::ObjectId,
         object::{DirectoryObject, ObjectKind, SchemaViolation, SearchKey},
         schema::{AttributeLabel, CLIENT_ALIAS, LOGIN_NAME, MAIL, ROLE, Schema, WriteAccess},
-        value::AttributeValue,
     },
     providers::{check_new_credential, is_provider},
     provisioning::has_provisioning_target,
@@ -264,12 +264,22 @@ pub fn roles_in_use<O: ObjectView>(
 /// Whether an account has any role. This runs on every login, so the search starts from the groups
 /// with roles, not from the account's groups.
 pub(crate) fn has_role<O: ObjectView>(objects: &O, account: &ObjectId) -> Result<bool, O::Error> {
+    let groups = groups_with_roles(objects)?;
+    Ok(!groups.is_empty() && is_member_of_any(objects, account, groups)?)
+}
+
+/// The groups that grant this role themselves.
+fn groups_with_role<O: ObjectView>(objects: &O, role: Role) -> Result<Vec<ObjectId>, O::Error> {
+    objects.indexed(&SearchKey::for_text(ROLE, role.as_str()))
+}
+
+/// The groups that grant any role themselves. May contain duplicates.
+fn groups_with_roles<O: ObjectView>(objects: &O) -> Result<Vec<ObjectId>, O::Error> {
     let mut groups = Vec::new();
     for role in Role::ALL {
-        let value = AttributeValue::Text(role.as_str().to_owned());
-        groups.extend(objects.indexed(&SearchKey::new(ROLE, &value))?);
+        groups.extend(groups_with_role(objects, role)?);
     }
-    Ok(!groups.is_empty() && is_member_of_any(objects, account, groups)?)
+    Ok(groups)
 }
 
 /// Reason why the search for the groups of an object ended early.
@@ -302,9 +312,7 @@ fn roles_top_down<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<
     let direct: BTreeSet<_> = objects.groups_of(id)?.into_iter().chain([*id]).collect();
     let mut roles = BTreeSet::new();
     for role in Role::ALL {
-        let value = AttributeValue::Text(role.as_str().to_owned());
-        let groups = objects.indexed(&SearchKey::new(ROLE, &value))?;
-        if contain_any_of(objects, groups, &direct)? {
+        if contain_any_of(objects, groups_with_role(objects, role)?, &direct)? {
             roles.insert(role);
         }
     }
@@ -340,8 +348,7 @@ fn contain_any_of<O: ObjectView>(
 }
 
 pub(crate) fn own_roles(group: &DirectoryObject) -> impl Iterator<Item = Role> {
-    let values = group.values(ROLE).iter();
-    values.filter_map(|value| Role::parse(value.as_text()?))
+    group.texts(ROLE).filter_map(Role::parse)
 }
 
 /// Like [`authorize`], but returns both kinds of errors in one type, so that `?` works.
@@ -404,7 +411,7 @@ fn check_roles<O: ObjectView>(
             // Groups grant scopes and roles by service name. If clients identify a service by a URL
             // or an alias, it would keep working after taking another service's name, and would get
             // that service's grants.
-            let has_other_name = is_api(target) || !target.values(CLIENT_ALIAS).is_empty();
+            let has_other_name = is_api(target) || target.has(CLIENT_ALIAS);
             if level < ObjectAccessLevel::Admin && is_rename && has_other_name {
                 return Err(role_needed_for(schema.name(LOGIN_NAME), Role::Operator));
             }
@@ -436,7 +443,7 @@ fn check_roles<O: ObjectView>(
                 TokenPurpose::PasswordLink
                     if caller == ClientWithRoles::Anyone
                         && target.kind == ObjectKind::User
-                        && !target.values(MAIL).is_empty() =>
+                        && target.has(MAIL) =>
                 {
                     if is_privileged(objects, &target.id)? {
                         Err(role_needed(Role::Operator))
@@ -668,12 +675,6 @@ impl ClientWithRoles {
 /// Whether a service is an identity provider or has a provisioning target.
 fn is_admin_only(object: &DirectoryObject) -> bool {
     is_provider(object) || has_provisioning_target(object)
-}
-
-/// Whether an object has a role, or can get one by joining groups. Only admins change such an
-/// object.
-pub fn is_privileged<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<bool, O::Error> {
-    joining::can_reach_role(objects, id)
 }
 
 /// Whether a deleted object would have a role after a restore. Roles of its former groups count

@@ -183,7 +183,7 @@ pub enum Refusal {
 
 /// Whether an object is a provider.
 pub fn is_provider(object: &DirectoryObject) -> bool {
-    object.kind == ObjectKind::Service && !object.values(PROVIDER_ISSUER).is_empty()
+    object.kind == ObjectKind::Service && object.has(PROVIDER_ISSUER)
 }
 
 /// The claims of a provider that a group follows, each with its value.

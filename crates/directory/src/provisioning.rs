@@ -84,7 +84,7 @@ impl Protocol {
 
 /// Whether a service has a SCIM target or a webhook endpoint.
 pub(crate) fn has_provisioning_target(service: &DirectoryObject) -> bool {
-    let has_address = |protocol: &Protocol| !service.values(protocol.address()).is_empty();
+    let has_address = |protocol: &Protocol| service.has(protocol.address());
     Protocol::ALL.iter().any(has_address)
 }
 

@@ -14,14 +14,14 @@ use crate::{
     groups::members::{DirectoryLimit, check_limit},
     history::recorded::DirectoryWideChange,
     model::{
-        CommonName, Revision, StoredHash, Time,
+        CommonName, MINUTE_MS, Revision, StoredHash, Time,
         object::{DirectoryObject, SchemaViolation},
         schema::{PASSWORD_SOURCE, SOURCE_PASSWORD_TIME},
+        truncate,
     },
     permissions::Action,
 };
 
-const MINUTE_MS: u64 = 60 * 1_000;
 /// Prefix of the admin name under which the leader syncs a source.
 const AUTHOR_PREFIX: &str = "source:";
 
@@ -190,9 +190,9 @@ impl SourceRun {
             self.details.push(format!("and {left_out} more"));
         }
         for text in self.details.iter_mut().chain([&mut self.summary]) {
-            *text = text.chars().take(Self::CHARS_MAX).collect();
+            *text = truncate(text, Self::CHARS_MAX);
         }
-        self.error = self.error.chars().take(4 * Self::CHARS_MAX).collect();
+        self.error = truncate(&self.error, 4 * Self::CHARS_MAX);
         self
     }
 }

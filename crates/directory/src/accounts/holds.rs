@@ -162,12 +162,9 @@ impl DirectoryObject {
             let values_max = HOLDS_MAX - 1;
             return Err(SchemaViolation::TooMany { values_max });
         }
-        match automatic_count {
-            0 => self.attributes.remove(&HOLDS),
-            _ => self
-                .attributes
-                .insert(HOLDS, holds.iter().map(Hold::value).collect()),
-        };
+        // The manual hold is stored only together with others.
+        let stored: &[Hold] = if automatic_count == 0 { &[] } else { &holds };
+        self.set_values(HOLDS, stored.iter().map(Hold::value).collect());
         if holds.is_empty() && self.is_set(DISABLED) {
             self.attributes.remove(&DISABLED);
         } else if !holds.is_empty() && !self.is_set(DISABLED) {

@@ -19,7 +19,7 @@ use crate::{
     },
     history::recorded::HistoryRecord,
     model::{
-        Time,
+        DAY_MS, Time,
         edit::{AttributeEdit, EditAction},
         id::ObjectId,
         object::{DirectoryObject, ObjectKind, time_value, unix_ms},
@@ -30,7 +30,6 @@ use crate::{
     site::settings::DirectorySetting,
 };
 
-const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Time from the warning to the deadline.
 const GRACE_MS: u64 = 14 * DAY_MS;
 /// Reason in the record of the change that disables an account. Stored records depend on the text.

@@ -88,8 +88,7 @@ pub(crate) fn confirm_rename<'a, O: ObjectView>(
 ) -> Result<Cow<'a, [AttributeEdit]>, O::Error> {
     let is_manager =
         *principal != Principal::Unauthenticated && principal.account() != Some(account.id);
-    let is_trusted = !account.values(SSH_PUBLIC_KEY).is_empty()
-        || !account.values(CONFIRMED_LOGIN_NAME).is_empty();
+    let is_trusted = account.has(SSH_PUBLIC_KEY) || account.has(CONFIRMED_LOGIN_NAME);
     if is_manager
         && is_trusted
         && let Some(confirmation) = confirmation(edits)

@@ -314,7 +314,7 @@ impl Case<'_> {
             }
         }
         require(
-            !admission.scopes.is_empty() || api.values(API_SCOPE).is_empty(),
+            !admission.scopes.is_empty() || !api.has(API_SCOPE),
             Refusal::NoScope,
         )
     }

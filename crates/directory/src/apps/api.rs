@@ -7,7 +7,6 @@ use crate::model::{
     id::ObjectId,
     object::DirectoryObject,
     schema::{API_SCOPE, CALLS_API},
-    syntax::referenced,
 };
 
 /// The API of a login, and the scopes that the app may have there at most.
@@ -28,7 +27,7 @@ impl ApiAccess {
 
 /// Ids of the APIs for which a client may get tokens. They may have been deleted.
 pub fn called_apis(client: &DirectoryObject) -> impl Iterator<Item = ObjectId> {
-    client.values(CALLS_API).iter().filter_map(referenced)
+    client.referenced_ids(CALLS_API)
 }
 
 /// The value of `grants` that gives a scope of an API, or a role in an app.

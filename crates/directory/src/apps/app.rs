@@ -77,7 +77,6 @@ pub struct App<'a> {
 impl<'a> App<'a> {
     /// Parses any service account, including one with [violations](Self::violations).
     pub fn parse(service: &'a DirectoryObject) -> Self {
-        let has = |attribute| !service.values(attribute).is_empty();
         let is_api = is_api(service);
         let kind = if is_app(service) {
             Kind::App
@@ -98,8 +97,8 @@ impl<'a> App<'a> {
             is_api,
             has_login_options: kind == Kind::App || has_keycloak_format(service),
             is_public: is_public(service),
-            has_key: has(CLIENT_KEY) || has(CLIENT_KEYS_ADDRESS),
-            has_workload: has(WORKLOAD),
+            has_key: service.has(CLIENT_KEY) || service.has(CLIENT_KEYS_ADDRESS),
+            has_workload: service.has(WORKLOAD),
         }
     }
 
@@ -135,14 +134,14 @@ impl<'a> App<'a> {
         if row.is_some_and(|row| row.syntax == AttributeSyntax::Flag) {
             self.service.is_set(attribute)
         } else {
-            !self.service.values(attribute).is_empty()
+            self.service.has(attribute)
         }
     }
 }
 
 /// Whether an object is an app: a service account that users can log in to.
 pub fn is_app(object: &DirectoryObject) -> bool {
-    object.kind == ObjectKind::Service && !object.values(REDIRECT_URI).is_empty()
+    object.kind == ObjectKind::Service && object.has(REDIRECT_URI)
 }
 
 /// Suffix of the redirect URIs of an app that uses forward authentication.
@@ -156,15 +155,12 @@ pub fn is_behind_proxy(app: &DirectoryObject) -> bool {
 
 /// Whether an object is an API: a service account that is the audience of access tokens.
 pub fn is_api(object: &DirectoryObject) -> bool {
-    object.kind == ObjectKind::Service && !object.values(API_ADDRESS).is_empty()
+    object.kind == ObjectKind::Service && object.has(API_ADDRESS)
 }
 
 /// Whether an object is an app, an API or an M2M app, and so may use the OAuth endpoints.
 pub fn is_oauth_client(object: &DirectoryObject) -> bool {
-    is_app(object)
-        || is_api(object)
-        || !object.values(CALLS_API).is_empty()
-        || has_keycloak_format(object)
+    is_app(object) || is_api(object) || object.has(CALLS_API) || has_keycloak_format(object)
 }
 
 pub(super) fn is_public(client: &DirectoryObject) -> bool {
@@ -173,5 +169,5 @@ pub(super) fn is_public(client: &DirectoryObject) -> bool {
 
 /// Whether a service uses SAML instead of OAuth.
 pub fn uses_saml(service: &DirectoryObject) -> bool {
-    !service.values(SAML_ENTITY).is_empty()
+    service.has(SAML_ENTITY)
 }

@@ -62,10 +62,10 @@ impl Subject {
             Self::Username if account.kind == ObjectKind::User => {
                 Some(account.username().to_owned())
             }
-            Self::Former if !account.values(FORMER_SUBJECT).is_empty() => {
+            Self::Former if account.has(FORMER_SUBJECT) => {
                 Some(account.text(FORMER_SUBJECT).to_owned())
             }
-            Self::Former if !account.values(MACHINE_SUBJECT).is_empty() => {
+            Self::Former if account.has(MACHINE_SUBJECT) => {
                 Some(account.text(MACHINE_SUBJECT).to_owned())
             }
             Self::Id | Self::Email | Self::Username | Self::Former => Some(account.id.to_string()),

@@ -110,14 +110,14 @@ impl Flow {
                 }
             }
             Self::ClientCredentials | Self::TokenExchange => {
-                let has_target = !client.values(CALLS_API).is_empty()
+                let has_target = client.has(CALLS_API)
                     || (self == Self::ClientCredentials && has_own_tokens(client));
                 if is_public(client) || !has_target {
                     return Err(FlowRefusal::NoMachine);
                 }
             }
         }
-        let is_allowed = if client.values(CLIENT_FLOW).is_empty() || uses_saml(client) {
+        let is_allowed = if !client.has(CLIENT_FLOW) || uses_saml(client) {
             self.is_default(client, level)
         } else {
             client.texts(CLIENT_FLOW).any(|name| name == self.as_str())
@@ -168,7 +168,7 @@ pub fn flows(client: &DirectoryObject, level: FeatureLevel) -> impl Iterator<Ite
 /// The names of a service's kinds. A service from below feature level 14 may be both an identity
 /// provider and a client.
 pub fn kinds(service: &DirectoryObject) -> impl Iterator<Item = &'static str> {
-    let only_calls = !service.values(CALLS_API).is_empty() && !is_app(service) && !is_api(service);
+    let only_calls = service.has(CALLS_API) && !is_app(service) && !is_api(service);
     let kinds = [
         ("app", is_app(service) || awaits_address(service)),
         ("agent", is_agent(service)),
@@ -206,7 +206,7 @@ pub fn has_own_tokens(client: &DirectoryObject) -> bool {
 
 /// Whether a migrated client becomes an app with its first exact redirect URI.
 pub fn awaits_address(client: &DirectoryObject) -> bool {
-    !is_app(client) && !client.values(REDIRECT_PATTERN).is_empty()
+    !is_app(client) && client.has(REDIRECT_PATTERN)
 }
 
 /// The client id by which a service knows itself: its first alias, or its username.

@@ -14,12 +14,13 @@ use crate::{
         view::{ObjectView, StateView},
     },
     history::recorded::DirectoryWideChange,
-    model::{Revision, Time, id::ObjectId, schema::LOGOUT_NOTICE_ADDRESS, syntax::AttributeSyntax},
+    model::{
+        DAY_MS, Revision, Time, id::ObjectId, schema::LOGOUT_NOTICE_ADDRESS,
+        syntax::AttributeSyntax,
+    },
     permissions::Action,
     site::{Site, SiteText},
 };
-
-const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// Replicated configuration of single sign-on.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -376,7 +377,7 @@ pub(crate) fn takes_backchannel_logouts<O: ObjectView>(
     app: &ObjectId,
 ) -> Result<bool, O::Error> {
     let app = objects.object(app)?;
-    Ok(app.is_some_and(|app| !app.values(LOGOUT_NOTICE_ADDRESS).is_empty()))
+    Ok(app.is_some_and(|app| app.has(LOGOUT_NOTICE_ADDRESS)))
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use crate::{
     },
     groups::{
         delegation::{self, RequestKey},
-        members::{GroupMembership, set_version},
+        members::GroupMembership,
         ruled_groups::RulePass,
     },
     history::change_record::ChangeRecord,
@@ -242,7 +242,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     ) -> RuleResult<V> {
         let mut after = before.clone();
         let now = self.stamp.time;
-        set_version(&mut after, self.revision, self.stamp);
+        after.set_version(self.revision, self.stamp);
         events.push(StateChangeEvent::ObjectStored(after.clone()));
         let has_expired = unix_ms(after.text(EXPIRES)).is_some_and(|ms| ms <= now.0);
         if has_expired {

@@ -16,7 +16,6 @@ use crate::{
     provisioning::{Checklist, Item, Line, ProvisioningTarget, RemoteCopy, TargetId},
 };
 
-const LOWEST: ObjectId = ObjectId::from_bytes([0; 16]);
 const HIGHEST: ObjectId = ObjectId::from_bytes([u8::MAX; 16]);
 
 /// An overlay on a state that overrides objects, unique values and memberships. Everything else,
@@ -185,7 +184,9 @@ impl<V: StateView> ObjectView for Draft<'_, V> {
     }
 
     fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, V::Error> {
-        let changes = self.groups.range((*member, LOWEST)..=(*member, HIGHEST));
+        let changes = self
+            .groups
+            .range((*member, ObjectId::MIN)..=(*member, HIGHEST));
         let groups = patched(
             self.base.groups_of(member)?,
             changes.map(|((_, group), exists)| (*group, *exists)),
@@ -254,7 +255,9 @@ impl<V: StateView> StateView for Draft<'_, V> {
             kind,
             member,
         };
-        let changes = self.memberships.range(bound(LOWEST)..=bound(HIGHEST));
+        let changes = self
+            .memberships
+            .range(bound(ObjectId::MIN)..=bound(HIGHEST));
         let stored =
             self.base
                 .members(group, kind, limit.saturating_add(changes.clone().count()))?;

@@ -339,16 +339,7 @@ impl<V: StateView> OperationExecution<'_, V> {
 
     /// An object that this command creates, still without attributes.
     pub(crate) fn new_object(&self, id: ObjectId, kind: ObjectKind) -> DirectoryObject {
-        DirectoryObject {
-            id,
-            kind,
-            created: self.stamp.clone(),
-            changed: self.stamp.clone(),
-            version: self.revision,
-            password_version: None,
-            is_vouched: None,
-            attributes: BTreeMap::new(),
-        }
+        DirectoryObject::empty(id, kind, self.revision, self.stamp.clone())
     }
 
     pub(crate) fn delete(self, object: DirectoryObject) -> RuleResult<V> {
@@ -500,7 +491,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             .map(StateChangeEvent::SettingChanged);
         let mut events: Vec<_> = raised.into_iter().chain(setting_changes).collect();
         if is < FeatureLevel::DEADLINES && FeatureLevel::DEADLINES <= to {
-            let first = DueTask::ScheduleAccounts(ObjectId::from_bytes([0; 16]));
+            let first = DueTask::ScheduleAccounts(ObjectId::MIN);
             events.push(StateChangeEvent::DeadlineStored(first.at(self.stamp.time)));
         }
         let crosses = |level| is < level && level <= to;
@@ -667,8 +658,7 @@ pub(crate) fn change<V: StateView>(
             ..Execution::unchanged(before)
         });
     }
-    after.version = revision;
-    after.changed = stamp;
+    after.set_version(revision, stamp);
     if verifier_changed && !keeps_password {
         after.password_version = verifier.as_ref().map(|_| revision);
     }

@@ -334,7 +334,7 @@ pub(crate) fn end_memberships<V: StateView>(
                 previous: group.version,
                 joined_by_rule: false,
             });
-            set_version(&mut group, revision, stamp.clone());
+            group.set_version(revision, stamp.clone());
             touched.push(StateChangeEvent::ObjectStored(group));
         }
     }
@@ -595,10 +595,4 @@ fn nesting_depth<E>(
         layer = next_layer;
     }
     Ok(height)
-}
-
-/// Sets the version of a changed group, and the time, author and client address of its last change.
-pub(crate) fn set_version(group: &mut DirectoryObject, revision: Revision, stamp: ChangeMetadata) {
-    group.version = revision;
-    group.changed = stamp;
 }

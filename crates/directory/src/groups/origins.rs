@@ -113,7 +113,7 @@ pub fn origins_of<V: StateView>(
     kind: ObjectKind,
     member: &ObjectId,
 ) -> Result<Vec<Origin>, V::Error> {
-    let has_rule = kind == ObjectKind::User && !group.values(MEMBER_RULE).is_empty();
+    let has_rule = kind == ObjectKind::User && group.has(MEMBER_RULE);
     let stored = view.stored_origins(&group.id, member)?;
     // Clearing a rule keeps the members that it added, which then count as manual.
     let is_kept = stored.contains(&Origin::Rule) && !has_rule;

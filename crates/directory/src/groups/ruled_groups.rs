@@ -23,7 +23,6 @@ use crate::{
     groups::{
         members::{
             DirectoryLimit, GroupMembership, NewGroupMemberValidator, all_groups_of, check_limit,
-            set_version,
         },
         origins::{Origin, Origins},
         staged::CurrentGroupMembers,
@@ -110,7 +109,7 @@ fn follow_group<V: StateView>(
     let begin_pass = |kind| {
         let pass = RulePass {
             group: group.id,
-            after: ObjectId::from_bytes([0; 16]),
+            after: ObjectId::MIN,
             kind,
         };
         StateChangeEvent::DeadlineStored(DueTask::ApplyRule(pass).at(record.stamp.time))
@@ -122,7 +121,7 @@ fn follow_group<V: StateView>(
         return Ok(is_undone.then(|| begin_pass(RulePassKind::Withdrawing)));
     };
     let mut sources = [FOLLOWS_CLAIM, MAY_JOIN, REVIEW_PERIOD].into_iter();
-    if sources.any(|source| !group.values(source).is_empty()) || group.is_set(TAKES_REQUESTS) {
+    if sources.any(|source| group.has(source)) || group.is_set(TAKES_REQUESTS) {
         return reject_for_rule(view, SchemaViolation::RuleAndOtherSource);
     }
     // Members may have been staged before the group got its rule.
@@ -204,7 +203,7 @@ fn follow_user<V: StateView>(
             previous: group.version,
             joined_by_rule: matches,
         });
-        set_version(&mut group, user.version, record.stamp.clone());
+        group.set_version(user.version, record.stamp.clone());
         events.push(StateChangeEvent::ObjectStored(group));
     }
     check_group_count(view, record)
@@ -286,7 +285,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             events.push(StateChangeEvent::DeadlineStored(rest.at(self.stamp.time)));
         }
         let mut group = before.clone();
-        set_version(&mut group, self.revision, self.stamp.clone());
+        group.set_version(self.revision, self.stamp.clone());
         let mut record = ChangeRecord {
             reason: REASON.to_owned(),
             ..ChangeRecord::between(Some(&before), &group)

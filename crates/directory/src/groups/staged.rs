@@ -19,7 +19,7 @@ use crate::{
     groups::{
         members::{
             GroupMemberChanges, GroupMembership, NewGroupMemberValidator, check_is_group,
-            requested_memberships, set_version,
+            requested_memberships,
         },
         ruled_groups::check_agrees,
         timed_members::EndChange,
@@ -290,7 +290,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     ) -> Execution {
         if let (true, None, Some((_, before))) = (is_changed, &executed.record, &executed.object) {
             let mut after = before.clone();
-            set_version(&mut after, self.revision, self.stamp);
+            after.set_version(self.revision, self.stamp);
             let record = ChangeRecord::between(Some(before), &after);
             let events = vec![StateChangeEvent::ObjectStored(after.clone())];
             executed = Execution::object(after, record, events);

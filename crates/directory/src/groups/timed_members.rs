@@ -33,7 +33,7 @@ use crate::{
         id::ObjectId,
         object::DirectoryObject,
         schema::{LONGEST_MEMBERSHIP, MAY_JOIN},
-        syntax::{AttributeSyntax, ValueError, referenced, token_lifetime_ms},
+        syntax::{AttributeSyntax, ValueError, token_lifetime_ms},
     },
     permissions::{Action, Role},
     site::settings::DirectorySetting,
@@ -160,11 +160,7 @@ pub fn latest_end<V: StateView>(
     user: &ObjectId,
     now: Time,
 ) -> Result<Option<Time>, V::Error> {
-    let eligible: Vec<_> = group
-        .values(MAY_JOIN)
-        .iter()
-        .filter_map(referenced)
-        .collect();
+    let eligible: Vec<_> = group.referenced_ids(MAY_JOIN).collect();
     let mut groups = reached_groups(view, user, now)?;
     groups.retain(|reach| eligible.contains(&reach.group));
     let until = groups.iter().map(|reach| reach.until).max();

@@ -12,7 +12,7 @@ use crate::{
     authentication::{factor::has_second_factor, token::AccountToken},
     engine::{
         command::ObjectSelector,
-        event::{ObjectChangeKind, ObjectChangeSummary, StateChangeEvent},
+        event::{ObjectChangeKind, StateChangeEvent},
         execute::{Execution, ExecutionError, OperationExecution, RuleResult, reject},
         level::FeatureLevel,
         planted::{PlantedBug, is_planted},
@@ -20,10 +20,7 @@ use crate::{
         view::StateView,
     },
     groups::{
-        members::{
-            AddedGroupMemberships, DirectoryLimit, NewGroupMemberValidator, check_limit,
-            set_version,
-        },
+        members::{AddedGroupMemberships, DirectoryLimit, NewGroupMemberValidator, check_limit},
         suspended::rejoin_large_group,
     },
     history::{
@@ -198,8 +195,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let mut object = tombstone.object;
         client::check_change(self.view, None, &object)?;
         let id = object.id;
-        object.version = self.revision;
-        object.changed = self.stamp.clone();
+        object.set_version(self.revision, self.stamp.clone());
         let mut verifier = tombstone.verifier;
         // A tombstone written below feature level 16 has no MFA methods. Lock the account out, so
         // that it cannot log in without MFA.
@@ -209,7 +205,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         {
             verifier = Some(unmatched_hash(self.revision));
             object.password_version = Some(self.revision);
-            if has_link(&object) || !object.values(PASSWORD_SOURCE).is_empty() {
+            if has_link(&object) || object.has(PASSWORD_SOURCE) {
                 object.hold_manually();
             }
         }
@@ -258,8 +254,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         events.extend(begin_redaction(self.retention, view, id, deletion)?);
         let record = ChangeRecord::of_purge(self.stamp, &object, deletion);
-        let erased =
-            placeholder_object(&ObjectChangeSummary::new(ObjectChangeKind::Purged, &object));
+        let erased = placeholder_object(id, object.kind, object.version);
         Ok(Execution::object(erased, record, events))
     }
 
@@ -360,7 +355,7 @@ fn restore_memberships<V: StateView>(
         });
         if let Some(mut other) = view.object(&other)? {
             // The group's current rule decides whether a restored user joins.
-            if membership.kind == ObjectKind::User && !other.values(MEMBER_RULE).is_empty() {
+            if membership.kind == ObjectKind::User && other.has(MEMBER_RULE) {
                 events.push(StateChangeEvent::MembershipEndSet {
                     membership,
                     end: None,
@@ -375,7 +370,7 @@ fn restore_memberships<V: StateView>(
                     previous: other.version,
                     joined_by_rule: false,
                 });
-                set_version(&mut other, revision, stamp.clone());
+                other.set_version(revision, stamp.clone());
                 events.push(StateChangeEvent::ObjectStored(other));
             }
         } else if view.tombstone(&other)?.is_some() {

@@ -299,7 +299,7 @@ fn check_attributes<V: StateView>(
     // the other.
     let changed = |number| record.attributes.contains_key(&number);
     let coupled_attribute = match (changed(DISABLED), changed(HOLDS)) {
-        (true, false) if !object.values(HOLDS).is_empty() => Some(&HOLDS),
+        (true, false) if object.has(HOLDS) => Some(&HOLDS),
         (false, true) if !object.is_set(DISABLED) => Some(&DISABLED),
         _ => None,
     };

@@ -1,6 +1,8 @@
 //! Reconstructs earlier versions of objects by undoing later changes in a copy of the current
 //! version.
 
+use std::collections::BTreeMap;
+
 use crate::{
     engine::{
         event::{ObjectChangeKind, ObjectChangeSummary},
@@ -58,8 +60,7 @@ pub fn object_in_first_answer<H: DirectoryHistoryReader>(
     history: &H,
     change: &ObjectChangeSummary,
 ) -> Result<DirectoryObject, H::Error> {
-    let current = history.object(&change.id)?;
-    let current = match current {
+    let current = match history.object(&change.id)? {
         Some(object) => Some(object),
         None => {
             last_record_of_deleted(history, &change.id)?.and_then(|(_, record)| record.last_state())
@@ -69,9 +70,8 @@ pub fn object_in_first_answer<H: DirectoryHistoryReader>(
         Some(object) => object_at_version(history, object, change.version)?,
         None => None,
     };
-    Ok(original
-        .or(current)
-        .unwrap_or_else(|| placeholder_object(change)))
+    let placeholder = || placeholder_object(change.id, change.kind, change.version);
+    Ok(original.or(current).unwrap_or_else(placeholder))
 }
 
 /// The object as it was at an earlier version; `None` if the history no longer has all later
@@ -95,8 +95,7 @@ pub fn object_at_version<H: DirectoryHistoryReader>(
             return Ok(None);
         };
         undo(&mut object, &record);
-        object.version = previous;
-        object.changed = before.stamp;
+        object.set_version(previous, before.stamp);
     }
     Ok(None)
 }
@@ -129,35 +128,21 @@ pub(crate) fn object_before(
         undo(&mut object, record);
         return Some(object);
     }
-    let purged = || {
-        placeholder_object(&ObjectChangeSummary {
-            change_kind: record.done,
-            kind: record.kind,
-            id: record.id,
-            version: Revision(0),
-        })
-    };
+    let purged = || placeholder_object(record.id, record.kind, Revision(0));
     (record.done == ObjectChangeKind::Deleted).then(|| record.last_state().unwrap_or_else(purged))
 }
 
 /// Resets the attributes and the password version of an object to those before the recorded change.
 fn undo(object: &mut DirectoryObject, record: &ChangeRecord) {
-    let mut reset = |number, before: &[AttributeValue]| {
-        if before.is_empty() {
-            object.attributes.remove(&number);
-        } else {
-            object.attributes.insert(number, before.to_vec());
-        }
-    };
     if record.id != object.id {
         // A group that only lost or regained a member has kept its attributes.
         if let Some(closed) = record.closed_app(&object.id) {
-            reset(OPEN_TO, &closed.before);
+            object.set_values(OPEN_TO, closed.before.clone());
         }
         return;
     }
     for (number, change) in &record.attributes {
-        reset(*number, &change.before);
+        object.set_values(*number, change.before.clone());
     }
     object.is_vouched = record.was_vouched;
     object.password_version = match record.password {
@@ -172,54 +157,35 @@ impl ChangeRecord {
     /// deletion.
     pub fn last_state(&self) -> Option<DirectoryObject> {
         let origin = self.origin.as_deref()?;
-        let mut object = DirectoryObject {
-            id: self.id,
-            kind: self.kind,
-            created: origin.created.clone(),
-            changed: origin.changed.clone(),
-            version: self.previous?,
-            password_version: None,
-            is_vouched: None,
-            attributes: std::collections::BTreeMap::new(),
-        };
+        let version = self.previous?;
+        let mut object =
+            DirectoryObject::empty(self.id, self.kind, version, origin.created.clone());
+        object.changed = origin.changed.clone();
         undo(&mut object, self);
         Some(object)
     }
 }
 
 /// An object without attributes, for a change whose object is no longer in the history.
-pub(crate) fn placeholder_object(change: &ObjectChangeSummary) -> DirectoryObject {
+pub(crate) fn placeholder_object(
+    id: ObjectId,
+    kind: ObjectKind,
+    version: Revision,
+) -> DirectoryObject {
     let stamp = ChangeMetadata {
         time: Time(0),
         actor: ChangeAuthor::Unauthenticated,
         client: ClientAddress::unknown(),
     };
-    DirectoryObject {
-        id: change.id,
-        kind: change.kind,
-        created: stamp.clone(),
-        changed: stamp,
-        version: change.version,
-        password_version: None,
-        is_vouched: None,
-        attributes: std::collections::BTreeMap::new(),
-    }
+    DirectoryObject::empty(id, kind, version, stamp)
 }
 
 impl DirectoryObject {
     /// A service that is not stored, for evaluating rules against these attributes.
-    pub fn draft_service(
-        attributes: std::collections::BTreeMap<AttributeNumber, Vec<AttributeValue>>,
-    ) -> Self {
-        let creation = ObjectChangeSummary {
-            change_kind: ObjectChangeKind::Created,
-            kind: ObjectKind::Service,
-            id: ObjectId::from_bytes([0; 16]),
-            version: Revision(0),
-        };
+    pub fn draft_service(attributes: BTreeMap<AttributeNumber, Vec<AttributeValue>>) -> Self {
         Self {
             attributes,
-            ..placeholder_object(&creation)
+            ..placeholder_object(ObjectId::MIN, ObjectKind::Service, Revision(0))
         }
     }
 

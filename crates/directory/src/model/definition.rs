@@ -8,6 +8,7 @@ use crate::{
         object::ObjectKind,
         schema::{AttributeNumber, ReadAccess, SchemaAttribute, WriteAccess},
         syntax::AttributeSyntax,
+        truncate,
     },
 };
 
@@ -53,17 +54,13 @@ impl Definition {
     /// Checks the properties of a new attribute and returns its definition.
     pub fn new(properties: AttributeProperties) -> Result<Self, InvalidAttributeDefinition> {
         if !is_name(&properties.name) {
-            let name = properties.name.chars().take(Self::NAME_BYTES_MAX).collect();
+            let name = truncate(&properties.name, Self::NAME_BYTES_MAX);
             return Err(InvalidAttributeDefinition::Name { name });
         }
         let syntax = AttributeSyntax::for_site_attributes()
             .find(|syntax| syntax.name() == properties.syntax);
         let syntax = syntax.ok_or_else(|| InvalidAttributeDefinition::Syntax {
-            syntax: properties
-                .syntax
-                .chars()
-                .take(Self::NAME_BYTES_MAX)
-                .collect(),
+            syntax: truncate(&properties.syntax, Self::NAME_BYTES_MAX),
         })?;
         if !(1..=Self::VALUES_MAX).contains(&properties.values_max) {
             let values_max = properties.values_max;

@@ -18,6 +18,9 @@ const EXAMPLE_REQUEST: &str = "00000000-0000-83e8-bcce-b302099a8057";
 pub struct ObjectId(Uuid);
 
 impl ObjectId {
+    /// The lowest id. No object has it, so a scan of all objects starts after it.
+    pub(crate) const MIN: Self = Self::from_bytes([0; 16]);
+
     /// Converts a UUID to an id.
     pub const fn new(uuid: Uuid) -> Self {
         Self(uuid)

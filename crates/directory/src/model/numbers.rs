@@ -35,7 +35,7 @@ pub(crate) fn next_number<V: StateView>(
     let assigns = |edit: &AttributeEdit| edit.action == EditAction::Assign;
     let number_edits = || edits.iter().filter(|edit| edit.attribute == POSIX_NUMBER);
     // The object keeps an existing POSIX number unless another edit removes it.
-    let keeps_number = !object.values(POSIX_NUMBER).is_empty() && number_edits().all(assigns);
+    let keeps_number = object.has(POSIX_NUMBER) && number_edits().all(assigns);
     if keeps_number || !number_edits().any(assigns) {
         return Ok(None);
     }

@@ -158,7 +158,12 @@ pub struct SearchKey {
 impl SearchKey {
     /// The index key of a value.
     pub fn new(attribute: AttributeNumber, value: &AttributeValue) -> Self {
-        let key = value.to_string().to_ascii_lowercase().into_bytes();
+        Self::for_text(attribute, value)
+    }
+
+    /// The index key of the value that is written like this, such as an id or `true`.
+    pub(crate) fn for_text(attribute: AttributeNumber, text: impl fmt::Display) -> Self {
+        let key = text.to_string().to_ascii_lowercase().into_bytes();
         Self { attribute, key }
     }
 }
@@ -332,6 +337,31 @@ impl AccountBar {
 }
 
 impl DirectoryObject {
+    /// An object without attributes or a password, created and last changed at `stamp`.
+    pub(crate) fn empty(
+        id: ObjectId,
+        kind: ObjectKind,
+        version: Revision,
+        stamp: ChangeMetadata,
+    ) -> Self {
+        Self {
+            id,
+            kind,
+            created: stamp.clone(),
+            changed: stamp,
+            version,
+            password_version: None,
+            is_vouched: None,
+            attributes: BTreeMap::new(),
+        }
+    }
+
+    /// Sets the version, and the time, author and client address of the last change.
+    pub(crate) fn set_version(&mut self, revision: Revision, stamp: ChangeMetadata) {
+        self.version = revision;
+        self.changed = stamp;
+    }
+
     /// Whether this is one of the object's email addresses, in any case and spelling.
     pub fn has_address(&self, address: &AttributeValue) -> bool {
         let key = |value| AttributeSyntax::Mail.folded_key(value);
@@ -343,6 +373,28 @@ impl DirectoryObject {
     /// The object's values of an attribute; empty if the object does not have the attribute.
     pub fn values(&self, attribute: AttributeNumber) -> &[AttributeValue] {
         self.attributes.get(&attribute).map_or(&[], Vec::as_slice)
+    }
+
+    /// Whether the object has a value of this attribute. For flags, see [`is_set`](Self::is_set).
+    pub(crate) fn has(&self, attribute: AttributeNumber) -> bool {
+        !self.values(attribute).is_empty()
+    }
+
+    /// The ids in a reference attribute. Their objects may have been deleted.
+    pub(crate) fn referenced_ids(
+        &self,
+        attribute: AttributeNumber,
+    ) -> impl Iterator<Item = ObjectId> {
+        self.values(attribute).iter().filter_map(referenced)
+    }
+
+    /// Replaces the values of an attribute without checking the schema. An empty list removes it.
+    pub(crate) fn set_values(&mut self, attribute: AttributeNumber, values: Vec<AttributeValue>) {
+        if values.is_empty() {
+            self.attributes.remove(&attribute);
+        } else {
+            self.attributes.insert(attribute, values);
+        }
     }
 
     /// The text of a single-valued attribute; empty if the object does not have the attribute.
@@ -410,7 +462,7 @@ impl DirectoryObject {
         after: &Self,
         edits: &[AttributeEdit],
     ) -> Option<AttributeEdit> {
-        let has_default = !self.values(POSIX_NUMBER).is_empty() && self.values(HOME).is_empty();
+        let has_default = self.has(POSIX_NUMBER) && !self.has(HOME);
         let must_keep = has_default
             && self.username() != after.username()
             && edits.iter().all(|edit| edit.attribute != HOME);
@@ -517,32 +569,20 @@ impl DirectoryObject {
         schema: &Schema,
         level: FeatureLevel,
     ) -> Option<(AttributeNumber, SchemaViolation)> {
-        self.missing_attribute(schema)
-            .or_else(|| self.posix_name_violation(level))
-    }
-
-    fn posix_name_violation(
-        &self,
-        level: FeatureLevel,
-    ) -> Option<(AttributeNumber, SchemaViolation)> {
-        let attribute = match self.kind {
-            ObjectKind::User | ObjectKind::Service => LOGIN_NAME,
-            ObjectKind::Group => GROUP_NAME,
-        };
-        let is_valid =
-            self.values(POSIX_NUMBER).is_empty() || is_posix_name(self.text(attribute), level);
-        (!is_valid).then_some((attribute, SchemaViolation::PosixName))
-    }
-
-    /// The first required attribute that the object does not have.
-    fn missing_attribute(&self, schema: &Schema) -> Option<(AttributeNumber, SchemaViolation)> {
         let is_missing = |row: &&SchemaAttribute| {
             row.required
                 && row.kinds.contains(&self.kind)
                 && !self.attributes.contains_key(&row.number)
         };
-        let row = schema.rows().iter().find(is_missing)?;
-        Some((row.number, SchemaViolation::Required))
+        if let Some(row) = schema.rows().iter().find(is_missing) {
+            return Some((row.number, SchemaViolation::Required));
+        }
+        let name = match self.kind {
+            ObjectKind::User | ObjectKind::Service => LOGIN_NAME,
+            ObjectKind::Group => GROUP_NAME,
+        };
+        let is_invalid = self.has(POSIX_NUMBER) && !is_posix_name(self.text(name), level);
+        is_invalid.then_some((name, SchemaViolation::PosixName))
     }
 
     /// Applies edits to the object in their order. `next_posix_number` is the POSIX number for an

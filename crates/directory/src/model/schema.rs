@@ -16,7 +16,7 @@ use strum::IntoStaticStr;
 
 use crate::{
     engine::level::FeatureLevel,
-    model::{object::ObjectKind, syntax::AttributeSyntax},
+    model::{object::ObjectKind, syntax::AttributeSyntax, truncate},
 };
 
 /// Number by which stored data and the log identify an attribute. A number is never reused for
@@ -104,10 +104,7 @@ impl Schema {
     pub fn by_name(&self, name: &str) -> Result<&SchemaAttribute, UnknownAttributeError> {
         let found = self.rows.iter().find(|row| row.name == name);
         found.ok_or_else(|| UnknownAttributeError {
-            name: name
-                .chars()
-                .take(UnknownAttributeError::SHOWN_CHARS)
-                .collect(),
+            name: truncate(name, UnknownAttributeError::SHOWN_CHARS),
             of_site: self.site_attributes().len(),
         })
     }

@@ -2,15 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::Role;
+use super::{Role, groups_with_role};
 use crate::{
     authentication::factor::has_credential,
     engine::view::StateView,
     model::{
         Time,
-        object::{DirectoryObject, ObjectKind, SearchKey},
-        schema::ROLE,
-        value::AttributeValue,
+        object::{DirectoryObject, ObjectKind},
     },
 };
 
@@ -23,8 +21,7 @@ pub(crate) fn has_permanent_admin<V: StateView>(
     now: Time,
     is_eligible: impl Fn(&DirectoryObject) -> Result<bool, V::Error>,
 ) -> Result<bool, V::Error> {
-    let role = AttributeValue::Text(Role::Operator.as_str().to_owned());
-    let mut groups = view.indexed(&SearchKey::new(ROLE, &role))?;
+    let mut groups = groups_with_role(view, Role::Operator)?;
     let mut visited = BTreeSet::new();
     while let Some(group) = groups.pop() {
         for id in view.members(&group, ObjectKind::User, MEMBERS_MAX)? {

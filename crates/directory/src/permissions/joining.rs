@@ -3,28 +3,21 @@
 
 use std::collections::BTreeSet;
 
-use super::Role;
+use super::groups_with_roles;
 use crate::{
     engine::view::ObjectView,
     model::{
         id::ObjectId,
-        object::SearchKey,
-        schema::{MAY_JOIN, OWNED_BY, OWNED_BY_GROUP, ROLE},
-        syntax::referenced,
-        value::AttributeValue,
+        schema::{MAY_JOIN, OWNED_BY, OWNED_BY_GROUP},
     },
 };
 
 /// Whether an object has a role, can get one by joining groups, or owns a privileged group, either
 /// itself or through a group that contains it. The object may be deleted. The search starts from
-/// the groups with roles, which are few.
-pub(super) fn can_reach_role<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<bool, O::Error> {
+/// the groups with roles, which are few. Only admins change a privileged object.
+pub fn is_privileged<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<bool, O::Error> {
     let direct: BTreeSet<_> = objects.groups_of(id)?.into_iter().chain([*id]).collect();
-    let mut pending = Vec::new();
-    for role in Role::ALL {
-        let value = AttributeValue::Text(role.as_str().to_owned());
-        pending.extend(objects.indexed(&SearchKey::new(ROLE, &value))?);
-    }
+    let mut pending = groups_with_roles(objects)?;
     let mut visited = BTreeSet::new();
     while let Some(id) = pending.pop() {
         if direct.contains(&id) {
@@ -34,9 +27,9 @@ pub(super) fn can_reach_role<O: ObjectView>(objects: &O, id: &ObjectId) -> Resul
             && let Some(group) = objects.object(&id)?
         {
             pending.extend(objects.nested_groups(&id)?);
-            pending.extend(group.values(MAY_JOIN).iter().filter_map(referenced));
-            pending.extend(group.values(OWNED_BY).iter().filter_map(referenced));
-            pending.extend(group.values(OWNED_BY_GROUP).iter().filter_map(referenced));
+            pending.extend(group.referenced_ids(MAY_JOIN));
+            pending.extend(group.referenced_ids(OWNED_BY));
+            pending.extend(group.referenced_ids(OWNED_BY_GROUP));
         }
     }
     Ok(false)

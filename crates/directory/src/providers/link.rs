@@ -139,7 +139,7 @@ pub fn links(account: &DirectoryObject) -> impl Iterator<Item = Link> {
 
 /// Whether an account has a link, even one whose provider is gone.
 pub fn has_link(account: &DirectoryObject) -> bool {
-    !account.values(PROVIDER_LINK).is_empty()
+    account.has(PROVIDER_LINK)
 }
 
 /// Whether one of these links leads to an active provider.

@@ -28,7 +28,6 @@ use crate::{
         rejection::Rejection,
         view::{ObjectView, StateView},
     },
-    groups::members::set_version,
     history::change_record::ChangeRecord,
     model::{
         Revision, Time,
@@ -184,8 +183,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let is_name = |edit: &AttributeEdit| {
             [LOGIN_NAME, REAL_NAME, GIVEN_NAME, FAMILY_NAME, MAIL].contains(&edit.attribute)
         };
-        let may_create =
-            provider.is_set(PROVIDER_CREATES) && !provider.values(PROVIDER_ADMITS).is_empty();
+        let may_create = provider.is_set(PROVIDER_CREATES) && provider.has(PROVIDER_ADMITS);
         require(may_create && edits.iter().all(is_name), Refusal::NotAllowed)?;
         let mut edits = [edits, &[replace_links([link.clone()])]].concat();
         if Permission::Names.is_set_on(&provider) {
@@ -241,7 +239,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             session.purpose == TokenPurpose::Session,
             Refusal::NotAllowed,
         )?;
-        login.is_trusted &= !provider.values(PROVIDER_TRUSTED_AMR).is_empty();
+        login.is_trusted &= provider.has(PROVIDER_TRUSTED_AMR);
         if has_second_factor(&account) && !login.is_trusted {
             return reject(Rejection::SecondFactorNeeded { account: id });
         }
@@ -288,7 +286,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         if is_bound {
             after.attributes.remove(&SSH_PUBLIC_KEY);
         }
-        set_version(&mut after, self.revision, self.stamp);
+        after.set_version(self.revision, self.stamp);
         events.push(StateChangeEvent::ObjectStored(after.clone()));
         let mut record = ChangeRecord::between(Some(&before), &after);
         if record.attributes.is_empty() {
@@ -373,10 +371,10 @@ pub(crate) fn check_edits<V: ObjectView>(
     object: &DirectoryObject,
     edits: &[AttributeEdit],
 ) -> Checked<(), V> {
-    let follows = edits.iter().any(|edit| edit.attribute == FOLLOWS_CLAIM)
-        && !object.values(FOLLOWS_CLAIM).is_empty();
+    let follows =
+        edits.iter().any(|edit| edit.attribute == FOLLOWS_CLAIM) && object.has(FOLLOWS_CLAIM);
     let (attribute, violation) =
-        if follows && (!object.values(ROLE).is_empty() || is_privileged(view, &object.id)?) {
+        if follows && (object.has(ROLE) || is_privileged(view, &object.id)?) {
             (FOLLOWS_CLAIM, SchemaViolation::PrivilegedGroup)
         } else if is_provider(object) && !["", object.username()].contains(&former_name) {
             (LOGIN_NAME, SchemaViolation::ProviderRenamed)

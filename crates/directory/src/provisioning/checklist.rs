@@ -20,7 +20,6 @@ use crate::{
         id::ObjectId,
         object::{AccountBar, DirectoryObject, ObjectKind},
         schema::{CONFIRMED_LOGIN_NAME, LOGIN_NAME, OPENS_APP},
-        syntax::referenced,
     },
     permissions::Action,
 };
@@ -112,7 +111,7 @@ impl Checklist {
         }
         for reach in reached_groups(view, user, now)? {
             if let Some(group) = view.object(&reach.group)? {
-                for app in group.values(OPENS_APP).iter().filter_map(referenced) {
+                for app in group.referenced_ids(OPENS_APP) {
                     self.add(app);
                 }
             }

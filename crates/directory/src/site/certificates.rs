@@ -13,12 +13,10 @@ use crate::{
         view::StateView,
     },
     history::recorded::DirectoryWideChange,
-    model::{CommonName, Revision, Time},
+    model::{CommonName, DAY_MS, Revision, Time},
     permissions::Action,
     site::acme::Acme,
 };
-
-const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 /// The cluster's certificates. They are stored as one row.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -4,7 +4,9 @@
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use crate::{engine::level::FeatureLevel, permissions::privacy::VisibleAttributes};
+use crate::{
+    engine::level::FeatureLevel, model::truncate, permissions::privacy::VisibleAttributes,
+};
 
 /// Defines [`DirectorySetting`], with one row for each setting: its name in the API, the description that users see,
 /// its values, and the feature level from which it can be changed.
@@ -156,10 +158,7 @@ impl DirectorySetting {
     pub fn parse(name: &str) -> Result<Self, InvalidSettingChangeReason> {
         let found = Self::offered().find(|setting| setting.as_str() == name);
         found.ok_or_else(|| InvalidSettingChangeReason::Unknown {
-            name: name
-                .chars()
-                .take(InvalidSettingChangeReason::SHOWN_CHARS)
-                .collect(),
+            name: truncate(name, InvalidSettingChangeReason::SHOWN_CHARS),
         })
     }
 

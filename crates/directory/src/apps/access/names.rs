@@ -29,7 +29,7 @@ pub fn identifies_by_name(app: &DirectoryObject) -> bool {
     app.texts(REDIRECT_URI)
         .any(|uri| uri.ends_with(PROXY_CALLBACK))
         || Subject::chosen_by(app) == Subject::Username
-        || !app.values(SAML_SCOPE).is_empty()
+        || app.has(SAML_SCOPE)
 }
 
 /// Applies the rule of feature level 16. At a lower level, this previews the effect of raising it.

@@ -15,7 +15,6 @@ use crate::{
         rejection::Rejection,
         view::{ObjectView, StateView},
     },
-    groups::members::set_version,
     history::change_record::{ChangeRecord, ClosedApp},
     model::{
         Revision,
@@ -74,17 +73,14 @@ pub(crate) fn opening_groups<O: ObjectView>(
     view: &O,
     service: &ObjectId,
 ) -> Result<Vec<ObjectId>, O::Error> {
-    view.indexed(&SearchKey::new(
-        OPENS_APP,
-        &AttributeValue::Text(service.to_string()),
-    ))
+    view.indexed(&SearchKey::for_text(OPENS_APP, service))
 }
 
 /// Whether a service has no `open_to` and needs no scope, so that only a group that lists it can
 /// restrict it.
 pub fn is_unrestricted(service: &DirectoryObject) -> bool {
     let app = App::parse(service);
-    app.is_audience() && !app.needs_scope() && service.values(OPEN_TO).is_empty()
+    app.is_audience() && !app.needs_scope() && !service.has(OPEN_TO)
 }
 
 /// Sets `open_to=groups` if an edit of the service would otherwise open it to everybody.
@@ -134,7 +130,7 @@ pub(crate) fn keep_apps_closed<V: StateView>(
         if let Some(mut app) = view.object(&id)? {
             if let Some(closed) = close(&mut app, open_value) {
                 record.closed_apps.push(closed);
-                set_version(&mut app, revision, record.stamp.clone());
+                app.set_version(revision, record.stamp.clone());
                 events.push(StateChangeEvent::ObjectStored(app));
             }
         } else if let Some(mut tombstone) = view.tombstone(&id)?
@@ -166,7 +162,7 @@ pub(crate) fn check_apps_of_deleted<V: StateView>(
     view: &V,
     deleted: &DirectoryObject,
 ) -> Result<(), ExecutionError<V::Error>> {
-    for id in deleted.values(OPENS_APP).iter().filter_map(referenced) {
+    for id in deleted.referenced_ids(OPENS_APP) {
         if let Some(app) = view.object(&id)?.filter(|app| is_app(app) || is_api(app))
             && open_to(view, &app)?.groups() == [deleted.id]
         {

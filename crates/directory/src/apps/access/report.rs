@@ -37,7 +37,6 @@ use crate::{
         id::ObjectId,
         object::{DirectoryObject, ObjectKind},
         schema::{GRANTS, NEEDS_SECOND_FACTOR, OPENS_APP, ROLE, SHARED_ROLE},
-        syntax::referenced,
     },
     permissions::is_privileged,
 };
@@ -290,13 +289,11 @@ impl<'a, V: StateView> Report<'a, V> {
                     .any(|service| is_api(service) || service.name() == name)
         };
         self.scope == Scope::Group(group.id)
-            || !group.values(ROLE).is_empty()
-            || !group.values(SHARED_ROLE).is_empty()
-            || !group.values(NEEDS_SECOND_FACTOR).is_empty()
+            || group.has(ROLE)
+            || group.has(SHARED_ROLE)
+            || group.has(NEEDS_SECOND_FACTOR)
             || group
-                .values(OPENS_APP)
-                .iter()
-                .filter_map(referenced)
+                .referenced_ids(OPENS_APP)
                 .any(|app| self.services.contains(&app))
             || group
                 .texts(GRANTS)

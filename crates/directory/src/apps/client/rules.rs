@@ -142,7 +142,7 @@ pub(crate) fn check_removed_flows(
     let removes = |edit: &AttributeEdit| {
         edit.attribute == CLIENT_FLOW && matches!(edit.action, EditAction::Remove(_))
     };
-    if edits.iter().any(removes) && after.values(CLIENT_FLOW).is_empty() {
+    if edits.iter().any(removes) && !after.has(CLIENT_FLOW) {
         return Err((CLIENT_FLOW, SchemaViolation::NoFlowLeft));
     }
     Ok(())

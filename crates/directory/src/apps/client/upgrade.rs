@@ -43,7 +43,7 @@ pub fn narrowings<V: StateView>(view: &V) -> Result<Vec<Narrowing>, V::Error> {
         return Ok(narrowings);
     }
     let with_devices = apps_with_devices(view)?;
-    let mut after = ObjectId::from_bytes([0; 16]);
+    let mut after = ObjectId::MIN;
     loop {
         let objects = view.objects_after(&after, PAGE)?;
         let Some(last) = objects.last() else {
@@ -53,7 +53,7 @@ pub fn narrowings<V: StateView>(view: &V) -> Result<Vec<Narrowing>, V::Error> {
         for app in objects.into_iter().filter(is_app) {
             // M2M tokens are not stored, so infer their use: only they need the app to be in
             // groups.
-            let uses_m2m = !view.groups_of(&app.id)?.is_empty() || !app.values(WORKLOAD).is_empty();
+            let uses_m2m = !view.groups_of(&app.id)?.is_empty() || app.has(WORKLOAD);
             let (kept, lost): (Vec<_>, Vec<_>) = flows(&app, level)
                 .filter(|flow| flow.check(&app, FeatureLevel::SAFE_DEFAULTS).is_err())
                 .partition(|flow| match flow {

@@ -16,7 +16,7 @@ use crate::{
         rejection::Rejection,
         view::StateView,
     },
-    groups::members::{DirectoryLimit, check_limit, set_version},
+    groups::members::{DirectoryLimit, check_limit},
     history::change_record::ChangeRecord,
     model::{
         ChangeMetadata, Revision, Time,
@@ -275,7 +275,7 @@ impl SecondFactorChanges {
         mut events: Vec<StateChangeEvent>,
     ) -> Execution {
         let before = account.clone();
-        set_version(&mut account, revision, stamp);
+        account.set_version(revision, stamp);
         let kinds = lasting_kinds(self.kept.iter().chain(&self.added)).into_iter();
         let kinds = kinds.map(|kind| AttributeValue::Text(kind.as_str().to_owned()));
         match kinds.collect::<Vec<_>>() {

@@ -8,8 +8,7 @@ use super::{
     enrolment::{factor_token, history, lasting_kinds},
 };
 use crate::{
-    authentication::remedies::Remedy,
-    authentication::token::AccountToken,
+    authentication::{remedies::Remedy, token::AccountToken},
     engine::{
         command::ObjectSelector,
         event::StateChangeEvent,
@@ -20,7 +19,7 @@ use crate::{
         rejection::Rejection,
         view::StateView,
     },
-    groups::members::{DirectoryLimit, check_limit, set_version},
+    groups::members::{DirectoryLimit, check_limit},
     history::change_record::ChangeRecord,
     model::{
         ChangeAuthor, StoredHash,
@@ -161,7 +160,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             Remedy::MfaAdded
         };
         let mut events = remedy.apply(view, self.stamp.time, &id, None)?;
-        set_version(&mut after, self.revision, self.stamp);
+        after.set_version(self.revision, self.stamp);
         events.push(StateChangeEvent::ObjectStored(after.clone()));
         events.extend(unique_value_events(view, Some(&before), &after)?);
         let record = ChangeRecord {

@@ -6,7 +6,6 @@ use crate::{
         id::ObjectId,
         object::{DirectoryObject, ObjectKind, SearchKey},
         schema::{AttributeNumber, NEEDS_FRESH_LOGIN, NEEDS_SECOND_FACTOR, SECOND_FACTORS},
-        value::AttributeValue,
     },
     permissions::{has_role, is_member_of_any},
     site::settings::DirectorySetting,
@@ -37,8 +36,7 @@ impl LoginRequirement {
         objects: &O,
         account: &ObjectId,
     ) -> Result<bool, O::Error> {
-        let set = AttributeValue::Text("true".to_owned());
-        let groups = objects.indexed(&SearchKey::new(self.attribute(), &set))?;
+        let groups = objects.indexed(&SearchKey::for_text(self.attribute(), "true"))?;
         let is_for_everybody = match self.setting_for_everybody() {
             Some(setting) => objects.setting(setting)? != 0,
             None => false,
@@ -102,5 +100,5 @@ impl LoginRequirement {
 /// Whether an account has a passkey or an authenticator app. Then every login in a browser asks for
 /// a second factor.
 pub fn has_second_factor(account: &DirectoryObject) -> bool {
-    !account.values(SECOND_FACTORS).is_empty()
+    account.has(SECOND_FACTORS)
 }

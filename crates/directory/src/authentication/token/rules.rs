@@ -19,7 +19,7 @@ use crate::{
         rejection::Rejection,
         view::StateView,
     },
-    groups::members::{DirectoryLimit, check_limit, set_version},
+    groups::members::{DirectoryLimit, check_limit},
     history::change_record::ChangeRecord,
     model::{
         ChangeAuthor, ChangeMetadata, Revision, Time,
@@ -148,7 +148,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             return self.directory_result(None, events);
         }
         let before = account.clone();
-        set_version(&mut account, self.revision, self.stamp);
+        account.set_version(self.revision, self.stamp);
         events.insert(0, StateChangeEvent::ObjectStored(account.clone()));
         let record = ChangeRecord {
             tokens,

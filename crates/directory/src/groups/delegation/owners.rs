@@ -19,9 +19,7 @@ use crate::{
         edit::AttributeEdit,
         id::ObjectId,
         object::{DirectoryObject, ObjectKind, SchemaViolation, SearchKey},
-        schema::{AttributeNumber, OWNED_BY, OWNED_BY_GROUP},
-        syntax::referenced,
-        value::AttributeValue,
+        schema::{OWNED_BY, OWNED_BY_GROUP},
     },
     permissions::{Action, authorize, is_member_of_any, is_privileged},
 };
@@ -72,8 +70,12 @@ pub fn is_owner<O: ObjectView>(
     account: &ObjectId,
     group: &DirectoryObject,
 ) -> Result<bool, O::Error> {
-    let is_named = references(group, OWNED_BY).contains(account)
-        || is_member_of_any(view, account, references(group, OWNED_BY_GROUP))?;
+    let is_named = group.referenced_ids(OWNED_BY).any(|id| id == *account)
+        || is_member_of_any(
+            view,
+            account,
+            group.referenced_ids(OWNED_BY_GROUP).collect(),
+        )?;
     Ok(is_named && can_own(view, account)?)
 }
 
@@ -90,12 +92,8 @@ pub fn owned_groups<O: ObjectView>(
     view: &O,
     account: &ObjectId,
 ) -> Result<BTreeSet<ObjectId>, O::Error> {
-    let groups_referencing = |attribute, id: &ObjectId| {
-        view.indexed(&SearchKey::new(
-            attribute,
-            &AttributeValue::Text(id.to_string()),
-        ))
-    };
+    let groups_referencing =
+        |attribute, id: &ObjectId| view.indexed(&SearchKey::for_text(attribute, id));
     let mut owned: BTreeSet<_> = groups_referencing(OWNED_BY, account)?.into_iter().collect();
     for group in all_groups_of(account, |member| view.groups_of(member))? {
         owned.extend(groups_referencing(OWNED_BY_GROUP, &group)?);
@@ -113,8 +111,8 @@ pub fn owners<V: StateView>(
     group: &DirectoryObject,
     limit: usize,
 ) -> Result<Vec<DirectoryObject>, V::Error> {
-    let mut accounts: BTreeSet<_> = references(group, OWNED_BY).into_iter().collect();
-    let mut pending = references(group, OWNED_BY_GROUP);
+    let mut accounts: BTreeSet<_> = group.referenced_ids(OWNED_BY).collect();
+    let mut pending: Vec<_> = group.referenced_ids(OWNED_BY_GROUP).collect();
     let mut visited = BTreeSet::new();
     while accounts.len() < limit
         && let Some(owning) = pending.pop()
@@ -144,7 +142,7 @@ pub(crate) fn check_cycle<O: ObjectView>(
     if edits.iter().all(|edit| edit.attribute != OWNED_BY_GROUP) {
         return Ok(());
     }
-    let mut pending = references(group, OWNED_BY_GROUP);
+    let mut pending: Vec<_> = group.referenced_ids(OWNED_BY_GROUP).collect();
     let mut visited = BTreeSet::new();
     while let Some(id) = pending.pop() {
         if id == group.id || visited.len() > OWNING_GROUPS_MAX {
@@ -158,25 +156,16 @@ pub(crate) fn check_cycle<O: ObjectView>(
         }
         let deleted = view.tombstone(&id)?.map(|tombstone| tombstone.object);
         if let Some(owning) = view.object(&id)?.or(deleted) {
-            pending.extend(references(&owning, OWNED_BY_GROUP));
+            pending.extend(owning.referenced_ids(OWNED_BY_GROUP));
         }
     }
     Ok(())
 }
 
-fn references(group: &DirectoryObject, attribute: AttributeNumber) -> Vec<ObjectId> {
-    group
-        .values(attribute)
-        .iter()
-        .filter_map(referenced)
-        .collect()
-}
-
 impl<V: StateView> OperationExecution<'_, V> {
     /// Whether the client may change members of this group only because it owns the group.
     pub(crate) fn acts_as_owner(&self, group: &DirectoryObject) -> Result<bool, V::Error> {
-        let has_owners =
-            !group.values(OWNED_BY).is_empty() || !group.values(OWNED_BY_GROUP).is_empty();
+        let has_owners = group.has(OWNED_BY) || group.has(OWNED_BY_GROUP);
         Ok(has_owners
             && authority(self.view, self.stamp.time, self.principal, group)?
                 == Ok(Authority::Owner))

@@ -21,17 +21,14 @@ use crate::{
     groups::timed_members::REASON_BYTES_MAX,
     history::change_record::ChangeRecord,
     model::{
-        Time,
+        DAY_MS, Time,
         id::ObjectId,
         object::{DirectoryObject, ObjectKind, SearchKey},
         schema::{OPENS_APP, TAKES_REQUESTS},
-        syntax::referenced,
-        value::AttributeValue,
     },
     permissions::{Action, PasswordAction, is_held_by_stranger},
 };
 
-const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Time after its last step for which a request is kept.
 const LIFETIME_MS: u64 = 14 * DAY_MS;
 /// Maximum number of one user's requests that [count](Request::counts_toward_limit).
@@ -149,10 +146,7 @@ impl RequestKey {
 
 /// The groups that accept requests.
 pub fn requestable_groups<O: ObjectView>(view: &O) -> Result<Vec<ObjectId>, O::Error> {
-    view.indexed(&SearchKey::new(
-        TAKES_REQUESTS,
-        &AttributeValue::Text("true".to_owned()),
-    ))
+    view.indexed(&SearchKey::for_text(TAKES_REQUESTS, "true"))
 }
 
 /// The active apps that a request for this group gives access to.
@@ -164,7 +158,7 @@ pub fn offered_apps<O: ObjectView>(
     group: &DirectoryObject,
 ) -> Result<Vec<DirectoryObject>, O::Error> {
     let mut apps = Vec::new();
-    for id in group.values(OPENS_APP).iter().filter_map(referenced) {
+    for id in group.referenced_ids(OPENS_APP) {
         if let Some(app) = view.object(&id)?
             && is_app(&app)
             && app.may_log_in(now)

@@ -5,11 +5,11 @@ use crate::{
     engine::{deadline::DueTask, event::StateChangeEvent, view::ObjectView},
     history::change_record::ChangeRecord,
     model::{
-        Time, id::ObjectId, object::DirectoryObject, schema::REVIEW_PERIOD, syntax::duration_ms,
+        HOUR_MS, Time, id::ObjectId, object::DirectoryObject, schema::REVIEW_PERIOD,
+        syntax::duration_ms,
     },
 };
 
-const HOUR_MS: u64 = 60 * 60 * 1_000;
 const WEEK_MS: u64 = 7 * 24 * HOUR_MS;
 
 /// The schedule of a group's reviews.

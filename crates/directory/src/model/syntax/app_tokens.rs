@@ -3,9 +3,7 @@
 use std::ops::RangeInclusive;
 
 use super::ValueError;
-
-const MINUTE_MS: u64 = 60 * 1_000;
-const HOUR_MS: u64 = 60 * MINUTE_MS;
+use crate::model::{DAY_MS, HOUR_MS, MINUTE_MS};
 
 /// Lifetime of an ID token in ms, if its app has no `id_token_lifetime`.
 pub const DEFAULT_ID_TOKEN_LIFETIME_MS: u64 = HOUR_MS;
@@ -27,7 +25,7 @@ pub fn duration_ms(text: &str) -> Option<u64> {
     let unit_ms = match unit {
         "m" => MINUTE_MS,
         "h" => HOUR_MS,
-        "d" => 24 * HOUR_MS,
+        "d" => DAY_MS,
         _ => return None,
     };
     number.parse::<u64>().ok()?.checked_mul(unit_ms)
@@ -45,7 +43,6 @@ pub(super) fn token_lifetime(text: &str) -> Result<String, ValueError> {
 
 /// Normalises the lifetime of refresh tokens to its largest whole unit.
 pub(super) fn refresh_lifetime(text: &str) -> Result<String, ValueError> {
-    const DAY_MS: u64 = 24 * HOUR_MS;
     let expected = "minutes, hours or days from 1m to 3650d, such as 8h or 90d";
     let lifetime_ms =
         duration_ms(text).filter(|lifetime_ms| (MINUTE_MS..=3_650 * DAY_MS).contains(lifetime_ms));

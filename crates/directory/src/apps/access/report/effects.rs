@@ -15,7 +15,6 @@ use crate::{
         id::ObjectId,
         object::{DirectoryObject, ObjectKind},
         schema::OPENS_APP,
-        syntax::referenced,
     },
 };
 
@@ -118,9 +117,8 @@ impl ChangedObjects {
 }
 
 fn assigned_apps(group: Option<&DirectoryObject>) -> BTreeSet<ObjectId> {
-    group
+    let apps = group
         .iter()
-        .flat_map(|group| group.values(OPENS_APP))
-        .filter_map(referenced)
-        .collect()
+        .flat_map(|group| group.referenced_ids(OPENS_APP));
+    apps.collect()
 }

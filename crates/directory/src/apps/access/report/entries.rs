@@ -7,11 +7,12 @@ use strum::IntoStaticStr;
 
 use super::Scope;
 use crate::{
-    apps::access::timeline::purged_name,
     apps::{
         access::{
             Admission, Applicant, OpenTo, Refusal, STRONGEST_LOGIN, Target, decide,
-            entitlements::Entitlements, open_to, timeline::Moment,
+            entitlements::Entitlements,
+            open_to,
+            timeline::{Moment, purged_name},
         },
         api::{called_apis, exchangeable_scopes},
         app::{is_api, is_app},
@@ -24,7 +25,6 @@ use crate::{
         id::ObjectId,
         object::{DirectoryObject, ObjectKind},
         schema::{API_SCOPE, MAY_JOIN, OWNED_BY, OWNED_BY_GROUP, REAL_NAME},
-        syntax::referenced,
     },
     permissions::{Role, is_held_by_stranger, own_roles},
 };
@@ -384,7 +384,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
             (OWNED_BY_GROUP, "owns"),
             (MAY_JOIN, "may join"),
         ] {
-            for id in group.values(attribute).iter().filter_map(referenced) {
+            for id in group.referenced_ids(attribute) {
                 if let Some(owner) = self.moment.shared(&id)? {
                     let name = match (owner.kind, owner.name()) {
                         (ObjectKind::Group, name) if name == purged_name(&id) => name.to_owned(),
