@@ -78,7 +78,7 @@ use crate::{
     },
     engine::{
         command::{HashChange, Principal},
-        execute::{ExecutionError, reject},
+        execute::{ExecutionError, reject, reject_violation},
         rejection::Rejection,
         view::ObjectView,
     },
@@ -718,10 +718,7 @@ fn check_edits<E>(
             Some(WriteAccess::Manager) => (ObjectAccessLevel::Manager, Role::UserManager),
             Some(WriteAccess::Operator) => (ObjectAccessLevel::Admin, Role::Operator),
             Some(WriteAccess::Server) => {
-                return reject(Rejection::SchemaViolation {
-                    attribute: schema.name(edit.attribute),
-                    violation: SchemaViolation::ReadOnly,
-                });
+                return reject_violation(schema, edit.attribute, SchemaViolation::ReadOnly);
             }
         };
         if level < required_level {
@@ -758,7 +755,7 @@ fn denial<O: ObjectView>(
     )
 }
 
-fn role_needed<E>(role: Role) -> ExecutionError<E> {
+pub(crate) fn role_needed<E>(role: Role) -> ExecutionError<E> {
     let attribute = None;
     ExecutionError::Rejected(Rejection::NotPermitted { attribute, role })
 }

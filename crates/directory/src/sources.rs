@@ -7,8 +7,7 @@
 use crate::{
     engine::{
         event::StateChangeEvent,
-        execute::{ExecutionError, OperationExecution, RuleResult, reject},
-        rejection::Rejection,
+        execute::{ExecutionError, OperationExecution, RuleResult, reject_violation},
         view::StateView,
     },
     groups::members::{DirectoryLimit, check_limit},
@@ -316,7 +315,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
         }
         if source == before {
-            return Ok(self.directory_result(None, Vec::new()));
+            return Ok(self.no_change());
         }
         if before.is_none() {
             check_limit(DirectoryLimit::Sources, self.view.sources()?.len() + 1)?;
@@ -369,10 +368,11 @@ pub(crate) fn check_local_password<V: StateView>(
     if PasswordSource::find(view, user)?.is_none() {
         return Ok(());
     }
-    reject(Rejection::SchemaViolation {
-        attribute: view.schema().name(PASSWORD_SOURCE),
-        violation: SchemaViolation::PasswordAtSource,
-    })
+    reject_violation(
+        view.schema(),
+        PASSWORD_SOURCE,
+        SchemaViolation::PasswordAtSource,
+    )
 }
 
 /// The hash for a user whom this change links to an entry at a source, or whose password has

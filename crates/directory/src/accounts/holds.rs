@@ -14,9 +14,8 @@ use crate::{
     engine::{
         command::Principal,
         event::ObjectChangeKind,
-        execute::{ExecutionError, reject},
+        execute::{ExecutionError, reject_violation},
         level::FeatureLevel,
-        rejection::Rejection,
         view::{ObjectView, StateView},
     },
     history::{change_record::ChangeRecord, versions::last_change_where},
@@ -293,10 +292,7 @@ pub(crate) fn check_last_admin<V: StateView>(
         && roles_of(view, &account.id)?.contains(&Role::Operator)
         && !has_permanent_admin(view, now, |admin| Ok(admin.id != account.id))?
     {
-        return reject(Rejection::SchemaViolation {
-            attribute: view.schema().name(HOLDS),
-            violation: SchemaViolation::LastAdmin,
-        });
+        return reject_violation(view.schema(), HOLDS, SchemaViolation::LastAdmin);
     }
     Ok(())
 }

@@ -10,14 +10,10 @@
 use crate::{
     accounts::holds::Hold,
     engine::{
-        command::ObjectSelector,
-        execute::{
-            Execution, OperationExecution, RequestedObjectChanges, RuleResult, change, find,
-        },
+        execute::{Execution, ObjectEdits, OperationExecution, RuleResult, find_account},
         level::FeatureLevel,
         view::StateView,
     },
-    history::recorded::HistoryRecord,
     model::{
         DAY_MS, Time,
         edit::{AttributeEdit, EditAction},
@@ -120,7 +116,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn follow_inactivity(self, account: ObjectId) -> RuleResult<V> {
         let view = self.view;
         let now = self.stamp.time;
-        let account = find(view, &ObjectSelector::AccountId(account))?;
+        let account = find_account(view, account)?;
         let after_ms = view.setting(DirectorySetting::DormantAfter)?;
         let clear_warning = AttributeEdit {
             attribute: DORMANCY_DEADLINE,
@@ -146,10 +142,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             ],
             InactivityState::Reprieved => vec![clear_warning],
         };
-        let changes = RequestedObjectChanges::of_attributes(&edits);
-        let mut execution = change(view, self.revision, self.stamp, account, &changes)?;
+        let mut execution = self.change(account, &ObjectEdits::attributes(&edits))?;
         if inactivity == InactivityState::Due
-            && let Some(HistoryRecord::Object(record)) = execution.record.as_deref_mut()
+            && let Some(record) = execution.record_mut()
         {
             REASON.clone_into(&mut record.reason);
         }

@@ -5,9 +5,8 @@
 use crate::{
     authentication::token::TokenPurpose,
     engine::{
-        command::ObjectSelector,
         event::ObjectChangeKind,
-        execute::{OperationExecution, RuleResult, find},
+        execute::{OperationExecution, RuleResult, find_account},
         level::FeatureLevel,
         view::StateView,
     },
@@ -66,11 +65,11 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// Deletes the account of an unused invitation. Changes nothing if the account was used
     /// meanwhile.
     pub(crate) fn delete_unused_invitation(self, account: ObjectId) -> RuleResult<V> {
-        let account = find(self.view, &ObjectSelector::AccountId(account))?;
+        let account = find_account(self.view, account)?;
         if is_unused_invitation(self.view, &account, self.stamp.time)? {
             self.delete(account)
         } else {
-            Ok(self.directory_result(None, Vec::new()))
+            Ok(self.no_change())
         }
     }
 }

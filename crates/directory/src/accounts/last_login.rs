@@ -3,9 +3,8 @@
 
 use crate::{
     engine::{
-        command::ObjectSelector,
         event::StateChangeEvent,
-        execute::{OperationExecution, RuleResult, find},
+        execute::{OperationExecution, RuleResult, find_account},
         level::FeatureLevel,
         view::StateView,
     },
@@ -35,8 +34,8 @@ pub(crate) fn login_event<V: StateView>(
 impl<V: StateView> OperationExecution<'_, V> {
     /// Stores that an account has logged in with its password.
     pub(crate) fn store_login(self, account: ObjectId) -> RuleResult<V> {
-        find(self.view, &ObjectSelector::AccountId(account))?;
+        find_account(self.view, account)?;
         let event = login_event(self.view, account, self.stamp.time)?;
-        Ok(self.directory_result(None, event.into_iter().collect()))
+        Ok(self.without_record(event.into_iter().collect()))
     }
 }

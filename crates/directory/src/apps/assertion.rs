@@ -76,6 +76,6 @@ impl<V: StateView> OperationExecution<'_, V> {
         let events = removed
             .chain(stored.map(StateChangeEvent::AssertionStored))
             .collect();
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 }

@@ -29,7 +29,6 @@ use crate::{
 
 pub(crate) use logins::Logins;
 pub use logins::has_stale_logins;
-pub(crate) use rules::check_new_grant;
 pub use sweep::{Concerned, SweepCursor, concerned_by};
 pub use validity::{InvalidGrant, ValidGrant, check_grant, is_grant_valid};
 

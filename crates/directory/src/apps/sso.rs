@@ -290,7 +290,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             (stored.version, stored.site)
         });
         if version != new.version || !new.is_within_limits() {
-            return Ok(self.directory_result(None, Vec::new()));
+            return Ok(self.no_change());
         }
         let change = DirectoryWideChange::SsoConfigured {
             issuer: new.issuer.clone(),
@@ -317,7 +317,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 events.push(StateChangeEvent::BackchannelLogoutRemoved { session, app });
             }
         }
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 }
 

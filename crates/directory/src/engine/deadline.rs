@@ -176,7 +176,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             .pop()
             .filter(|deadline| deadline.time <= now)
         else {
-            return Ok(self.directory_result(None, Vec::new()));
+            return Ok(self.no_change());
         };
         let mut events = vec![StateChangeEvent::DeadlineRemoved(first)];
         // The rest of a long task waits behind the deadlines that have passed meanwhile.
@@ -230,7 +230,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 events.extend(items.into_iter().map(forget));
             }
         }
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 
     /// Gives an account a new version with the same attributes, so that readers of the history

@@ -157,12 +157,7 @@ pub fn decide_with<V: StateView>(
             Ok(match executed.object {
                 None => Effect::Directory,
                 Some((change_kind, changed)) => {
-                    events.extend(follow_account(
-                        view,
-                        (now, revision),
-                        change_kind,
-                        &changed,
-                    )?);
+                    events.extend(follow_account(view, now, revision, change_kind, &changed)?);
                     if let Some(record) = recorded.as_ref().and_then(|record| record.object())
                         && view.level()? >= FeatureLevel::DEADLINES
                     {
@@ -229,13 +224,13 @@ fn reject_for_level<V: StateView>(
     needed: FeatureLevel,
 ) -> Result<Decision, V::Error> {
     let (_, events) = set_clock(retention, view, time)?;
-    let is = view.level()?;
+    let level = view.level()?;
     let outcome = CommandOutcome {
         // A dummy fingerprint is enough: this rejection is not stored, so no retry is compared with
         // it.
         fingerprint: RequestFingerprint::from_bytes([0; 16]),
         revision,
-        result: Err(Rejection::FeatureLevel { needed, is }),
+        result: Err(Rejection::FeatureLevel { needed, is: level }),
     };
     Ok(Decision::without_execution(outcome, events))
 }
@@ -292,15 +287,17 @@ fn id_is_in_use<V: StateView>(view: &V, command: &Command) -> Result<bool, V::Er
         Operation::CreateToken { token, .. } => is_token_id_taken(token, client),
         Operation::LogIn(login) => {
             let device = login.device.iter().map(|token| token.id);
+            // After a login via a provider, the principal is the provider and not the user.
             let owner = login.link.as_ref().map_or(client, |_| Some(login.account));
             Ok(is_token_id_taken(&login.session, owner)? || has_any_token(view, device)?)
         }
         Operation::Import(import) => {
             let factors = import.credentials.factors.iter().map(|factor| factor.id);
-            Ok(
-                matches!(&import.account, ImportedAccount::New { id, .. } if is_object_id_taken(id)?)
-                    || has_any_token(view, factors)?,
-            )
+            let is_account_id_taken = match &import.account {
+                ImportedAccount::New { id, .. } => is_object_id_taken(id)?,
+                ImportedAccount::Existing(_) => false,
+            };
+            Ok(is_account_id_taken || has_any_token(view, factors)?)
         }
         Operation::Provider(step) => match &**step {
             Step::SetSecret { token, .. } => has_any_token(view, [*token]),

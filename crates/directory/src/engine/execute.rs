@@ -12,7 +12,6 @@ use crate::{
         access::{check_apps_of_deleted, keep_edited_app_closed},
         claim::check_former_subject,
         client,
-        grant::check_new_grant,
         sso::backchannel_logouts,
     },
     authentication::{
@@ -34,17 +33,16 @@ use crate::{
         delegation::{self, Term},
         members::{
             DirectoryLimit, GroupMemberChanges, change_members, check_limit, check_nested_groups,
-            end_memberships,
         },
         origins::Origin,
         staged::prepare_deletion,
         suspended::is_large_group,
     },
     history::{
-        change_record::{ChangeRecord, GroupMemberChange},
+        change_record::ChangeRecord,
         deleted::{
-            Ownership, Tombstone, end_own_reservation, find_owner, free_or_reserve,
-            free_unique_values, tombstone,
+            Ownership, end_own_reservation, find_owner, free_or_reserve, free_unique_values,
+            tombstone,
         },
         recorded::{DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingDiff},
         retention::Retention,
@@ -55,9 +53,11 @@ use crate::{
         edit::AttributeEdit,
         id::ObjectId,
         numbers::{advance_counter, next_number},
-        object::{DirectoryObject, ObjectKind, time_value},
+        object::{DirectoryObject, ObjectKind, SchemaViolation, time_value},
         reference::resolve,
-        schema::{AttributeLabel, LOCKED_UNTIL, LOGIN_NAME, MAIL, POSIX_NUMBER},
+        schema::{
+            AttributeLabel, AttributeNumber, LOCKED_UNTIL, LOGIN_NAME, MAIL, POSIX_NUMBER, Schema,
+        },
         spelling::{respell_removals, stored_spellings},
         value::AttributeValue,
     },
@@ -88,6 +88,30 @@ pub(crate) fn reject<T, E>(rejection: Rejection) -> Result<T, ExecutionError<E>>
     Err(ExecutionError::Rejected(rejection))
 }
 
+/// Rejects an operation because of a rule that concerns this attribute.
+pub(crate) fn reject_violation<T, E>(
+    schema: &Schema,
+    attribute: AttributeNumber,
+    violation: SchemaViolation,
+) -> Result<T, ExecutionError<E>> {
+    reject(Rejection::SchemaViolation {
+        attribute: schema.name(attribute),
+        violation,
+    })
+}
+
+/// Rejects an operation on an object that is not of the `expected` kind.
+pub(crate) fn reject_kind<T, E>(
+    object: &DirectoryObject,
+    expected: ObjectKind,
+) -> Result<T, ExecutionError<E>> {
+    reject(Rejection::WrongKind {
+        id: object.id,
+        expected,
+        actual: object.kind,
+    })
+}
+
 /// The result of an accepted operation.
 pub(crate) struct Execution {
     /// How the operation changed an object, and the object afterwards, or as it was before its
@@ -109,6 +133,14 @@ impl Execution {
             object: Some((record.done, object)),
             record: Some(Box::new(HistoryRecord::Object(record))),
             events,
+        }
+    }
+
+    /// The history record, if the operation has changed an object.
+    pub(crate) fn record_mut(&mut self) -> Option<&mut ChangeRecord> {
+        match self.record.as_deref_mut()? {
+            HistoryRecord::Object(record) => Some(record),
+            HistoryRecord::Directory(_) => None,
         }
     }
 
@@ -136,8 +168,8 @@ pub(crate) struct OperationExecution<'a, V> {
     pub(crate) retention: &'a Retention,
 }
 
-/// The changes of an operation, or the reason why it was not executed on a state of the type `V`.
-pub(crate) type RuleResult<V> = Result<Execution, ExecutionError<<V as ObjectView>::Error>>;
+/// The result of a rule on a state of the type `V`: by default, the changes of an operation.
+pub(crate) type RuleResult<V, T = Execution> = Result<T, ExecutionError<<V as ObjectView>::Error>>;
 
 impl<V: StateView> OperationExecution<'_, V> {
     /// Checks the client's permissions and computes what the operation changes. The state itself
@@ -177,7 +209,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                     && self.acts_as_owner(&before)?
                 {
                     check_version(&before, *expected_version)?;
-                    return self.change_as_owner(before, change.members, Term::Usual, "");
+                    return self.change_as_owner(before, change.members, Term::Default, "");
                 }
                 if operation.as_members_only().is_none() {
                     authorize(Action::Change(&before, edits, verifier.into()))?;
@@ -192,7 +224,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 check_last_admin(view, self.stamp.time, self.principal, &before, edits)?;
                 let edits = confirm_rename(view, self.principal, &before, edits)?;
                 let edits = assign_owner(view, &before, &edits)?;
-                let changes = RequestedObjectChanges {
+                let changes = ObjectEdits {
                     edits: &edits,
                     verifier,
                     members: members.as_ref(),
@@ -200,17 +232,17 @@ impl<V: StateView> OperationExecution<'_, V> {
                     origin: &Origin::Manual,
                     password_by: matches!(verifier, HashChange::Set(_)).then_some(self.principal),
                 };
-                change(view, self.revision, self.stamp, before, &changes)
+                self.change(before, &changes)
             }
             Operation::AddTimedMembers(timed) => self.add_timed_members(timed),
             Operation::ChangeSourceMembers(request) => self.change_source_members(request),
             Operation::Join(joining) => self.join(joining),
             Operation::Delegation(step) => self.delegation_step(step),
             Operation::PassDeadline => self.pass_deadline(),
-            Operation::ControlTarget(request) => self.control_receiver(request),
+            Operation::ControlTarget(request) => self.control_target(request),
             Operation::ReportDeliveries(report) => self.report_deliveries(report),
             Operation::AskTargets(question) => self.ask_targets(question),
-            Operation::MarkDone(tick) => self.tick_off(tick),
+            Operation::MarkDone(tick) => self.mark_done(tick),
             Operation::StageMembers { step, members } => self.stage_members(step, members),
             Operation::CommitStaged(commit) => self.commit_staged(commit),
             // Finishing a staged change needs no permissions: they were checked when it was
@@ -219,14 +251,13 @@ impl<V: StateView> OperationExecution<'_, V> {
             // Locking an account needs no permissions: the lock follows from wrong passwords, not
             // from a request of the client.
             Operation::Lock { account, until } => {
-                let before = find(view, &ObjectSelector::AccountId(*account))?;
+                let before = find_account(view, *account)?;
                 if before.is_locked(*until) {
                     // No change: the current lock ends later than the new one.
                     return Ok(Execution::unchanged(before));
                 }
                 let edits = [AttributeEdit::set(LOCKED_UNTIL, time_value(*until))];
-                let changes = RequestedObjectChanges::of_attributes(&edits);
-                change(view, self.revision, self.stamp, before, &changes)
+                self.change(before, &ObjectEdits::attributes(&edits))
             }
             Operation::Delete {
                 target,
@@ -238,7 +269,9 @@ impl<V: StateView> OperationExecution<'_, V> {
                 self.delete(object)
             }
             Operation::Restore { target } => {
-                let tombstone = find_deleted(view, target)?;
+                let tombstone = target
+                    .find_deleted(view)?
+                    .map_err(ExecutionError::Rejected)?;
                 authorize(Action::Restore(&tombstone.object))?;
                 self.restore(tombstone)
             }
@@ -254,9 +287,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 authorize(Action::Operate)?;
                 self.configure(changes)
             }
-            Operation::Revert {
-                revision: target_revision,
-            } => self.revert(*target_revision),
+            Operation::Revert { revision } => self.revert(*revision),
             Operation::DefineAttribute { definition } => {
                 authorize(Action::Operate)?;
                 self.define(definition)
@@ -271,13 +302,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                     authorize(Action::CreateToken(&account, token.purpose))?;
                 }
                 if let Some(grant) = &token.grant {
-                    check_new_grant(
-                        view,
-                        self.stamp.time,
-                        self.principal,
-                        grant,
-                        token.api.as_ref(),
-                    )?;
+                    self.check_new_grant(grant, token.api.as_ref())?;
                 }
                 self.create_token(account, token)
             }
@@ -312,7 +337,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             Operation::ReleaseGrant { grant } => self.release_grant(grant),
             Operation::EndStaleLogins { account } => self.end_stale_logins(account),
             Operation::NoteSweep(cursor) => {
-                Ok(self.directory_result(None, vec![StateChangeEvent::SweepCursorStored(*cursor)]))
+                Ok(self.without_record(vec![StateChangeEvent::SweepCursorStored(*cursor)]))
             }
             Operation::UseAssertion(assertion) => self.use_assertion(*assertion),
             Operation::ConfigureSso(sso) => self.configure_sso(sso),
@@ -343,21 +368,22 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 
     pub(crate) fn delete(self, object: DirectoryObject) -> RuleResult<V> {
-        let (view, revision, stamp) = (self.view, self.revision, &self.stamp);
+        let view = self.view;
+        let stamp = &self.stamp;
         check_apps_of_deleted(view, &object)?;
         check_nested_groups(view, &object, self.retention.deleted_subgroups_max)?;
         let id = object.id;
         let mut events = Vec::new();
         let unrecorded = prepare_deletion(view, &object, &mut events)?;
         events.push(StateChangeEvent::ObjectRemoved { id });
-        let tombstone = tombstone(view, revision, stamp, &object)?;
+        let tombstone = self.tombstone(&object)?;
         let is_large = is_large_group(view, &object, self.retention.ended_memberships_max)?;
         let suspends_memberships = is_large && !is_planted(PlantedBug::SuspensionForgotten);
-        events.extend(
-            suspends_memberships.then_some(StateChangeEvent::MembershipsSuspended { group: id }),
-        );
-        let ended = end_memberships(view, revision, stamp, &object, is_large, unrecorded)?;
-        let memberships = ended.memberships;
+        if suspends_memberships {
+            events.push(StateChangeEvent::MembershipsSuspended { group: id });
+        }
+        let ended = self.memberships_of_deleted(&object, is_large, unrecorded)?;
+        let mut memberships = ended.memberships;
         if tombstone.is_some() {
             for &membership in &memberships {
                 events.push(StateChangeEvent::FormerMembershipStored {
@@ -366,23 +392,20 @@ impl<V: StateView> OperationExecution<'_, V> {
                 });
             }
         }
-        events.extend(
-            memberships
-                .iter()
-                .copied()
-                .map(StateChangeEvent::MemberRemoved),
-        );
-        events.extend(ended.touched);
+        for &membership in &memberships {
+            events.push(StateChangeEvent::MemberRemoved(membership));
+        }
+        events.extend(ended.events);
         match tombstone {
             Some(tombstone) => events.push(StateChangeEvent::TombstoneStored(Box::new(tombstone))),
             None => events.extend(free_unique_values(view, stamp.time, stamp.time, &object)?),
         }
-        let has_password = object.password_version.is_some();
-        events.extend(has_password.then_some(StateChangeEvent::VerifierRemoved { id }));
-        events.extend(
-            view.last_login(&id)?
-                .map(|_| StateChangeEvent::LastLoginRemoved { account: id }),
-        );
+        if object.password_version.is_some() {
+            events.push(StateChangeEvent::VerifierRemoved { id });
+        }
+        if view.last_login(&id)?.is_some() {
+            events.push(StateChangeEvent::LastLoginRemoved { account: id });
+        }
         let tokens = view.tokens_of(&id)?;
         events.extend(backchannel_logouts(view, stamp.time, &id, &tokens)?);
         let tokens = tokens.into_iter();
@@ -392,15 +415,11 @@ impl<V: StateView> OperationExecution<'_, V> {
             && !is_large
             && view.level()? >= FeatureLevel::LASTING_REPORTS
         {
-            let own = memberships
+            memberships.retain(|membership| membership.group == id);
+            let removals = memberships
                 .iter()
-                .filter(|membership| membership.group == id);
-            let members = own.map(|membership| GroupMemberChange {
-                kind: membership.kind,
-                member: membership.member,
-                added: false,
-            });
-            record.last_members = Some(members.collect());
+                .map(|membership| membership.change(false));
+            record.last_members = Some(removals.collect());
         }
         Ok(Execution::object(object, record, events))
     }
@@ -423,10 +442,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             };
             records.insert(setting, record);
         }
-        let records = records
-            .into_values()
-            .filter(|record| record.before != record.after);
-        let records: Vec<_> = records.collect();
+        let mut records: Vec<_> = records.into_values().collect();
+        records.retain(|record| record.before != record.after);
         let change = (!records.is_empty()).then_some(DirectoryWideChange::Settings(records));
         let events = changes
             .iter()
@@ -463,38 +480,39 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// than the stored one changes nothing.
     fn revoke(self, revocation: &HolderRevocation) -> RuleResult<V> {
         let before = self.view.revoked_until(&revocation.holder)?;
-        let revokes_more = before < Some(revocation.issued_until);
-        let change = revokes_more.then(|| DirectoryWideChange::Revoked(revocation.clone()));
-        let event = revokes_more.then(|| StateChangeEvent::Revoked(revocation.clone()));
-        Ok(self.directory_result(change, event.into_iter().collect()))
+        if before >= Some(revocation.issued_until) {
+            return Ok(self.no_change());
+        }
+        let change = DirectoryWideChange::Revoked(revocation.clone());
+        let event = StateChangeEvent::Revoked(revocation.clone());
+        Ok(self.directory_result(Some(change), vec![event]))
     }
 
     /// Raises the feature level of the directory. The leader has already checked that all servers
     /// support the new level; the state does not contain the levels of the servers.
     fn raise_level(self, to: FeatureLevel) -> RuleResult<V> {
-        let is = self.view.level()?;
-        if to < is {
-            return reject(Rejection::LevelTooLow { to, is });
+        let before = self.view.level()?;
+        if to < before {
+            return reject(Rejection::LevelTooLow { to, is: before });
         }
-        let raised = (to > is).then_some(StateChangeEvent::LevelRaised { to });
-        let (before, after) = (is, to);
-        let change = DirectoryWideChange::LevelRaised { before, after };
-        let change = raised.is_some().then_some(change);
-        let mut setting_changes: Vec<_> = SettingChange::for_existing_directory(is, to).collect();
-        for former in SettingChange::former_defaults(is, to) {
+        let mut change = None;
+        let mut events = Vec::new();
+        if to > before {
+            change = Some(DirectoryWideChange::LevelRaised { before, after: to });
+            events.push(StateChangeEvent::LevelRaised { to });
+        }
+        let settings = SettingChange::for_existing_directory(before, to);
+        events.extend(settings.map(StateChangeEvent::SettingChanged));
+        for former in SettingChange::former_defaults(before, to) {
             if self.view.stored_setting(former.setting())?.is_none() {
-                setting_changes.push(former);
+                events.push(StateChangeEvent::SettingChanged(former));
             }
         }
-        let setting_changes = setting_changes
-            .into_iter()
-            .map(StateChangeEvent::SettingChanged);
-        let mut events: Vec<_> = raised.into_iter().chain(setting_changes).collect();
-        if is < FeatureLevel::DEADLINES && FeatureLevel::DEADLINES <= to {
+        let crosses = |level| before < level && level <= to;
+        if crosses(FeatureLevel::DEADLINES) {
             let first = DueTask::ScheduleAccounts(ObjectId::MIN);
             events.push(StateChangeEvent::DeadlineStored(first.at(self.stamp.time)));
         }
-        let crosses = |level| is < level && level <= to;
         if crosses(FeatureLevel::BOUNDED_WORK) || crosses(FeatureLevel::SAFE_DEFAULTS) {
             let first = TokenId::from_bytes([0; 8]);
             events.extend(upgrade_tokens(self.view, self.stamp.time, &first, to)?);
@@ -502,9 +520,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         if crosses(FeatureLevel::SAFE_DEFAULTS) {
             for setting in DirectorySetting::ON_SINCE_SAFE_DEFAULTS {
                 if self.view.stored_setting(setting)? == Some(0) {
-                    events.push(StateChangeEvent::SettingChanged(SettingChange::reset(
-                        setting,
-                    )));
+                    let reset = SettingChange::reset(setting);
+                    events.push(StateChangeEvent::SettingChanged(reset));
                 }
             }
         }
@@ -517,6 +534,16 @@ impl<V: StateView> OperationExecution<'_, V> {
         action: Action<'_>,
     ) -> Result<(), ExecutionError<V::Error>> {
         check_permissions(self.view, self.stamp.time, self.principal, action)
+    }
+
+    /// The result of an operation that has no effect.
+    pub(crate) fn no_change(self) -> Execution {
+        self.without_record(Vec::new())
+    }
+
+    /// The result of an operation that changes no object and gets no record in the history.
+    pub(crate) fn without_record(self, events: Vec<StateChangeEvent>) -> Execution {
+        self.directory_result(None, events)
     }
 
     /// The result of an operation on the directory as a whole. `change` is `None` if the history
@@ -542,7 +569,7 @@ pub(crate) fn create<V: StateView>(
     edits: &[AttributeEdit],
     verifier: Option<StoredHash>,
     members: &[ObjectSelector],
-) -> Result<Execution, ExecutionError<V::Error>> {
+) -> RuleResult<V> {
     let next_posix_number = next_number(view, &object, edits)?;
     edit(view, &mut object, edits, next_posix_number.as_ref())?;
     check_ssh_keys(view, &object.created.actor, None, &object)?;
@@ -569,7 +596,7 @@ pub(crate) fn create<V: StateView>(
 static NO_ENDS: BTreeMap<ObjectId, Option<Time>> = BTreeMap::new();
 
 /// Requested changes of one object.
-pub(crate) struct RequestedObjectChanges<'a> {
+pub(crate) struct ObjectEdits<'a> {
     pub(crate) edits: &'a [AttributeEdit],
     pub(crate) verifier: &'a HashChange,
     /// Requested changes of a group's members. `None` leaves the members as they are.
@@ -583,8 +610,9 @@ pub(crate) struct RequestedObjectChanges<'a> {
     pub(crate) password_by: Option<&'a Principal>,
 }
 
-impl<'a> RequestedObjectChanges<'a> {
-    pub(crate) fn of_attributes(edits: &'a [AttributeEdit]) -> Self {
+impl<'a> ObjectEdits<'a> {
+    /// Edits of attributes only.
+    pub(crate) fn attributes(edits: &'a [AttributeEdit]) -> Self {
         Self {
             edits,
             verifier: &HashChange::Keep,
@@ -596,127 +624,124 @@ impl<'a> RequestedObjectChanges<'a> {
     }
 }
 
-/// Changes attributes, verifier and members of an object. Its version and stamp change only if
-/// something differs.
-pub(crate) fn change<V: StateView>(
-    view: &V,
-    revision: Revision,
-    stamp: ChangeMetadata,
-    before: DirectoryObject,
-    changes: &RequestedObjectChanges<'_>,
-) -> Result<Execution, ExecutionError<V::Error>> {
-    let RequestedObjectChanges {
-        edits,
-        verifier: hash_change,
-        members,
-        ends,
-        origin,
-        password_by,
-    } = changes;
-    let id = before.id;
-    let old_verifier = verifier(view, &before)?;
-    let verifier = match hash_change {
-        HashChange::Keep => old_verifier.clone(),
-        HashChange::Set(verifier) | HashChange::Rehash(verifier) => Some(verifier.clone()),
-        HashChange::Remove => None,
-    };
-    let mut after = before.clone();
-    let next_posix_number = next_number(view, &before, edits)?;
-    edit(view, &mut after, edits, next_posix_number.as_ref())?;
-    check_ssh_keys(view, &stamp.actor, Some(&before), &after)?;
-    check_username(view, &stamp.actor, Some(&before), &after)?;
-    let verifier = hash_for_link(Some(&before), &after, revision).or(verifier);
-    if let Some(home) = before.home_to_keep(&after, edits)
-        && view.level()? >= FeatureLevel::RENAME_KEEPS_HOME
-    {
-        edit(view, &mut after, &[home], None)?;
-    }
-    if matches!(hash_change, HashChange::Set(_)) {
-        // A new password unlocks the account, because the wrong guesses were aimed at the old
-        // password.
-        after.attributes.remove(&LOCKED_UNTIL);
-    }
-    let members = match members {
-        Some(GroupMemberEdits { add, remove }) => {
-            change_members(view, &after, add, remove, ends, origin)?
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Changes attributes, verifier and members of an object. Its version and stamp change only if
+    /// something differs.
+    pub(crate) fn change(
+        self,
+        before: DirectoryObject,
+        changes: &ObjectEdits<'_>,
+    ) -> RuleResult<V> {
+        let view = self.view;
+        let revision = self.revision;
+        let stamp = self.stamp;
+        let edits = changes.edits;
+        let hash_change = changes.verifier;
+        let id = before.id;
+        let old_verifier = stored_hash(view, &before)?;
+        let verifier = match hash_change {
+            HashChange::Keep => old_verifier.clone(),
+            HashChange::Set(verifier) | HashChange::Rehash(verifier) => Some(verifier.clone()),
+            HashChange::Remove => None,
+        };
+        let mut after = before.clone();
+        let next_posix_number = next_number(view, &before, edits)?;
+        edit(view, &mut after, edits, next_posix_number.as_ref())?;
+        check_ssh_keys(view, &stamp.actor, Some(&before), &after)?;
+        check_username(view, &stamp.actor, Some(&before), &after)?;
+        let verifier = hash_for_link(Some(&before), &after, revision).or(verifier);
+        if let Some(home) = before.home_to_keep(&after, edits)
+            && view.level()? >= FeatureLevel::RENAME_KEEPS_HOME
+        {
+            edit(view, &mut after, &[home], None)?;
         }
-        None => GroupMemberChanges::default(),
-    };
-    // A new hash of the same password changes nothing for the account: sessions that were opened
-    // with it stay valid, and the history has no record.
-    let keeps_password = matches!(hash_change, HashChange::Rehash(_))
-        && old_verifier.is_some()
-        && view.level()? >= FeatureLevel::REHASH_KEEPS_VERSION;
-    let verifier_changed = verifier != old_verifier;
-    let keeps_members = members.changes.is_empty() && members.ends.is_empty();
-    if after == before && keeps_members && (keeps_password || !verifier_changed) {
-        let stored = if verifier_changed { verifier } else { None };
-        let stored = stored.map(|verifier| StateChangeEvent::VerifierStored { id, verifier });
-        return Ok(Execution {
-            // Origins can change without a new version of the group.
-            events: stored.into_iter().chain(members.events).collect(),
-            ..Execution::unchanged(before)
-        });
+        if matches!(hash_change, HashChange::Set(_)) {
+            // A new password unlocks the account, because the wrong guesses were aimed at the old
+            // password.
+            after.attributes.remove(&LOCKED_UNTIL);
+        }
+        let members = match changes.members {
+            Some(GroupMemberEdits { add, remove }) => {
+                change_members(view, &after, add, remove, changes.ends, changes.origin)?
+            }
+            None => GroupMemberChanges::default(),
+        };
+        // A new hash of the same password changes nothing for the account: sessions that were opened
+        // with it stay valid, and the history has no record.
+        let keeps_password = matches!(hash_change, HashChange::Rehash(_))
+            && old_verifier.is_some()
+            && view.level()? >= FeatureLevel::REHASH_KEEPS_VERSION;
+        let verifier_changed = verifier != old_verifier;
+        let keeps_members = members.changes.is_empty() && members.ends.is_empty();
+        if after == before && keeps_members && (keeps_password || !verifier_changed) {
+            let stored = if verifier_changed { verifier } else { None };
+            let stored = stored.map(|verifier| StateChangeEvent::VerifierStored { id, verifier });
+            return Ok(Execution {
+                // Origins can change without a new version of the group.
+                events: stored.into_iter().chain(members.events).collect(),
+                ..Execution::unchanged(before)
+            });
+        }
+        after.set_version(revision, stamp);
+        if verifier_changed && !keeps_password {
+            after.password_version = verifier.as_ref().map(|_| revision);
+        }
+        // A first passkey from a link has the effects of a new password.
+        let is_new_password = verifier_changed && !matches!(hash_change, HashChange::Rehash(_));
+        let is_first_factor = has_second_factor(&after) && !has_second_factor(&before);
+        let credential_changed = is_new_password || is_first_factor;
+        if credential_changed && let Some(principal) = changes.password_by {
+            after.is_vouched = vouched_after(view, principal, &before)?;
+        }
+        if is_planted(PlantedBug::UuidChanges) {
+            let stamped = after.id.uuid().as_u128() ^ u128::from(revision.0);
+            after.id = ObjectId::from_bytes(stamped.to_be_bytes());
+        }
+        let mut events = vec![StateChangeEvent::ObjectStored(after.clone())];
+        if before.values(POSIX_NUMBER) != after.values(POSIX_NUMBER) {
+            events.extend(advance_counter(view, &after, next_posix_number.as_ref())?);
+        }
+        events.extend(unique_value_events(view, Some(&before), &after)?);
+        events.extend(members.events);
+        if verifier_changed {
+            events.push(match verifier {
+                Some(verifier) => StateChangeEvent::VerifierStored { id, verifier },
+                None => StateChangeEvent::VerifierRemoved { id },
+            });
+        }
+        let now = after.changed.time;
+        let keeps_sessions = credential_changed && is_own_session(view, changes.password_by, &id)?;
+        let loses_email = before
+            .values(MAIL)
+            .iter()
+            .any(|email| !after.has_address(email));
+        if credential_changed && !keeps_sessions {
+            events.extend(Remedy::PasswordChanged.apply(view, now, &id, None)?);
+        } else if !after.may_log_in(now) {
+            events.extend(Remedy::Disabled.apply(view, now, &id, None)?);
+        } else if keeps_sessions {
+            // Revoke reset links, which were issued while the account had no password.
+            events.extend(end_tokens(view, now, &id, |token| {
+                token.purpose == TokenPurpose::PasswordLink
+            })?);
+        } else if loses_email && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS {
+            events.extend(Remedy::EmailRemoved.apply(view, now, &id, None)?);
+        }
+        // Below level 16, a new password revokes only the API tokens of a stranger.
+        if (before.is_vouched, after.is_vouched) == (Some(false), Some(true))
+            && view.level()? < FeatureLevel::SAFE_DEFAULTS
+        {
+            events.extend(end_tokens(view, now, &id, |token| {
+                token.purpose == TokenPurpose::Program
+            })?);
+        }
+        let record = ChangeRecord {
+            members: members.changes,
+            ends: members.ends,
+            ..ChangeRecord::between(Some(&before), &after)
+        };
+        Ok(Execution::object(after, record, events))
     }
-    after.set_version(revision, stamp);
-    if verifier_changed && !keeps_password {
-        after.password_version = verifier.as_ref().map(|_| revision);
-    }
-    // A first passkey from a link has the effects of a new password.
-    let is_new_password = verifier_changed && !matches!(hash_change, HashChange::Rehash(_));
-    let is_first_factor = has_second_factor(&after) && !has_second_factor(&before);
-    let credential_changed = is_new_password || is_first_factor;
-    if credential_changed && let Some(principal) = password_by {
-        after.is_vouched = vouched_after(view, principal, &before)?;
-    }
-    if is_planted(PlantedBug::UuidChanges) {
-        let stamped = after.id.uuid().as_u128() ^ u128::from(revision.0);
-        after.id = ObjectId::from_bytes(stamped.to_be_bytes());
-    }
-    let mut events = vec![StateChangeEvent::ObjectStored(after.clone())];
-    if before.values(POSIX_NUMBER) != after.values(POSIX_NUMBER) {
-        events.extend(advance_counter(view, &after, next_posix_number.as_ref())?);
-    }
-    events.extend(unique_value_events(view, Some(&before), &after)?);
-    events.extend(members.events);
-    if verifier_changed {
-        events.push(match verifier {
-            Some(verifier) => StateChangeEvent::VerifierStored { id, verifier },
-            None => StateChangeEvent::VerifierRemoved { id },
-        });
-    }
-    let now = after.changed.time;
-    let keeps_sessions = credential_changed && is_own_session(view, *password_by, &id)?;
-    let loses_email = before
-        .values(MAIL)
-        .iter()
-        .any(|email| !after.has_address(email));
-    if credential_changed && !keeps_sessions {
-        events.extend(Remedy::PasswordChanged.apply(view, now, &id, None)?);
-    } else if !after.may_log_in(now) {
-        events.extend(Remedy::Disabled.apply(view, now, &id, None)?);
-    } else if keeps_sessions {
-        // Revoke reset links, which were issued while the account had no password.
-        events.extend(end_tokens(view, now, &id, |token| {
-            token.purpose == TokenPurpose::PasswordLink
-        })?);
-    } else if loses_email && view.level()? >= FeatureLevel::LINKS_END_WITH_ADDRESS {
-        events.extend(Remedy::EmailRemoved.apply(view, now, &id, None)?);
-    }
-    // Below level 16, a new password revokes only the API tokens of a stranger.
-    if (before.is_vouched, after.is_vouched) == (Some(false), Some(true))
-        && view.level()? < FeatureLevel::SAFE_DEFAULTS
-    {
-        events.extend(end_tokens(view, now, &id, |token| {
-            token.purpose == TokenPurpose::Program
-        })?);
-    }
-    let record = ChangeRecord {
-        members: members.changes,
-        ends: members.ends,
-        ..ChangeRecord::between(Some(&before), &after)
-    };
-    Ok(Execution::object(after, record, events))
 }
 
 /// Whether the password is being set in a session of the same account. That is only possible for a
@@ -747,13 +772,11 @@ fn edit<V: StateView>(
     }
     let former_name = object.text(LOGIN_NAME).to_owned();
     let former_service = (object.kind == ObjectKind::Service).then(|| object.clone());
-    let edited = object.edit(view.schema(), level, &edits, next_posix_number);
-    edited.map_err(|(attribute, violation)| {
-        ExecutionError::Rejected(Rejection::SchemaViolation {
-            attribute: view.schema().name(attribute),
-            violation,
-        })
-    })?;
+    if let Err((attribute, violation)) =
+        object.edit(view.schema(), level, &edits, next_posix_number)
+    {
+        return reject_violation(view.schema(), attribute, violation);
+    }
     providers::check_edits(view, &former_name, object, &edits)?;
     delegation::check_cycle(view, object, &edits)?;
     if let Some(before) = &former_service {
@@ -786,12 +809,12 @@ pub(crate) fn unique_value_events<V: StateView>(
             continue;
         }
         let renamed = before.is_some() && key.attribute == LOGIN_NAME;
-        let held = if renamed && is_planted(PlantedBug::RenameSkipsUniqueness) {
+        let ownership = if renamed && is_planted(PlantedBug::RenameSkipsUniqueness) {
             Ownership::Nobody
         } else {
             find_owner(view, now, after, &key)?
         };
-        if matches!(held, Ownership::Same) {
+        if matches!(ownership, Ownership::Same) {
             let reservation_end = end_own_reservation(view, after, &key)?;
             reclaimed += reservation_end.iter().count();
             assignments.extend(reservation_end);
@@ -799,8 +822,8 @@ pub(crate) fn unique_value_events<V: StateView>(
         }
         let spellings = stored_spellings(view, &key)?.into_iter();
         let others = spellings.map(|(text, _)| find_owner(view, now, after, &key.with(&text)));
-        for held in [Ok(held)].into_iter().chain(others) {
-            match held? {
+        for ownership in [Ok(ownership)].into_iter().chain(others) {
+            match ownership? {
                 Ownership::Nobody | Ownership::Same => {}
                 Ownership::Ended(events) => assignments.extend(events),
                 Ownership::Other { id, kind, held } => {
@@ -818,10 +841,8 @@ pub(crate) fn unique_value_events<V: StateView>(
         assignments.push(StateChangeEvent::UniqueValueAssigned { key, holder });
     }
     let mut events = Vec::new();
-    for key in released
-        .into_iter()
-        .filter(|key| !key.is_never_reused(schema))
-    {
+    released.retain(|key| !key.is_never_reused(schema));
+    for key in released {
         events.push(free_or_reserve(view, now, after, key, reclaimed)?);
     }
     events.extend(assignments);
@@ -829,7 +850,7 @@ pub(crate) fn unique_value_events<V: StateView>(
 }
 
 /// The password hash of an object. The table of hashes is read only if the object has a password.
-fn verifier<V: StateView>(
+pub(crate) fn stored_hash<V: StateView>(
     view: &V,
     object: &DirectoryObject,
 ) -> Result<Option<StoredHash>, V::Error> {
@@ -839,15 +860,6 @@ fn verifier<V: StateView>(
     }
 }
 
-/// Finds the deleted object that a request names, or returns a rejection.
-fn find_deleted<V: StateView>(
-    view: &V,
-    selector: &ObjectSelector,
-) -> Result<Tombstone, ExecutionError<V::Error>> {
-    let found = selector.find_deleted(view)?;
-    found.map_err(ExecutionError::Rejected)
-}
-
 /// Finds the object that a request names, or returns a rejection.
 pub(crate) fn find<V: StateView>(
     view: &V,
@@ -855,6 +867,11 @@ pub(crate) fn find<V: StateView>(
 ) -> Result<DirectoryObject, ExecutionError<V::Error>> {
     let found = selector.find_in(view, |id| view.object(id))?;
     found.map_err(ExecutionError::Rejected)
+}
+
+/// Finds the account with this id, or returns a rejection.
+pub(crate) fn find_account<V: StateView>(view: &V, id: ObjectId) -> RuleResult<V, DirectoryObject> {
+    find(view, &ObjectSelector::AccountId(id))
 }
 
 /// Rejects a request that expects another version of the object. Call this only after the check of

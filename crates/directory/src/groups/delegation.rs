@@ -129,9 +129,9 @@ impl<V: StateView> OperationExecution<'_, V> {
                 account,
                 approves,
             } => self.answer_request(group, account, *approves),
-            Step::Emailed(notice) => Ok(
-                self.directory_result(None, vec![StateChangeEvent::GroupNoticeRemoved(*notice)])
-            ),
+            Step::Emailed(notice) => {
+                Ok(self.without_record(vec![StateChangeEvent::GroupNoticeRemoved(*notice)]))
+            }
         }
     }
 }

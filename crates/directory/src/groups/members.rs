@@ -10,15 +10,15 @@ use crate::{
     engine::{
         command::ObjectSelector,
         event::StateChangeEvent,
-        execute::{ExecutionError, find, reject},
+        execute::{ExecutionError, OperationExecution, RuleResult, find, reject, reject_kind},
         level::FeatureLevel,
         rejection::Rejection,
         view::StateView,
     },
     groups::{
         origins::{Origin, Origins},
-        ruled_groups::check_agrees,
-        staged::CurrentGroupMembers,
+        ruled_groups::check_rule,
+        staged::CurrentMembers,
         suspended::suspended_memberships,
         timed_members::EndChange,
     },
@@ -40,6 +40,47 @@ pub struct GroupMembership {
     pub kind: ObjectKind,
     /// Id of the member: an account or another group.
     pub member: ObjectId,
+}
+
+impl GroupMembership {
+    /// The history entry that says whether this member was added or removed.
+    pub(crate) fn change(self, added: bool) -> GroupMemberChange {
+        GroupMemberChange {
+            kind: self.kind,
+            member: self.member,
+            added,
+        }
+    }
+
+    /// The event that removes the stored expiry of this membership.
+    pub(crate) fn clear_end(self) -> StateChangeEvent {
+        StateChangeEvent::MembershipEndSet {
+            membership: self,
+            end: None,
+        }
+    }
+}
+
+impl GroupMemberChange {
+    /// The membership of this member in a group.
+    pub(crate) fn membership_in(self, group: ObjectId) -> GroupMembership {
+        GroupMembership {
+            group,
+            kind: self.kind,
+            member: self.member,
+        }
+    }
+}
+
+impl DirectoryObject {
+    /// The membership of this object in a group, whether it exists or not.
+    pub(crate) fn membership_in(&self, group: ObjectId) -> GroupMembership {
+        GroupMembership {
+            group,
+            kind: self.kind,
+            member: self.id,
+        }
+    }
 }
 
 /// A limit on a number or size in the directory, such as the number of tokens of one account.
@@ -97,54 +138,54 @@ impl DirectoryLimit {
 
 impl fmt::Display for DirectoryLimit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let most = self.max();
+        let max = self.max();
         match self {
             Self::GroupDepth => write!(
                 f,
-                "groups would be nested more than {most} deep; add the member to an outer group instead"
+                "groups would be nested more than {max} deep; add the member to an outer group instead"
             ),
             Self::GroupsOfOne => write!(
                 f,
-                "the member would be in more than {most} groups, including nested groups; remove it from some groups \
+                "the member would be in more than {max} groups, including nested groups; remove it from some groups \
                  first"
             ),
             Self::Numbers => write!(
                 f,
-                "the directory has no POSIX numbers left to assign (the maximum is {most}); \
+                "the directory has no POSIX numbers left to assign (the maximum is {max}); \
                  specify an unused number"
             ),
             Self::ObjectBytes => write!(
                 f,
-                "the attributes would exceed {most} bytes in total; shorten or clear some"
+                "the attributes would exceed {max} bytes in total; shorten or clear some"
             ),
             Self::ReservedNames => write!(
                 f,
-                "the account would have more than {most} former usernames reserved for it; reuse one of them, or ask \
+                "the account would have more than {max} former usernames reserved for it; reuse one of them, or ask \
                  an admin to release some"
             ),
             Self::Tokens => write!(
                 f,
-                "the account would have more than {most} tokens; revoke unused ones"
+                "the account would have more than {max} tokens; revoke unused ones"
             ),
             Self::Passkeys => write!(
                 f,
-                "the account would have more than {most} passkeys; remove unused ones"
+                "the account would have more than {max} passkeys; remove unused ones"
             ),
             Self::SubgroupsOfDeleted => write!(
                 f,
-                "the group has more than {most} groups as members; remove some of those groups first"
+                "the group has more than {max} groups as members; remove some of those groups first"
             ),
             Self::SubgroupsChangedAtOnce => write!(
                 f,
-                "the request adds and removes more than {most} groups as members; change fewer of them at once"
+                "the request adds and removes more than {max} groups as members; change fewer of them at once"
             ),
             Self::Rules => write!(
                 f,
-                "more than {most} groups would have a rule; remove some rules first"
+                "more than {max} groups would have a rule; remove some rules first"
             ),
             Self::Sources => write!(
                 f,
-                "there would be more than {most} sources; remove one first"
+                "there would be more than {max} sources; remove one first"
             ),
             Self::MailedLinks => write!(
                 f,
@@ -153,11 +194,11 @@ impl fmt::Display for DirectoryLimit {
             ),
             Self::SiteAttributes => write!(
                 f,
-                "at most {most} custom attributes can be added; use an existing one"
+                "at most {max} custom attributes can be added; use an existing one"
             ),
             Self::MembershipsLookedAt => write!(
                 f,
-                "checking this change would mean reading more than {most} memberships; \
+                "checking this change would mean reading more than {max} memberships; \
                  change fewer members at once"
             ),
         }
@@ -189,8 +230,8 @@ pub(crate) fn change_members<V: StateView>(
         return Ok(changed);
     }
     check_is_group(group)?;
-    let current = CurrentGroupMembers::read(view, &group.id)?;
-    let mut validator = NewGroupMemberValidator::new(view, group.id);
+    let current = CurrentMembers::read(view, &group.id)?;
+    let mut validator = MemberValidator::new(view, group.id);
     let rule = MemberRule::of_group(view.schema(), group);
     for (membership, added) in requested_memberships(view, group.id, add, remove)? {
         let member = membership.member;
@@ -210,7 +251,7 @@ pub(crate) fn change_members<V: StateView>(
         let requested_end = ends.get(&member).copied().unwrap_or(before);
         let after = if added { requested_end } else { None };
         if is_member != added || before != after {
-            check_agrees(view, rule.as_ref(), &membership, added, after.is_some())?;
+            check_rule(view, rule.as_ref(), &membership, added, after.is_some())?;
         }
         if before != after {
             changed.ends.push(EndChange {
@@ -226,11 +267,7 @@ pub(crate) fn change_members<V: StateView>(
         if is_member == added {
             continue;
         }
-        changed.changes.push(GroupMemberChange {
-            kind: membership.kind,
-            member: membership.member,
-            added,
-        });
+        changed.changes.push(membership.change(added));
         changed.events.push(if added {
             validator.check_member(&membership)?;
             StateChangeEvent::MemberAdded(membership)
@@ -242,14 +279,10 @@ pub(crate) fn change_members<V: StateView>(
 }
 
 pub(crate) fn check_is_group<E>(object: &DirectoryObject) -> Result<(), ExecutionError<E>> {
-    match object.kind {
-        ObjectKind::Group => Ok(()),
-        actual @ (ObjectKind::User | ObjectKind::Service) => reject(Rejection::WrongKind {
-            id: object.id,
-            expected: ObjectKind::Group,
-            actual,
-        }),
+    if object.kind != ObjectKind::Group {
+        return reject_kind(object, ObjectKind::Group);
     }
+    Ok(())
 }
 
 /// The memberships that a command names, each with whether it should exist. A removal overrides an
@@ -263,26 +296,21 @@ pub(crate) fn requested_memberships<V: StateView>(
     let mut requested = BTreeMap::new();
     for (selectors, added) in [(add, true), (remove, false)] {
         for selector in selectors {
-            let member = find(view, selector)?;
-            let membership = GroupMembership {
-                group,
-                kind: member.kind,
-                member: member.id,
-            };
-            requested.insert(membership, added);
+            requested.insert(find(view, selector)?.membership_in(group), added);
         }
     }
     Ok(requested)
 }
 
 /// The memberships that end and the groups that change when an object is deleted.
-pub(crate) struct EndedGroupMemberships {
+#[derive(Default)]
+pub(crate) struct EndedMemberships {
     /// The deleted object's memberships in groups and, if it is a group, the memberships of its own
     /// members.
     pub(crate) memberships: Vec<GroupMembership>,
     /// Events that store the groups which lose the deleted object as a member, with their new
     /// version.
-    pub(crate) touched: Vec<StateChangeEvent>,
+    pub(crate) events: Vec<StateChangeEvent>,
     /// The groups that lose the deleted object as a member, for the history record.
     pub(crate) groups: Vec<GroupWithChangedMembers>,
 }
@@ -299,67 +327,80 @@ pub(crate) fn check_nested_groups<V: StateView>(
         return Ok(());
     }
     let nested = view.members(&deleted.id, ObjectKind::Group, groups_max + 1)?;
-    let limit = DirectoryLimit::SubgroupsOfDeleted;
     if nested.len() > groups_max {
-        reject(Rejection::LimitExceeded { limit })
-    } else {
-        Ok(())
+        let limit = DirectoryLimit::SubgroupsOfDeleted;
+        return reject(Rejection::LimitExceeded { limit });
+    }
+    Ok(())
+}
+
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Determines which memberships end and which groups change when an object is deleted. With
+    /// `keeps_accounts`, the accounts in a deleted group stay its members. `unrecorded` are groups
+    /// that the object has left without a history record; they change too.
+    pub(crate) fn memberships_of_deleted(
+        &self,
+        deleted: &DirectoryObject,
+        keeps_accounts: bool,
+        unrecorded: Vec<ObjectId>,
+    ) -> RuleResult<V, EndedMemberships> {
+        let view = self.view;
+        let mut ended = EndedMemberships::default();
+        let current = view.groups_of(&deleted.id)?;
+        let own = current.iter().map(|&group| deleted.membership_in(group));
+        ended.memberships.extend(own);
+        for group in current.into_iter().chain(unrecorded) {
+            if let Some(group) = view.object(&group)? {
+                let change = touch_group(group, self.revision, &self.stamp, &mut ended.events);
+                ended.groups.push(change);
+            }
+        }
+        ended.memberships.extend(if deleted.kind.is_account() {
+            suspended_memberships(view, deleted)?
+        } else if keeps_accounts {
+            stored_memberships(view, deleted.id, ObjectKind::GROUPS, usize::MAX)?
+        } else {
+            stored_memberships(view, deleted.id, ObjectKind::ALL, usize::MAX)?
+        });
+        Ok(ended)
     }
 }
 
-/// Determines which group memberships end and which groups change when an object is deleted. With
-/// `keeps_accounts`, the accounts in a deleted group stay its members. `unrecorded` are groups that
-/// the object has left without a history record; they change too.
-pub(crate) fn end_memberships<V: StateView>(
-    view: &V,
+/// Adds the event that gives a group a new version because it has gained or lost a member. Returns
+/// the entry for the member's history record.
+pub(crate) fn touch_group(
+    mut group: DirectoryObject,
     revision: Revision,
     stamp: &ChangeMetadata,
-    deleted: &DirectoryObject,
-    keeps_accounts: bool,
-    unrecorded: Vec<ObjectId>,
-) -> Result<EndedGroupMemberships, ExecutionError<V::Error>> {
+    events: &mut Vec<StateChangeEvent>,
+) -> GroupWithChangedMembers {
+    let change = GroupWithChangedMembers {
+        group: group.id,
+        previous: group.version,
+        joined_by_rule: false,
+    };
+    group.set_version(revision, stamp.clone());
+    events.push(StateChangeEvent::ObjectStored(group));
+    change
+}
+
+/// The first stored memberships of a group whose members are of these kinds, at most `limit`.
+pub(crate) fn stored_memberships<V: StateView>(
+    view: &V,
+    group: ObjectId,
+    kinds: &[ObjectKind],
+    limit: usize,
+) -> Result<Vec<GroupMembership>, V::Error> {
     let mut memberships = Vec::new();
-    let mut touched = Vec::new();
-    let mut groups = Vec::new();
-    let current = view.groups_of(&deleted.id)?;
-    memberships.extend(current.iter().map(|&group| GroupMembership {
-        group,
-        kind: deleted.kind,
-        member: deleted.id,
-    }));
-    for group in current.into_iter().chain(unrecorded) {
-        if let Some(mut group) = view.object(&group)? {
-            groups.push(GroupWithChangedMembers {
-                group: group.id,
-                previous: group.version,
-                joined_by_rule: false,
-            });
-            group.set_version(revision, stamp.clone());
-            touched.push(StateChangeEvent::ObjectStored(group));
-        }
+    for &kind in kinds {
+        let members = view.members(&group, kind, limit - memberships.len())?;
+        memberships.extend(members.into_iter().map(|member| GroupMembership {
+            group,
+            kind,
+            member,
+        }));
     }
-    if deleted.kind.is_account() {
-        memberships.extend(suspended_memberships(view, deleted)?);
-    } else {
-        let kinds = if keeps_accounts {
-            ObjectKind::GROUPS
-        } else {
-            ObjectKind::ALL
-        };
-        for &kind in kinds {
-            let members = view.members(&deleted.id, kind, usize::MAX)?;
-            memberships.extend(members.into_iter().map(|member| GroupMembership {
-                group: deleted.id,
-                kind,
-                member,
-            }));
-        }
-    }
-    Ok(EndedGroupMemberships {
-        memberships,
-        touched,
-        groups,
-    })
+    Ok(memberships)
 }
 
 /// All groups that contain an object, directly or through other groups. Groups with a shorter path
@@ -388,23 +429,20 @@ pub fn all_groups_of<E>(
 
 /// All group memberships that one command adds.
 #[derive(Default)]
-pub(crate) struct AddedGroupMemberships {
+pub(crate) struct AddedMemberships {
     groups_of: BTreeMap<ObjectId, Vec<ObjectId>>,
     groups_within: BTreeMap<ObjectId, Vec<ObjectId>>,
     /// Cache of the groups that directly contain an object. The search for outer groups reaches an
     /// object on several paths.
-    read: RefCell<BTreeMap<ObjectId, Vec<ObjectId>>>,
+    cache: RefCell<BTreeMap<ObjectId, Vec<ObjectId>>>,
 }
 
-impl AddedGroupMemberships {
+impl AddedMemberships {
     pub(crate) fn add(&mut self, membership: &GroupMembership) {
-        let GroupMembership {
-            group,
-            kind,
-            member,
-        } = *membership;
+        let group = membership.group;
+        let member = membership.member;
         self.groups_of.entry(member).or_default().push(group);
-        if kind == ObjectKind::Group {
+        if membership.kind == ObjectKind::Group {
             self.groups_within.entry(group).or_default().push(member);
         }
     }
@@ -416,12 +454,12 @@ impl AddedGroupMemberships {
         view: &V,
         id: &ObjectId,
     ) -> Result<Vec<ObjectId>, V::Error> {
-        if let Some(groups) = self.read.borrow().get(id) {
+        if let Some(groups) = self.cache.borrow().get(id) {
             return Ok(groups.clone());
         }
         let mut groups = view.groups_of(id)?;
         groups.extend(self.groups_of.get(id).into_iter().flatten());
-        self.read.borrow_mut().insert(*id, groups.clone());
+        self.cache.borrow_mut().insert(*id, groups.clone());
         Ok(groups)
     }
 
@@ -431,12 +469,12 @@ impl AddedGroupMemberships {
 }
 
 /// Checks the new members of one group: they must not create a cycle of groups or exceed a limit.
-pub(crate) struct NewGroupMemberValidator<'v, V> {
+pub(crate) struct MemberValidator<'v, V> {
     view: &'v V,
     group: ObjectId,
     /// All group memberships that the command adds, if it adds members to several groups; otherwise
     /// `None`.
-    added_memberships: Option<&'v AddedGroupMemberships>,
+    added_memberships: Option<&'v AddedMemberships>,
     /// The group with all groups that contain it, and the depth of their nesting. Computed at the
     /// first check that needs it.
     outer: Option<(BTreeSet<ObjectId>, usize)>,
@@ -445,7 +483,7 @@ pub(crate) struct NewGroupMemberValidator<'v, V> {
     parent_cache: BTreeMap<ObjectId, Vec<ObjectId>>,
 }
 
-impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
+impl<'v, V: StateView> MemberValidator<'v, V> {
     pub(crate) fn new(view: &'v V, group: ObjectId) -> Self {
         Self {
             view,
@@ -459,19 +497,15 @@ impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
 
     /// Creates a check for memberships that a restored object regains. It reads any number of
     /// memberships, because all of the regained ones existed before.
-    pub(crate) fn of_restored(
+    pub(crate) fn for_restore(
         view: &'v V,
         group: ObjectId,
-        added_memberships: &'v AddedGroupMemberships,
+        added_memberships: &'v AddedMemberships,
     ) -> Self {
         Self {
             added_memberships: Some(added_memberships),
             ..Self::new(view, group)
         }
-    }
-
-    pub(crate) fn group(&self) -> ObjectId {
-        self.group
     }
 
     pub(crate) fn check_member(
@@ -542,11 +576,9 @@ impl<'v, V: StateView> NewGroupMemberValidator<'v, V> {
                 None => remaining + 1,
             };
             let mut subgroups = self.view.members(group, ObjectKind::Group, limit)?;
-            subgroups.extend(
-                self.added_memberships
-                    .into_iter()
-                    .flat_map(|added_memberships| added_memberships.groups_within(group)),
-            );
+            if let Some(added) = self.added_memberships {
+                subgroups.extend(added.groups_within(group));
+            }
             self.count_reads(subgroups.len())?;
             Ok(subgroups)
         })

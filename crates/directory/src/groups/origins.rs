@@ -13,9 +13,7 @@ use crate::{
     engine::{
         command::{GroupMemberEdits, ObjectSelector},
         event::StateChangeEvent,
-        execute::{
-            OperationExecution, RequestedObjectChanges, RuleResult, change, check_version, find,
-        },
+        execute::{ObjectEdits, OperationExecution, RuleResult, check_version, find},
         level::FeatureLevel,
         view::StateView,
     },
@@ -97,12 +95,12 @@ impl<V: StateView> OperationExecution<'_, V> {
         let group = find(self.view, &request.group)?;
         self.check_permissions(Action::ChangeMembers(&group))?;
         check_version(&group, request.expected_version)?;
-        let changes = RequestedObjectChanges {
+        let changes = ObjectEdits {
             members: Some(&request.members),
             origin: &Origin::Source(request.source.clone()),
-            ..RequestedObjectChanges::of_attributes(&[])
+            ..ObjectEdits::attributes(&[])
         };
-        change(self.view, self.revision, self.stamp, group, &changes)
+        self.change(group, &changes)
     }
 }
 

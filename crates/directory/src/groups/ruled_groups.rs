@@ -15,23 +15,20 @@ use crate::{
         command::{Operation, Principal},
         deadline::DueTask,
         event::{ObjectChangeKind, StateChangeEvent},
-        execute::{Execution, ExecutionError, OperationExecution, RuleResult, reject},
+        execute::{Execution, ExecutionError, OperationExecution, RuleResult, reject_violation},
         level::FeatureLevel,
-        rejection::Rejection,
-        view::{ObjectView, StateView},
+        view::StateView,
     },
     groups::{
         members::{
-            DirectoryLimit, GroupMembership, NewGroupMemberValidator, all_groups_of, check_limit,
+            DirectoryLimit, GroupMembership, MemberValidator, all_groups_of, check_limit,
+            touch_group,
         },
         origins::{Origin, Origins},
-        staged::CurrentGroupMembers,
+        staged::CurrentMembers,
         timed_members::EndChange,
     },
-    history::{
-        change_record::{ChangeRecord, GroupMemberChange, GroupWithChangedMembers},
-        recorded::HistoryRecord,
-    },
+    history::{change_record::ChangeRecord, recorded::HistoryRecord},
     model::{
         filter::MemberRule,
         id::ObjectId,
@@ -43,8 +40,6 @@ use crate::{
 
 /// Reason in the records of a [`RulePass`]. Stored records depend on the text.
 const REASON: &str = "the rule of the group";
-
-type Checked<T, V> = Result<T, ExecutionError<<V as ObjectView>::Error>>;
 
 /// A scan, over several commands, that applies the current rule of a group to all users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -82,16 +77,20 @@ pub(crate) fn follow_rules<V: StateView>(
     operation: &Operation,
     mut executed: Execution,
 ) -> RuleResult<V> {
-    if let Some((done, object)) = &executed.object
+    if let Some((change_kind, object)) = &executed.object
         && let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut()
-        && !matches!(done, ObjectChangeKind::Deleted | ObjectChangeKind::Purged)
+        && !matches!(
+            change_kind,
+            ObjectChangeKind::Deleted | ObjectChangeKind::Purged
+        )
         && view.level()? >= FeatureLevel::LIFECYCLE
     {
         match object.kind {
             ObjectKind::User => follow_user(view, principal, object, record, &mut executed.events)?,
-            ObjectKind::Group => executed
-                .events
-                .extend(follow_group(view, principal, operation, object, record)?),
+            ObjectKind::Group => {
+                let pass = follow_group(view, principal, operation, object, record)?;
+                executed.events.extend(pass);
+            }
             ObjectKind::Service => {}
         }
     }
@@ -105,7 +104,7 @@ fn follow_group<V: StateView>(
     operation: &Operation,
     group: &DirectoryObject,
     record: &ChangeRecord,
-) -> Checked<Option<StateChangeEvent>, V> {
+) -> RuleResult<V, Option<StateChangeEvent>> {
     let begin_pass = |kind| {
         let pass = RulePass {
             group: group.id,
@@ -132,21 +131,18 @@ fn follow_group<V: StateView>(
         return reject_for_rule(view, SchemaViolation::InvalidRule);
     }
     if change.is_some_and(|change| change.before.is_empty()) {
-        check_limit(
-            DirectoryLimit::Rules,
-            view.indexed(&MemberRule::index_key())?.len() + 1,
-        )?;
+        let rules = view.indexed(&MemberRule::index_key())?.len();
+        check_limit(DirectoryLimit::Rules, rules + 1)?;
     }
     // A restore does not count as setting the rule: while the group was deleted, a user manager
     // could have edited a user to match it.
     let is_rule_set = change.is_some() && record.done != ObjectChangeKind::Restored;
-    Ok(Some(begin_pass(
-        if is_rule_set && is_admin(view, principal)? {
-            RulePassKind::Promoting
-        } else {
-            RulePassKind::Ordinary
-        },
-    )))
+    let kind = if is_rule_set && is_admin(view, principal)? {
+        RulePassKind::Promoting
+    } else {
+        RulePassKind::Ordinary
+    };
+    Ok(Some(begin_pass(kind)))
 }
 
 /// Updates the rule-based memberships of a new, changed or restored user.
@@ -156,7 +152,7 @@ fn follow_user<V: StateView>(
     user: &DirectoryObject,
     record: &mut ChangeRecord,
     events: &mut Vec<StateChangeEvent>,
-) -> Checked<(), V> {
+) -> RuleResult<V, ()> {
     let schema = view.schema();
     let mut before = None;
     if record.done == ObjectChangeKind::Changed {
@@ -177,15 +173,15 @@ fn follow_user<V: StateView>(
         if matches == matched_before {
             continue;
         }
-        let Some(mut group) = view.object(&id)? else {
+        let Some(group) = view.object(&id)? else {
             continue;
         };
-        let membership = membership(id, user.id);
+        let membership = user.membership_in(id);
         if matches && !is_admin(view, principal)? && is_privileged(view, &id)? {
             return reject_for_rule(view, SchemaViolation::RulePromotes);
         }
         if record.done != ObjectChangeKind::Created {
-            let current = CurrentGroupMembers::read(view, &id)?;
+            let current = CurrentMembers::read(view, &id)?;
             if matches == current.contains(&membership)? {
                 continue;
             }
@@ -193,24 +189,17 @@ fn follow_user<V: StateView>(
         }
         push_member(view, membership, matches, events)?;
         if !matches && view.membership_end(&id, &user.id)?.is_some() {
-            events.push(StateChangeEvent::MembershipEndSet {
-                membership,
-                end: None,
-            });
+            events.push(membership.clear_end());
         }
-        record.groups.push(GroupWithChangedMembers {
-            group: id,
-            previous: group.version,
-            joined_by_rule: matches,
-        });
-        group.set_version(user.version, record.stamp.clone());
-        events.push(StateChangeEvent::ObjectStored(group));
+        let mut change = touch_group(group, user.version, &record.stamp, events);
+        change.joined_by_rule = matches;
+        record.groups.push(change);
     }
     check_group_count(view, record)
 }
 
 /// Rejects a change by which rules would put a user into too many groups.
-fn check_group_count<V: StateView>(view: &V, record: &ChangeRecord) -> Checked<(), V> {
+fn check_group_count<V: StateView>(view: &V, record: &ChangeRecord) -> RuleResult<V, ()> {
     if !record.groups.iter().any(|change| change.joined_by_rule) {
         return Ok(());
     }
@@ -230,27 +219,24 @@ fn check_group_count<V: StateView>(view: &V, record: &ChangeRecord) -> Checked<(
 
 /// Rejects adding or removing a user in contradiction to the group's rule, and setting an expiry on
 /// a rule-based membership.
-pub(crate) fn check_agrees<V: StateView>(
+pub(crate) fn check_rule<V: StateView>(
     view: &V,
     rule: Option<&MemberRule>,
     membership: &GroupMembership,
     is_added: bool,
     gets_expiry: bool,
-) -> Checked<(), V> {
+) -> RuleResult<V, ()> {
     let (Some(rule), ObjectKind::User) = (rule, membership.kind) else {
         return Ok(());
     };
     // An expiry that was set before the rule must still take effect, or it would block all later
     // deadlines.
-    if !is_added
-        && view
-            .membership_end(&membership.group, &membership.member)?
-            .is_some()
-    {
+    let GroupMembership { group, member, .. } = membership;
+    if !is_added && view.membership_end(group, member)?.is_some() {
         return Ok(());
     }
     let matches = view
-        .object(&membership.member)?
+        .object(member)?
         .is_some_and(|user| rule.matches(&user.attributes));
     if gets_expiry || matches != is_added {
         return reject_for_rule(view, SchemaViolation::AgainstRule);
@@ -267,11 +253,11 @@ impl<V: StateView> OperationExecution<'_, V> {
     ) -> RuleResult<V> {
         let view = self.view;
         let Some(before) = view.object(&pass.group)? else {
-            return Ok(self.directory_result(None, events));
+            return Ok(self.without_record(events));
         };
         let rule = MemberRule::of_group(view.schema(), &before);
         if rule.is_none() && pass.kind != RulePassKind::Withdrawing {
-            return Ok(self.directory_result(None, events));
+            return Ok(self.without_record(events));
         }
         let batch_size = self.retention.settled_members_max;
         let objects = view.objects_after(&pass.after, batch_size)?;
@@ -291,13 +277,13 @@ impl<V: StateView> OperationExecution<'_, V> {
             ..ChangeRecord::between(Some(&before), &group)
         };
         let may_add = pass.kind == RulePassKind::Promoting || !is_privileged(view, &group.id)?;
-        let current = CurrentGroupMembers::read(view, &group.id)?;
-        let mut validator = NewGroupMemberValidator::new(view, group.id);
+        let current = CurrentMembers::read(view, &group.id)?;
+        let mut validator = MemberValidator::new(view, group.id);
         for user in objects
             .iter()
             .filter(|object| object.kind == ObjectKind::User)
         {
-            let membership = membership(group.id, user.id);
+            let membership = user.membership_in(group.id);
             let is_member = current.contains(&membership)?;
             let matches = if let Some(rule) = &rule {
                 rule.matches(&user.attributes)
@@ -322,10 +308,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                     before: Some(end),
                     after: None,
                 });
-                events.push(StateChangeEvent::MembershipEndSet {
-                    membership,
-                    end: None,
-                });
+                events.push(membership.clear_end());
             }
             if matches == is_member {
                 continue;
@@ -338,14 +321,10 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             current.settle(&membership, &mut events)?;
             push_member(view, membership, matches, &mut events)?;
-            record.members.push(GroupMemberChange {
-                kind: user.kind,
-                member: user.id,
-                added: matches,
-            });
+            record.members.push(membership.change(matches));
         }
         if record.members.is_empty() && record.ends.is_empty() {
-            return Ok(self.directory_result(None, events));
+            return Ok(self.without_record(events));
         }
         events.push(StateChangeEvent::ObjectStored(group.clone()));
         Ok(Execution::object(group, record, events))
@@ -355,14 +334,6 @@ impl<V: StateView> OperationExecution<'_, V> {
 fn is_admin<V: StateView>(view: &V, principal: &Principal) -> Result<bool, V::Error> {
     Ok(matches!(principal, Principal::Admin(_))
         || roles_in_use(view, principal)?.contains(&Role::Operator))
-}
-
-fn membership(group: ObjectId, member: ObjectId) -> GroupMembership {
-    GroupMembership {
-        group,
-        kind: ObjectKind::User,
-        member,
-    }
 }
 
 /// Adds the events by which a rule adds or removes a member.
@@ -383,9 +354,6 @@ fn push_member<V: StateView>(
     Ok(())
 }
 
-fn reject_for_rule<T, V: StateView>(view: &V, violation: SchemaViolation) -> Checked<T, V> {
-    reject(Rejection::SchemaViolation {
-        attribute: view.schema().name(MEMBER_RULE),
-        violation,
-    })
+fn reject_for_rule<T, V: StateView>(view: &V, violation: SchemaViolation) -> RuleResult<V, T> {
+    reject_violation(view.schema(), MEMBER_RULE, violation)
 }

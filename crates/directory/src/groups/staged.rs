@@ -18,16 +18,13 @@ use crate::{
     },
     groups::{
         members::{
-            GroupMemberChanges, GroupMembership, NewGroupMemberValidator, check_is_group,
+            GroupMemberChanges, GroupMembership, MemberValidator, check_is_group,
             requested_memberships,
         },
-        ruled_groups::check_agrees,
+        ruled_groups::check_rule,
         timed_members::EndChange,
     },
-    history::{
-        change_record::{ChangeRecord, GroupMemberChange},
-        recorded::HistoryRecord,
-    },
+    history::change_record::{ChangeRecord, GroupMemberChange},
     model::{
         ChangeMetadata, Revision,
         edit::AttributeEdit,
@@ -164,8 +161,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 steps: step.earlier_steps.saturating_add(1),
             },
         })];
-        let current = CurrentGroupMembers::read(view, &group)?;
-        let mut validator = NewGroupMemberValidator::new(view, group);
+        let current = CurrentMembers::read(view, &group)?;
+        let mut validator = MemberValidator::new(view, group);
         let rule = view
             .object(&group)?
             .and_then(|group| MemberRule::of_group(view.schema(), &group));
@@ -183,23 +180,19 @@ impl<V: StateView> OperationExecution<'_, V> {
             if current.contains(&membership)? == added {
                 // A later step overrides an earlier one.
                 let staged = view.staged_member(change, kind, &member)?;
-                events.extend(
-                    staged.map(|member| StateChangeEvent::StagedMemberRemoved { change, member }),
-                );
+                if let Some(member) = staged {
+                    events.push(StateChangeEvent::StagedMemberRemoved { change, member });
+                }
                 continue;
             }
-            check_agrees(view, rule.as_ref(), &membership, added, false)?;
+            check_rule(view, rule.as_ref(), &membership, added, false)?;
             if added {
                 validator.check_member(&membership)?;
             }
-            let member = GroupMemberChange {
-                kind,
-                member,
-                added,
-            };
+            let member = membership.change(added);
             events.push(StateChangeEvent::StagedMemberStored { change, member });
         }
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 
     /// Creates or changes a group, makes its staged members effective, and settles the first ones.
@@ -212,7 +205,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         .execute(&commit.operation())?;
         check_open(&view.staged_changes()?, &commit.step)?;
-        CurrentGroupMembers::read(view, &group)?.check_settled()?;
+        CurrentMembers::read(view, &group)?.check_settled()?;
         let committed = StagedChange {
             id: change,
             group,
@@ -231,12 +224,12 @@ impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn finish_staged(mut self, id: StagedChangeId) -> RuleResult<V> {
         let mut staged_changes = self.view.staged_changes()?.into_iter();
         let Some(mut change) = staged_changes.find(|staged| staged.id == id) else {
-            return Ok(self.directory_result(None, Vec::new()));
+            return Ok(self.no_change());
         };
         if change.phase != StagedChangePhase::Committed {
             change.phase = StagedChangePhase::Abandoned;
             let (removed, _) = self.remove_next_members(&change)?;
-            return Ok(self.directory_result(None, removed.events));
+            return Ok(self.without_record(removed.events));
         }
         let group = find(self.view, &ObjectSelector::GroupId(change.group))?;
         let (settled, _) = self.remove_next_members(&change)?;
@@ -264,11 +257,10 @@ impl<V: StateView> OperationExecution<'_, V> {
             removed.changes.extend(has_effect.then_some(member));
             let before = self.view.membership_end(&change.group, &member.member)?;
             if has_effect && !member.added && before.is_some() {
-                let (member, after) = (member.member, None);
                 removed.ends.push(EndChange {
-                    member,
+                    member: member.member,
                     before,
-                    after,
+                    after: None,
                 });
             }
         }
@@ -288,14 +280,17 @@ impl<V: StateView> OperationExecution<'_, V> {
         settled: GroupMemberChanges,
         is_changed: bool,
     ) -> Execution {
-        if let (true, None, Some((_, before))) = (is_changed, &executed.record, &executed.object) {
+        if is_changed
+            && executed.record.is_none()
+            && let Some((_, before)) = &executed.object
+        {
             let mut after = before.clone();
             after.set_version(self.revision, self.stamp);
             let record = ChangeRecord::between(Some(before), &after);
             let events = vec![StateChangeEvent::ObjectStored(after.clone())];
             executed = Execution::object(after, record, events);
         }
-        if let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut() {
+        if let Some(record) = executed.record_mut() {
             record.members.extend(settled.changes);
             record.ends.extend(settled.ends);
         }
@@ -312,15 +307,13 @@ fn check_open<E>(
     let open = StagedChangePhase::Open {
         steps: step.earlier_steps,
     };
-    let expected = (step.change, step.group, open);
-    if staged_changes
-        .iter()
-        .any(|staged| (staged.id, staged.group, staged.phase) == expected)
-    {
-        Ok(())
-    } else {
-        reject(Rejection::StagingFailed { group: step.group })
+    let is_open = |staged: &StagedChange| {
+        staged.id == step.change && staged.group == step.group && staged.phase == open
+    };
+    if !staged_changes.iter().any(is_open) {
+        return reject(Rejection::StagingFailed { group: step.group });
     }
+    Ok(())
 }
 
 /// Adds the events that remove a staged member and, if its change is committed, settle it. Returns
@@ -335,30 +328,18 @@ fn remove_staged_member<V: StateView>(
         change: change.id,
         member,
     });
-    let membership = GroupMembership {
-        group: change.group,
-        kind: member.kind,
-        member: member.member,
-    };
+    let membership = member.membership_in(change.group);
     // Another command may have added or removed the member between its staging and the commit.
     if change.phase != StagedChangePhase::Committed || view.is_member(&membership)? == member.added
     {
         return Ok(false);
     }
-    events.push(if member.added {
-        StateChangeEvent::MemberAdded(membership)
+    if member.added {
+        events.push(StateChangeEvent::MemberAdded(membership));
     } else {
-        StateChangeEvent::MemberRemoved(membership)
-    });
-    if !member.added
-        && view
-            .membership_end(&change.group, &member.member)?
-            .is_some()
-    {
-        events.push(StateChangeEvent::MembershipEndSet {
-            membership,
-            end: None,
-        });
+        events.push(StateChangeEvent::MemberRemoved(membership));
+        let end = view.membership_end(&change.group, &member.member)?;
+        events.extend(end.map(|_| membership.clear_end()));
     }
     Ok(true)
 }
@@ -375,7 +356,7 @@ pub(crate) fn prepare_deletion<V: StateView>(
 ) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
     let mut groups_left = Vec::new();
     if !object.kind.is_account() {
-        CurrentGroupMembers::read(view, &object.id)?.check_settled()?;
+        CurrentMembers::read(view, &object.id)?.check_settled()?;
         return Ok(groups_left);
     }
     for change in view.staged_changes()? {
@@ -406,12 +387,12 @@ pub(crate) fn is_unsettled_member<V: StateView>(
 
 /// The direct members of one group as readers see them: the stored memberships, overridden by a
 /// committed change.
-pub(crate) struct CurrentGroupMembers<'v, V> {
+pub(crate) struct CurrentMembers<'v, V> {
     view: &'v V,
     committed: Option<StagedChange>,
 }
 
-impl<'v, V: StateView> CurrentGroupMembers<'v, V> {
+impl<'v, V: StateView> CurrentMembers<'v, V> {
     pub(crate) fn read(view: &'v V, group: &ObjectId) -> Result<Self, V::Error> {
         let mut staged_changes = view.staged_changes()?.into_iter();
         let committed = staged_changes

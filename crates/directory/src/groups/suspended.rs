@@ -7,11 +7,8 @@
 
 use crate::{
     engine::{event::StateChangeEvent, level::FeatureLevel, view::StateView},
-    groups::members::GroupMembership,
-    model::{
-        id::ObjectId,
-        object::{DirectoryObject, ObjectKind},
-    },
+    groups::members::{GroupMembership, stored_memberships},
+    model::object::{DirectoryObject, ObjectKind},
 };
 
 /// Maximum number of suspended memberships that one command removes besides its own work. It is
@@ -28,7 +25,8 @@ pub(crate) fn is_large_group<V: StateView>(
     if object.kind != ObjectKind::Group || view.level()? < FeatureLevel::SUSPENDED_MEMBERSHIPS {
         return Ok(false);
     }
-    let accounts = first_accounts(view, object.id, accounts_max.saturating_add(1))?;
+    let limit = accounts_max.saturating_add(1);
+    let accounts = stored_memberships(view, object.id, ObjectKind::ACCOUNTS, limit)?;
     Ok(accounts.len() > accounts_max)
 }
 
@@ -39,12 +37,7 @@ pub(crate) fn suspended_memberships<V: StateView>(
 ) -> Result<Vec<GroupMembership>, V::Error> {
     let mut memberships = Vec::new();
     for group in view.suspended_groups()? {
-        let (kind, member) = (account.kind, account.id);
-        let membership = GroupMembership {
-            group,
-            kind,
-            member,
-        };
+        let membership = account.membership_in(group);
         if view.is_member(&membership)? {
             memberships.push(membership);
         }
@@ -82,7 +75,7 @@ pub(crate) fn remove_unrestorable<V: StateView>(
         if view.tombstone(&group)?.is_some() {
             continue;
         }
-        let memberships = first_accounts(view, group, REMOVED_MAX)?;
+        let memberships = stored_memberships(view, group, ObjectKind::ACCOUNTS, REMOVED_MAX)?;
         let is_last_batch = memberships.len() < REMOVED_MAX;
         for removal in memberships.into_iter().map(StateChangeEvent::MemberRemoved) {
             // The command itself removes the membership if it deletes the account.
@@ -94,24 +87,4 @@ pub(crate) fn remove_unrestorable<V: StateView>(
         break;
     }
     Ok(())
-}
-
-/// The first memberships of accounts in a group, at most `limit`.
-fn first_accounts<V: StateView>(
-    view: &V,
-    group: ObjectId,
-    limit: usize,
-) -> Result<Vec<GroupMembership>, V::Error> {
-    let mut memberships = Vec::new();
-    for &kind in ObjectKind::ACCOUNTS {
-        let members = view
-            .members(&group, kind, limit - memberships.len())?
-            .into_iter();
-        memberships.extend(members.map(|member| GroupMembership {
-            group,
-            kind,
-            member,
-        }));
-    }
-    Ok(memberships)
 }

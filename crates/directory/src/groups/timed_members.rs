@@ -16,8 +16,7 @@ use crate::{
         command::{GroupMemberEdits, ObjectSelector, Principal},
         event::StateChangeEvent,
         execute::{
-            Execution, OperationExecution, RequestedObjectChanges, RuleResult, change,
-            check_version, find, reject,
+            Execution, ObjectEdits, OperationExecution, RuleResult, check_version, find, reject,
         },
         level::FeatureLevel,
         rejection::Rejection,
@@ -27,7 +26,6 @@ use crate::{
         delegation::Term,
         members::{GroupMembership, all_groups_of},
     },
-    history::recorded::HistoryRecord,
     model::{
         Revision, Time,
         id::ObjectId,
@@ -35,7 +33,7 @@ use crate::{
         schema::{LONGEST_MEMBERSHIP, MAY_JOIN},
         syntax::{AttributeSyntax, ValueError, token_lifetime_ms},
     },
-    permissions::{Action, Role},
+    permissions::{Action, Role, role_needed},
     site::settings::DirectorySetting,
 };
 
@@ -190,7 +188,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         if self.acts_as_owner(&group)? {
             check_version(&group, timed.expected_version)?;
-            let term = timed.duration_ms.map_or(Term::Permanent, Term::For);
+            let term = timed
+                .duration_ms
+                .map_or(Term::Permanent, Term::Milliseconds);
             return self.change_as_owner(group, &members, term, &timed.reason);
         }
         self.check_permissions(Action::ChangeMembers(&group))?;
@@ -225,8 +225,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             .as_ref()
             .map(|group| latest_end(view, group, account, now));
         let (Some(latest), Some(group)) = (latest.transpose()?.flatten(), group) else {
-            let (attribute, role) = (None, Role::UserManager);
-            return reject(Rejection::NotPermitted { attribute, role });
+            return Err(role_needed(Role::UserManager));
         };
         let current_expiry = view.membership_end(&group.id, account)?;
         if current_expiry.is_none() && view.groups_of(account)?.contains(&group.id) {
@@ -261,10 +260,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let mut members = GroupMemberEdits::default();
         for &membership in expired {
             let GroupMembership { kind, member, .. } = membership;
-            events.push(StateChangeEvent::MembershipEndSet {
-                membership,
-                end: None,
-            });
+            events.push(membership.clear_end());
             if existing.is_some() && view.object(&member)?.is_some() {
                 members.remove.push(ObjectSelector::from_id(kind, member));
             } else if former_of_group.contains(&membership) {
@@ -286,7 +282,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             Some(group) => {
                 self.change_timed(group, &members, &BTreeMap::new(), "the time is over")?
             }
-            None => self.directory_result(None, Vec::new()),
+            None => self.no_change(),
         };
         executed.events.extend(events);
         Ok(executed)
@@ -299,13 +295,13 @@ impl<V: StateView> OperationExecution<'_, V> {
         ends: &BTreeMap<ObjectId, Option<Time>>,
         reason: &str,
     ) -> RuleResult<V> {
-        let changes = RequestedObjectChanges {
+        let changes = ObjectEdits {
             members: Some(members),
             ends,
-            ..RequestedObjectChanges::of_attributes(&[])
+            ..ObjectEdits::attributes(&[])
         };
-        let mut executed = change(self.view, self.revision, self.stamp, group, &changes)?;
-        if let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut() {
+        let mut executed = self.change(group, &changes)?;
+        if let Some(record) = executed.record_mut() {
             reason[..reason.floor_char_boundary(REASON_BYTES_MAX)].clone_into(&mut record.reason);
         }
         Ok(executed)

@@ -13,21 +13,20 @@ use crate::{
     engine::{
         command::ObjectSelector,
         event::{ObjectChangeKind, StateChangeEvent},
-        execute::{Execution, ExecutionError, OperationExecution, RuleResult, reject},
+        execute::{Execution, ExecutionError, OperationExecution, RuleResult, reject, stored_hash},
         level::FeatureLevel,
         planted::{PlantedBug, is_planted},
         rejection::Rejection,
         view::StateView,
     },
     groups::{
-        members::{AddedGroupMemberships, DirectoryLimit, NewGroupMemberValidator, check_limit},
+        members::{AddedMemberships, DirectoryLimit, MemberValidator, check_limit, touch_group},
         suspended::rejoin_large_group,
     },
     history::{
         change_record::{ChangeRecord, GroupWithChangedMembers},
         recorded::DirectoryWideChange,
         redaction::begin_redaction,
-        retention::Retention,
         versions::{last_record_of_deleted, placeholder_object},
     },
     model::{
@@ -92,35 +91,33 @@ pub enum ExpiringItem {
 /// command is slow. A maximum of one would never reduce a backlog.
 const EXPIRED_MAX: usize = 2;
 
-/// Creates the tombstone of an object that is being deleted. `None` if the directory keeps no
-/// deleted objects.
-pub(crate) fn tombstone<V: StateView>(
-    view: &V,
-    revision: Revision,
-    stamp: &ChangeMetadata,
-    object: &DirectoryObject,
-) -> Result<Option<Tombstone>, V::Error> {
-    let kept_ms = view.setting(DirectorySetting::Tombstones)?;
-    if kept_ms == 0 {
-        return Ok(None);
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Creates the tombstone of an object that is being deleted. `None` if the directory keeps no
+    /// deleted objects.
+    pub(crate) fn tombstone(
+        &self,
+        object: &DirectoryObject,
+    ) -> Result<Option<Tombstone>, V::Error> {
+        let view = self.view;
+        let kept_ms = view.setting(DirectorySetting::Tombstones)?;
+        if kept_ms == 0 {
+            return Ok(None);
+        }
+        let verifier = stored_hash(view, object)?;
+        let mut factors = Vec::new();
+        if has_second_factor(object) && view.level()? >= FeatureLevel::SAFE_DEFAULTS {
+            factors = view.tokens_at(&object.id, None)?;
+            factors.retain(|token| token.second_factor().is_some());
+        }
+        Ok(Some(Tombstone {
+            object: object.clone(),
+            verifier,
+            factors,
+            deleted: self.stamp.clone(),
+            revision: self.revision,
+            until: self.stamp.time.after(kept_ms),
+        }))
     }
-    let verifier = match object.password_version {
-        Some(_) => view.verifier(&object.id)?,
-        None => None,
-    };
-    let mut factors = Vec::new();
-    if has_second_factor(object) && view.level()? >= FeatureLevel::SAFE_DEFAULTS {
-        factors = view.tokens_at(&object.id, None)?;
-        factors.retain(|token| token.second_factor().is_some());
-    }
-    Ok(Some(Tombstone {
-        object: object.clone(),
-        verifier,
-        factors,
-        deleted: stamp.clone(),
-        revision,
-        until: Time(stamp.time.0.saturating_add(kept_ms)),
-    }))
 }
 
 /// Events that free the unique values of an object that can no longer be restored. Its username
@@ -163,7 +160,7 @@ fn reserved_until<V: StateView>(
         return Ok(None);
     }
     let ms = view.setting(DirectorySetting::ReservedNames)?;
-    Ok((ms > 0).then(|| Time(since.0.saturating_add(ms))))
+    Ok((ms > 0).then(|| since.after(ms)))
 }
 
 /// The event that frees or reserves a unique value that an existing object gives up. `reclaimed` is
@@ -218,16 +215,14 @@ impl<V: StateView> OperationExecution<'_, V> {
         events.extend(verifier.map(|verifier| StateChangeEvent::VerifierStored { id, verifier }));
         let factors = tombstone.factors.into_iter().map(Box::new);
         events.extend(factors.map(StateChangeEvent::TokenStored));
-        let joined =
-            restore_memberships(self.view, self.retention, self.revision, &self.stamp, &id)?;
-        events.extend(joined.events);
+        let groups = self.restore_memberships(&id, &mut events)?;
         if self.view.suspended_groups()?.contains(&id) {
             events.push(StateChangeEvent::SuspensionEnded { group: id });
         }
         let record = ChangeRecord {
             previous: Some(tombstone.revision),
             done: ObjectChangeKind::Restored,
-            groups: joined.groups,
+            groups,
             ..ChangeRecord::between(None, &object)
         };
         Ok(Execution::object(object, record, events))
@@ -324,81 +319,63 @@ fn find_in_history<V: StateView>(
     }
 }
 
-struct RestoredGroupMemberships {
-    events: Vec<StateChangeEvent>,
-    groups: Vec<GroupWithChangedMembers>,
-}
-
-/// Restores the group memberships that ended when an object was deleted. If the group or the member
-/// at the other end is deleted too, its tombstone gets the membership, so that restoring that
-/// object restores the membership.
-fn restore_memberships<V: StateView>(
-    view: &V,
-    retention: &Retention,
-    revision: Revision,
-    stamp: &ChangeMetadata,
-    restored_id: &ObjectId,
-) -> Result<RestoredGroupMemberships, ExecutionError<V::Error>> {
-    let mut events = Vec::new();
-    let mut groups = Vec::new();
-    let mut restored = Vec::new();
-    let mut added = AddedGroupMemberships::default();
-    for membership in view.former_memberships(restored_id)? {
-        let other = if membership.group == *restored_id {
-            membership.member
-        } else {
-            membership.group
-        };
-        events.push(StateChangeEvent::FormerMembershipRemoved {
-            gone: *restored_id,
-            membership,
-        });
-        if let Some(mut other) = view.object(&other)? {
-            // The group's current rule decides whether a restored user joins.
-            if membership.kind == ObjectKind::User && other.has(MEMBER_RULE) {
-                events.push(StateChangeEvent::MembershipEndSet {
-                    membership,
-                    end: None,
-                });
-                continue;
-            }
-            added.add(&membership);
-            restored.push(membership);
-            if membership.member == *restored_id {
-                groups.push(GroupWithChangedMembers {
-                    group: other.id,
-                    previous: other.version,
-                    joined_by_rule: false,
-                });
-                other.set_version(revision, stamp.clone());
-                events.push(StateChangeEvent::ObjectStored(other));
-            }
-        } else if view.tombstone(&other)?.is_some() {
-            let suspended = if membership.group == other {
-                rejoin_large_group(view, membership, retention.ended_memberships_max)?
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Adds events that restore the memberships which ended when an object was deleted, and returns
+    /// the groups that it rejoins. If the other side of a membership is deleted too, its tombstone
+    /// gets the membership, so that restoring that object restores the membership.
+    fn restore_memberships(
+        &self,
+        restored_id: &ObjectId,
+        events: &mut Vec<StateChangeEvent>,
+    ) -> RuleResult<V, Vec<GroupWithChangedMembers>> {
+        let view = self.view;
+        let mut groups = Vec::new();
+        let mut restored = Vec::new();
+        let mut added = AddedMemberships::default();
+        for membership in view.former_memberships(restored_id)? {
+            let other = if membership.group == *restored_id {
+                membership.member
             } else {
-                None
+                membership.group
             };
-            events.extend(suspended.unwrap_or_else(|| {
-                vec![StateChangeEvent::FormerMembershipStored {
-                    gone: other,
-                    membership,
-                }]
-            }));
+            events.push(StateChangeEvent::FormerMembershipRemoved {
+                gone: *restored_id,
+                membership,
+            });
+            if let Some(other) = view.object(&other)? {
+                // The group's current rule decides whether a restored user joins.
+                if membership.kind == ObjectKind::User && other.has(MEMBER_RULE) {
+                    events.push(membership.clear_end());
+                    continue;
+                }
+                added.add(&membership);
+                restored.push(membership);
+                if membership.member == *restored_id {
+                    groups.push(touch_group(other, self.revision, &self.stamp, events));
+                }
+            } else if view.tombstone(&other)?.is_some() {
+                let suspended = if membership.group == other {
+                    rejoin_large_group(view, membership, self.retention.ended_memberships_max)?
+                } else {
+                    None
+                };
+                events.extend(suspended.unwrap_or_else(|| {
+                    vec![StateChangeEvent::FormerMembershipStored {
+                        gone: other,
+                        membership,
+                    }]
+                }));
+            }
         }
+        for memberships in restored.chunk_by(|a, b| a.group == b.group) {
+            let mut validator = MemberValidator::for_restore(view, memberships[0].group, &added);
+            for membership in memberships {
+                validator.check_member(membership)?;
+            }
+        }
+        events.extend(restored.into_iter().map(StateChangeEvent::MemberAdded));
+        Ok(groups)
     }
-    let mut validator: Option<NewGroupMemberValidator<'_, V>> = None;
-    for membership in &restored {
-        let group = membership.group;
-        let reusable = validator
-            .take()
-            .filter(|validator| validator.group() == group);
-        let group_validator =
-            reusable.unwrap_or_else(|| NewGroupMemberValidator::of_restored(view, group, &added));
-        validator.insert(group_validator).check_member(membership)?;
-    }
-    events.extend(restored.into_iter().map(StateChangeEvent::MemberAdded));
-    Ok(RestoredGroupMemberships { events, groups })
 }
 
 pub(crate) fn end_reservation(reserved: UsernameReservation) -> [StateChangeEvent; 2] {

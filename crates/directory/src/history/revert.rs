@@ -9,28 +9,21 @@ use crate::{
     engine::{
         command::{GroupMemberEdits, ObjectSelector},
         event::ObjectChangeKind,
-        execute::{
-            Execution, ExecutionError, OperationExecution, RequestedObjectChanges, RuleResult,
-            change, reject,
-        },
+        execute::{Execution, ExecutionError, ObjectEdits, OperationExecution, RuleResult, reject},
         rejection::Rejection,
         view::StateView,
     },
-    groups::{
-        members::GroupMembership,
-        staged::{CurrentGroupMembers, is_unsettled_member},
-    },
+    groups::staged::{CurrentMembers, is_unsettled_member},
     history::{
         change_record::{ChangeRecord, GroupMemberChange, PasswordEffect},
         recorded::HistoryRecord,
-        versions::last_change_where,
+        versions::{last_change_where, last_record_of_deleted},
     },
     model::{
         Revision,
         edit::{AttributeEdit, EditAction},
-        id::ObjectId,
-        object::{DirectoryObject, ObjectKind},
-        schema::{AttributeNumber, DISABLED, DORMANCY_DEADLINE, HOLDS, OPEN_TO, SECOND_FACTORS},
+        object::DirectoryObject,
+        schema::{AttributeLabel, DISABLED, DORMANCY_DEADLINE, HOLDS, OPEN_TO, SECOND_FACTORS},
         value::AttributeValue,
     },
     permissions::{Action, PasswordAction},
@@ -100,7 +93,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let execution = match record.done {
             ObjectChangeKind::Created | ObjectChangeKind::Restored => {
                 self.check_permissions(Action::Delete(&object))?;
-                check_untouched(view, target, &object)?;
+                check_untouched(view, target, &object, &record)?;
                 self.delete(object)?
             }
             ObjectChangeKind::Changed => {
@@ -118,19 +111,17 @@ impl<V: StateView> OperationExecution<'_, V> {
                     .iter()
                     .map(|end| (end.member, end.before))
                     .collect();
-                let has_expired = |id| {
-                    ends.get(&id)
-                        .copied()
-                        .flatten()
-                        .is_some_and(|end| end <= self.stamp.time)
-                };
+                let now = self.stamp.time;
+                let has_expired = |id| matches!(ends.get(&id), Some(Some(end)) if *end <= now);
                 let mut members_to_revert = record.members.clone();
                 members_to_revert.retain(|change| !has_expired(change.member));
                 let members =
                     (!record.members.is_empty()).then(|| inverse_member_edits(&members_to_revert));
                 if members.is_none() || !edits.is_empty() {
                     self.check_permissions(Action::Change(&object, &edits, PasswordAction::Keep))?;
-                    check_reversible(target, &record)?;
+                    if let Some(why) = record.irreversible_reason() {
+                        return Err(irreversible(target, why));
+                    }
                     check_attributes(view, target, &object, &record)?;
                 }
                 if members.is_some() {
@@ -139,26 +130,19 @@ impl<V: StateView> OperationExecution<'_, V> {
                     if nothing_to_revert || !record.with_other_end().is_empty() {
                         return Err(irreversible(target, Irreversible::Timed));
                     }
-                    check_members(view, target, &object, &members_to_revert)?;
+                    check_members(view, target, &object, &record, &members_to_revert)?;
                 }
-                let changes = RequestedObjectChanges {
-                    password_by: None,
+                let changes = ObjectEdits {
                     members: members.as_ref(),
                     ends: &ends,
-                    ..RequestedObjectChanges::of_attributes(&edits)
+                    ..ObjectEdits::attributes(&edits)
                 };
-                change(view, self.revision, self.stamp, object, &changes)?
+                self.change(object, &changes)?
             }
             ObjectChangeKind::Deleted => {
                 self.check_permissions(Action::Delete(&object))?;
                 let later = Some(object.version);
-                return Err(changed_since_error(
-                    target,
-                    object.id,
-                    object.kind,
-                    None,
-                    later,
-                ));
+                return Err(changed_since(target, &record, None, later));
             }
             ObjectChangeKind::Purged => {
                 return Err(irreversible(target, Irreversible::Erased));
@@ -169,7 +153,7 @@ impl<V: StateView> OperationExecution<'_, V> {
 }
 
 fn mark_as_revert(target: Revision, mut execution: Execution) -> Execution {
-    if let Some(HistoryRecord::Object(record)) = execution.record.as_deref_mut() {
+    if let Some(record) = execution.record_mut() {
         record.reverts = Some(target);
     }
     execution
@@ -177,12 +161,6 @@ fn mark_as_revert(target: Revision, mut execution: Execution) -> Execution {
 
 fn irreversible<E>(revision: Revision, why: Irreversible) -> ExecutionError<E> {
     ExecutionError::Rejected(Rejection::NotReversible { revision, why })
-}
-
-fn check_reversible<E>(target: Revision, record: &ChangeRecord) -> Result<(), ExecutionError<E>> {
-    record
-        .irreversible_reason()
-        .map_or(Ok(()), |why| Err(irreversible(target, why)))
 }
 
 impl ChangeRecord {
@@ -208,12 +186,7 @@ impl ChangeRecord {
         if is_timed && self.members.is_empty() && !self.attributes.contains_key(&DISABLED) {
             return Some(Irreversible::Timed);
         }
-        match self.password {
-            PasswordEffect::Set { .. } | PasswordEffect::Removed { .. } => {
-                Some(Irreversible::Password)
-            }
-            PasswordEffect::Kept => None,
-        }
+        (self.password != PasswordEffect::Kept).then_some(Irreversible::Password)
     }
 }
 
@@ -223,7 +196,7 @@ fn deleted_object_error<V: StateView>(
     target: Revision,
     record: &ChangeRecord,
 ) -> Result<ExecutionError<V::Error>, V::Error> {
-    let last_revision = crate::history::versions::last_record_of_deleted(view, &record.id)?;
+    let last_revision = last_record_of_deleted(view, &record.id)?;
     let last_revision = last_revision.map(|(revision, _)| revision);
     if record.is_redacted() {
         return Ok(irreversible(target, Irreversible::Erased));
@@ -233,26 +206,21 @@ fn deleted_object_error<V: StateView>(
     {
         return Ok(irreversible(target, Irreversible::Deletion));
     }
-    Ok(changed_since_error(
-        target,
-        record.id,
-        record.kind,
-        None,
-        last_revision,
-    ))
+    Ok(changed_since(target, record, None, last_revision))
 }
 
-fn changed_since_error<E>(
-    revision: Revision,
-    id: ObjectId,
-    kind: ObjectKind,
-    attribute: Option<crate::model::schema::AttributeLabel>,
+/// The rejection of a revert because the object of `record` was changed again, at `later` if that
+/// is known. `attribute` is the one that was changed, if the conflict concerns one.
+fn changed_since<E>(
+    target: Revision,
+    record: &ChangeRecord,
+    attribute: Option<AttributeLabel>,
     later: Option<Revision>,
 ) -> ExecutionError<E> {
     ExecutionError::Rejected(Rejection::ChangedSince {
-        revision,
-        id,
-        kind,
+        revision: target,
+        id: record.id,
+        kind: record.kind,
         attribute,
         later,
     })
@@ -264,6 +232,7 @@ fn check_untouched<V: StateView>(
     view: &V,
     target: Revision,
     object: &DirectoryObject,
+    record: &ChangeRecord,
 ) -> Result<(), ExecutionError<V::Error>> {
     let later = match object.version {
         version if version != target => Some(version),
@@ -271,13 +240,7 @@ fn check_untouched<V: StateView>(
     };
     match later.filter(|later| *later > target) {
         None if !is_unsettled_member(view, object)? => Ok(()),
-        later => Err(changed_since_error(
-            target,
-            object.id,
-            object.kind,
-            None,
-            later,
-        )),
+        later => Err(changed_since(target, record, None, later)),
     }
 }
 
@@ -288,13 +251,6 @@ fn check_attributes<V: StateView>(
     object: &DirectoryObject,
     record: &ChangeRecord,
 ) -> Result<(), ExecutionError<V::Error>> {
-    let has_changed_since = |number: &AttributeNumber| {
-        let after = record
-            .attributes
-            .get(number)
-            .map(|change| change.after.as_slice());
-        after.is_some_and(|after| after != object.values(*number))
-    };
     // `disabled` and the holds form one value: reverting either must not override a later change of
     // the other.
     let changed = |number| record.attributes.contains_key(&number);
@@ -303,24 +259,16 @@ fn check_attributes<V: StateView>(
         (false, true) if !object.is_set(DISABLED) => Some(&DISABLED),
         _ => None,
     };
-    let differing = record
-        .attributes
-        .keys()
-        .find(|number| has_changed_since(number));
-    let Some(number) = differing.or(coupled_attribute) else {
+    let mut attributes = record.attributes.iter();
+    let conflict = attributes.find(|(number, change)| change.after != object.values(**number));
+    let Some(number) = conflict.map(|(number, _)| number).or(coupled_attribute) else {
         return Ok(());
     };
     let affects_attribute = |record: &ChangeRecord| record.attributes.contains_key(number);
     let later =
         last_change_where(view, target, object, affects_attribute)?.map(|(revision, _)| revision);
     let name = view.schema().name(*number);
-    Err(changed_since_error(
-        target,
-        object.id,
-        object.kind,
-        Some(name),
-        later,
-    ))
+    Err(changed_since(target, record, Some(name), later))
 }
 
 /// Checks that no later change touched the members of the group that the change to revert added or
@@ -329,15 +277,12 @@ fn check_members<V: StateView>(
     view: &V,
     target: Revision,
     group: &DirectoryObject,
+    record: &ChangeRecord,
     members: &[GroupMemberChange],
 ) -> Result<(), ExecutionError<V::Error>> {
-    let current = CurrentGroupMembers::read(view, &group.id)?;
+    let current = CurrentMembers::read(view, &group.id)?;
     for change in members {
-        let membership = GroupMembership {
-            group: group.id,
-            kind: change.kind,
-            member: change.member,
-        };
+        let membership = change.membership_in(group.id);
         let exists = view.object(&change.member)?.is_some();
         if exists && current.contains(&membership)? == change.added {
             continue;
@@ -348,9 +293,7 @@ fn check_members<V: StateView>(
         };
         let later =
             last_change_where(view, target, group, affects_member)?.map(|(revision, _)| revision);
-        return Err(changed_since_error(
-            target, group.id, group.kind, None, later,
-        ));
+        return Err(changed_since(target, record, None, later));
     }
     Ok(())
 }

@@ -21,8 +21,8 @@ use crate::{
         command::{GroupMemberEdits, ObjectSelector, Principal},
         event::StateChangeEvent,
         execute::{
-            Execution, ExecutionError, OperationExecution, RequestedObjectChanges, RuleResult,
-            change, create, find, reject,
+            Execution, ExecutionError, ObjectEdits, OperationExecution, RuleResult, create, find,
+            find_account, reject, reject_violation,
         },
         level::FeatureLevel,
         rejection::Rejection,
@@ -43,8 +43,6 @@ use crate::{
     },
     permissions::{Action, PasswordAction, is_privileged},
 };
-
-type Checked<T, V> = Result<T, ExecutionError<<V as ObjectView>::Error>>;
 
 impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn provider_step(self, step: &Step) -> RuleResult<V> {
@@ -75,7 +73,7 @@ impl<V: StateView> OperationExecution<'_, V> {
 
     fn set_provider_secret(self, provider: ObjectId, id: TokenId, secret: &[u8]) -> RuleResult<V> {
         self.check_permissions(Action::Operate)?;
-        let provider = find(self.view, &ObjectSelector::AccountId(provider))?;
+        let provider = find_account(self.view, provider)?;
         require(is_provider(&provider), Refusal::NotAllowed)?;
         let is_secret = |token: &AccountToken| token.purpose == TokenPurpose::ProviderSecret;
         let mut events = end_tokens(self.view, self.stamp.time, &provider.id, is_secret)?;
@@ -114,7 +112,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let Principal::Token { id, account } = self.principal else {
             return reject(Rejection::OutOfScope { needed: None });
         };
-        let account = find(view, &ObjectSelector::AccountId(*account))?;
+        let account = find_account(view, *account)?;
         let is_invited = view
             .token(id)?
             .is_some_and(|token| token.purpose == TokenPurpose::PasswordLink);
@@ -218,12 +216,12 @@ impl<V: StateView> OperationExecution<'_, V> {
             &mut members.remove
         };
         list.push(ObjectSelector::AccountId(account.id));
-        let changes = RequestedObjectChanges {
+        let changes = ObjectEdits {
             members: Some(&members),
             origin: &crate::Origin::Provider(provider.username().to_owned()),
-            ..RequestedObjectChanges::of_attributes(&[])
+            ..ObjectEdits::attributes(&[])
         };
-        change(view, self.revision, self.stamp, group, &changes)
+        self.change(group, &changes)
     }
 
     fn log_in_by_link(
@@ -245,7 +243,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let method = LoginMethod::Provider(login);
         let events = self.new_token_events(&account, session, method)?;
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 
     fn unlink(self, account: &ObjectSelector, provider: ObjectId) -> RuleResult<V> {
@@ -309,8 +307,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     ) -> RuleResult<V> {
         // The change itself ends all logins of an account that may not log in.
         let is_active = account.may_log_in(self.stamp.time);
-        let changes = RequestedObjectChanges::of_attributes(edits);
-        let mut executed = change(self.view, self.revision, self.stamp, account, &changes)?;
+        let mut executed = self.change(account, &ObjectEdits::attributes(edits))?;
         if is_active {
             executed.events.extend(ended);
         }
@@ -324,7 +321,7 @@ fn check_provider<V: ObjectView>(
     now: Time,
     principal: &Principal,
     link: &Link,
-) -> Checked<DirectoryObject, V> {
+) -> RuleResult<V, DirectoryObject> {
     let Principal::Token { id, .. } = principal else {
         return reject(Rejection::OutOfScope { needed: None });
     };
@@ -343,7 +340,7 @@ pub(crate) fn check_linked<V: ObjectView>(
     now: Time,
     principal: &Principal,
     link: &Link,
-) -> Checked<(DirectoryObject, DirectoryObject), V> {
+) -> RuleResult<V, (DirectoryObject, DirectoryObject)> {
     let (provider, account) = find_linked(view, now, principal, link)?;
     require(account.may_log_in(now), Refusal::AccountOff)?;
     check_way_in(view, &account, Some(provider.id))?;
@@ -356,7 +353,7 @@ fn find_linked<V: ObjectView>(
     now: Time,
     principal: &Principal,
     link: &Link,
-) -> Checked<(DirectoryObject, DirectoryObject), V> {
+) -> RuleResult<V, (DirectoryObject, DirectoryObject)> {
     let provider = check_provider(view, now, principal, link)?;
     let owner = link.owner(view)?.ok_or(refused(Refusal::NotLinked))?;
     let account = view.object(&owner)?;
@@ -370,7 +367,7 @@ pub(crate) fn check_edits<V: ObjectView>(
     former_name: &str,
     object: &DirectoryObject,
     edits: &[AttributeEdit],
-) -> Checked<(), V> {
+) -> RuleResult<V, ()> {
     let follows =
         edits.iter().any(|edit| edit.attribute == FOLLOWS_CLAIM) && object.has(FOLLOWS_CLAIM);
     let (attribute, violation) =
@@ -381,10 +378,7 @@ pub(crate) fn check_edits<V: ObjectView>(
         } else {
             return Ok(());
         };
-    reject(Rejection::SchemaViolation {
-        attribute: view.schema().name(attribute),
-        violation,
-    })
+    reject_violation(view.schema(), attribute, violation)
 }
 
 fn replace_links(links: impl IntoIterator<Item = Link>) -> AttributeEdit {

@@ -7,9 +7,8 @@
 use super::consequences::may_bar;
 use crate::{
     engine::{
-        command::ObjectSelector,
         event::{ObjectChangeKind, StateChangeEvent},
-        execute::{OperationExecution, RuleResult, find},
+        execute::{OperationExecution, RuleResult, find_account},
         level::FeatureLevel,
         view::StateView,
     },
@@ -235,14 +234,14 @@ pub(crate) fn follow_rename<V: StateView>(
 
 impl<V: StateView> OperationExecution<'_, V> {
     /// Marks a line as done, or reopens it. Requires permission to delete or restore the user.
-    pub(crate) fn tick_off(self, tick: &Tick) -> RuleResult<V> {
+    pub(crate) fn mark_done(self, tick: &Tick) -> RuleResult<V> {
         let has_departed = match self.view.tombstone(&tick.account)? {
             Some(tombstone) => {
                 self.check_permissions(Action::Restore(&tombstone.object))?;
                 tombstone.object.kind == ObjectKind::User
             }
             None => {
-                let account = find(self.view, &ObjectSelector::AccountId(tick.account))?;
+                let account = find_account(self.view, tick.account)?;
                 self.check_permissions(Action::Delete(&account))?;
                 has_left(&account, self.stamp.time)
             }
@@ -250,6 +249,6 @@ impl<V: StateView> OperationExecution<'_, V> {
         let mut checklist = self.view.checklist(&tick.account)?.unwrap_or_default();
         checklist.add(tick.app).tick = tick.is_done.then(|| self.stamp.clone());
         let event = has_departed.then(|| checklist.stored_for(tick.account));
-        Ok(self.directory_result(None, event.into_iter().collect()))
+        Ok(self.without_record(event.into_iter().collect()))
     }
 }

@@ -122,12 +122,12 @@ impl ProvisioningTarget {
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    pub(crate) fn control_receiver(self, request: &ControlRequest) -> RuleResult<V> {
+    pub(crate) fn control_target(self, request: &ControlRequest) -> RuleResult<V> {
         self.check_permissions(Action::Operate)?;
         let app = find(self.view, &request.app)?.id;
         let protocol = request.protocol;
         let Some(mut target) = self.view.provisioning_target(&TargetId { app, protocol })? else {
-            return Ok(self.directory_result(None, Vec::new()));
+            return Ok(self.no_change());
         };
         let progress = &mut target.progress;
         match (&request.control, protocol) {
@@ -171,13 +171,13 @@ impl<V: StateView> OperationExecution<'_, V> {
             | (Control::Rewind(_) | Control::SetHeader(_), Protocol::Scim) => {}
         }
         (target.version, target.revision) = (self.revision, self.revision);
-        Ok(self.directory_result(None, vec![StateChangeEvent::TargetStored(Box::new(target))]))
+        Ok(self.without_record(vec![StateChangeEvent::TargetStored(Box::new(target))]))
     }
 
     pub(crate) fn report_deliveries(self, report: &Report) -> RuleResult<V> {
         let stored = self.view.provisioning_target(&report.receiver)?;
         let Some(mut target) = stored.filter(|target| target.revision == report.after) else {
-            return Ok(self.directory_result(None, Vec::new()));
+            return Ok(self.no_change());
         };
         let since = target.since;
         let mut events = Vec::new();
@@ -200,7 +200,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         target.pause = target.pause.or(report.is_gone.then_some(Pause::Gone));
         target.revision = self.revision;
         events.push(StateChangeEvent::TargetStored(Box::new(target)));
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 
     /// Makes the copies of a user who must be deprovisioned due now, and discards their evidence.
@@ -245,6 +245,6 @@ impl<V: StateView> OperationExecution<'_, V> {
             });
             events.push(StateChangeEvent::TargetStored(Box::new(target)));
         }
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 }

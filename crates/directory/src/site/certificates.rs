@@ -198,7 +198,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn configure_certificates(self, new: &Certificates) -> RuleResult<V> {
         let stored = self.view.certificates()?;
         if stored.version != new.version {
-            return Ok(self.directory_result(None, Vec::new()));
+            return Ok(self.no_change());
         }
         let mut change = None;
         if new.needs_admin(&stored) {

@@ -86,7 +86,8 @@ pub fn cancellation_obstacle<V: StateView>(
 /// already revoked the links.
 pub(crate) fn follow_account<V: StateView>(
     view: &V,
-    (time, revision): (Time, Revision),
+    time: Time,
+    revision: Revision,
     change: ObjectChangeKind,
     account: &DirectoryObject,
 ) -> Result<Option<StateChangeEvent>, V::Error> {
@@ -146,7 +147,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
             }
         }
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 
     fn find_each(&self, accounts: &[ObjectSelector]) -> Result<Vec<DirectoryObject>, V::Error> {

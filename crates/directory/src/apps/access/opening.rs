@@ -10,9 +10,8 @@ use crate::{
     apps::app::{App, is_api, is_app},
     engine::{
         event::{ObjectChangeKind, StateChangeEvent},
-        execute::{ExecutionError, reject},
+        execute::{ExecutionError, reject_violation},
         level::FeatureLevel,
-        rejection::Rejection,
         view::{ObjectView, StateView},
     },
     history::change_record::{ChangeRecord, ClosedApp},
@@ -166,10 +165,7 @@ pub(crate) fn check_apps_of_deleted<V: StateView>(
         if let Some(app) = view.object(&id)?.filter(|app| is_app(app) || is_api(app))
             && open_to(view, &app)?.groups() == [deleted.id]
         {
-            return reject(Rejection::SchemaViolation {
-                attribute: view.schema().name(OPENS_APP),
-                violation: SchemaViolation::OnlyGroupOfApp,
-            });
+            return reject_violation(view.schema(), OPENS_APP, SchemaViolation::OnlyGroupOfApp);
         }
     }
     Ok(())

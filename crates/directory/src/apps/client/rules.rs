@@ -8,7 +8,7 @@ use core::net::IpAddr;
 use crate::{
     apps::app::is_oauth_client,
     engine::{
-        execute::{ExecutionError, reject},
+        execute::{ExecutionError, reject, reject_violation},
         level::FeatureLevel,
         rejection::Rejection,
         view::ObjectView,
@@ -37,10 +37,11 @@ pub(crate) fn check_change<O: ObjectView>(
     }
     let is_both = |service| is_provider(service) && is_oauth_client(service);
     if is_both(after) && before.is_some_and(|before| !is_both(before)) {
-        return reject(Rejection::SchemaViolation {
-            attribute: view.schema().name(PROVIDER_ISSUER),
-            violation: SchemaViolation::ProviderAndClient,
-        });
+        return reject_violation(
+            view.schema(),
+            PROVIDER_ISSUER,
+            SchemaViolation::ProviderAndClient,
+        );
     }
     if let Some(before) = before {
         check_transport(view, before, after)?;
@@ -96,10 +97,7 @@ fn check_transport<O: ObjectView>(
             .texts(attribute)
             .any(|url| is_plain_http(url) && is_new(url))
         {
-            return reject(Rejection::SchemaViolation {
-                attribute: view.schema().name(attribute),
-                violation: SchemaViolation::PlainHttp,
-            });
+            return reject_violation(view.schema(), attribute, SchemaViolation::PlainHttp);
         }
     }
     Ok(())

@@ -6,10 +6,7 @@
 
 use crate::{
     engine::{
-        command::ObjectSelector,
-        execute::{
-            Execution, OperationExecution, RequestedObjectChanges, RuleResult, change, find,
-        },
+        execute::{Execution, ObjectEdits, OperationExecution, RuleResult, find_account},
         view::StateView,
     },
     model::{
@@ -105,7 +102,7 @@ impl TriedAddress {
 impl<V: StateView> OperationExecution<'_, V> {
     /// Adds a URL to its app's list of tried URLs, and drops those that have been registered since.
     pub(crate) fn list_address(self, tried: &TriedAddress) -> RuleResult<V> {
-        let app = find(self.view, &ObjectSelector::AccountId(tried.app))?;
+        let app = find_account(self.view, tried.app)?;
         if !tried.is_due(&app) {
             return Ok(Execution::unchanged(app));
         }
@@ -115,8 +112,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             attribute: tried.kind.listed(),
             action: EditAction::Replace(values.collect()),
         }];
-        let changes = RequestedObjectChanges::of_attributes(&edits);
-        change(self.view, self.revision, self.stamp, app, &changes)
+        self.change(app, &ObjectEdits::attributes(&edits))
     }
 }
 

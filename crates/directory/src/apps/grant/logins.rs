@@ -33,7 +33,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// account.
     pub(crate) fn end_stale_logins(self, account: &ObjectId) -> RuleResult<V> {
         let events = stale_login_events(self.view, self.stamp.time, account)?;
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 }
 

@@ -12,15 +12,14 @@ use crate::{
     },
     authentication::token::{AccountToken, TokenId, TokenSecretDigest, revocation_events},
     engine::{
-        command::{ObjectSelector, Principal},
+        command::Principal,
         event::StateChangeEvent,
-        execute::{ExecutionError, OperationExecution, RuleResult, find, reject},
+        execute::{OperationExecution, RuleResult, find_account, reject},
         level::FeatureLevel,
         planted::{PlantedBug, is_planted},
         rejection::Rejection,
         view::StateView,
     },
-    model::Time,
     provisioning::note_login,
 };
 
@@ -30,13 +29,13 @@ impl<V: StateView> OperationExecution<'_, V> {
         let now = self.stamp.time;
         let (token, mut grant) = self.valid_grant(id)?;
         if token.allows_retry(GrantState::Redeemed, now) {
-            return Ok(self.directory_result(None, Vec::new()));
+            return Ok(self.no_change());
         }
         if grant.state != GrantState::Approved {
             return reject(Rejection::TokenEnded { token: *id });
         }
         grant.enter(GrantState::Redeemed, now);
-        Ok(self.directory_result(None, vec![stored(token, grant)]))
+        Ok(self.without_record(vec![stored(token, grant)]))
     }
 
     /// Rotates the refresh token of an app. Apart from a retry, the use of a replaced token shows
@@ -80,7 +79,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         } else {
             vec![StateChangeEvent::TokenRemoved { id: *id }]
         };
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 
     /// Revokes a grant at the request of its app. The app gets no back-channel logout now: that
@@ -92,13 +91,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         let mut logins = Logins::for_account(self.view, self.stamp.time, &token.account)?;
         logins.end_grant(id, GrantState::Revoked);
         let events = logins.into_events()?;
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 
-    fn valid_grant(
-        &self,
-        id: &TokenId,
-    ) -> Result<(AccountToken, OauthAppGrant), ExecutionError<V::Error>> {
+    fn valid_grant(&self, id: &TokenId) -> RuleResult<V, (AccountToken, OauthAppGrant)> {
         if let Some(token) = self.view.token(id)?
             && let Some(grant) = token.grant.clone()
             && is_grant_valid(self.view, &token, self.stamp.time)?
@@ -114,44 +110,45 @@ fn stored(token: AccountToken, grant: OauthAppGrant) -> StateChangeEvent {
     StateChangeEvent::TokenStored(Box::new(AccountToken { grant, ..token }))
 }
 
-/// Checks a new OAuth grant for an app: the client must be authenticated by the session that the
-/// grant names, and its account must have access to the app. The login of a device must still be
-/// pending.
-pub(crate) fn check_new_grant<V: StateView>(
-    view: &V,
-    now: Time,
-    principal: &Principal,
-    grant: &OauthAppGrant,
-    api: Option<&ApiAccess>,
-) -> Result<(), ExecutionError<V::Error>> {
-    if is_planted(PlantedBug::AppLoginUnchecked) {
-        return Ok(());
-    }
-    let account = match principal {
-        Principal::Token { id, account } if *id == grant.session => *account,
-        Principal::Token { .. }
-        | Principal::Unauthenticated
-        | Principal::Admin(_)
-        | Principal::Account { .. } => {
-            let token = grant.session;
-            return reject(Rejection::TokenEnded { token });
+impl<V: StateView> OperationExecution<'_, V> {
+    /// Checks a new OAuth grant for an app: the client must be authenticated by the session that
+    /// the grant names, and its account must have access to the app. The login of a device must
+    /// still be pending.
+    pub(crate) fn check_new_grant(
+        &self,
+        grant: &OauthAppGrant,
+        api: Option<&ApiAccess>,
+    ) -> RuleResult<V, ()> {
+        let view = self.view;
+        let now = self.stamp.time;
+        if is_planted(PlantedBug::AppLoginUnchecked) {
+            return Ok(());
         }
-    };
-    if let Some(token) = grant.device {
-        let is_pending =
-            |token: AccountToken| token.account == grant.app && token.is_pending_login(now);
-        if !view.token(&token)?.is_some_and(is_pending) {
-            return reject(Rejection::TokenEnded { token });
+        let account = match self.principal {
+            Principal::Token { id, account } if *id == grant.session => *account,
+            Principal::Token { .. }
+            | Principal::Unauthenticated
+            | Principal::Admin(_)
+            | Principal::Account { .. } => {
+                let token = grant.session;
+                return reject(Rejection::TokenEnded { token });
+            }
+        };
+        if let Some(token) = grant.device {
+            let is_pending =
+                |token: AccountToken| token.account == grant.app && token.is_pending_login(now);
+            if !view.token(&token)?.is_some_and(is_pending) {
+                return reject(Rejection::TokenEnded { token });
+            }
         }
-    }
-    let app = find(view, &ObjectSelector::AccountId(grant.app))?;
-    let user = Applicant::read(view, find(view, &ObjectSelector::AccountId(account))?, now)?;
-    let method = view.token(&grant.session)?.map(|session| session.login);
-    match Login::new(view, &app, grant, api, method.unwrap_or_default())?
-        .decide(view, &user, now)?
-    {
-        Ok(_) => Ok(()),
-        Err(Refusal::SecondFactor) => reject(Rejection::SecondFactorNeeded { account }),
-        Err(_) => reject(Rejection::AppNotOpen { app: app.id }),
+        let app = find_account(view, grant.app)?;
+        let user = Applicant::read(view, find_account(view, account)?, now)?;
+        let method = view.token(&grant.session)?.map(|session| session.login);
+        let login = Login::new(view, &app, grant, api, method.unwrap_or_default())?;
+        match login.decide(view, &user, now)? {
+            Ok(_) => Ok(()),
+            Err(Refusal::SecondFactor) => reject(Rejection::SecondFactorNeeded { account }),
+            Err(_) => reject(Rejection::AppNotOpen { app: app.id }),
+        }
     }
 }

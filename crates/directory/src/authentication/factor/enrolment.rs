@@ -11,7 +11,9 @@ use crate::{
     engine::{
         command::{ObjectSelector, Principal},
         event::StateChangeEvent,
-        execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject},
+        execute::{
+            Execution, ExecutionError, OperationExecution, RuleResult, find, find_account, reject,
+        },
         level::FeatureLevel,
         rejection::Rejection,
         view::StateView,
@@ -74,7 +76,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         else {
             return reject(Rejection::OutOfScope { needed: None });
         };
-        let account = find(view, &ObjectSelector::AccountId(*account))?;
+        let account = find_account(view, *account)?;
         check_own_change(view, self.stamp.time, self.principal, &account)?;
         let tokens = view.tokens_of(&account.id)?;
         let is_known =

@@ -8,14 +8,13 @@ use crate::{
     accounts::invitation::has_invited_names,
     authentication::token::{AccountToken, TokenEffect, TokenPurpose},
     engine::{
-        command::{HashChange, ObjectSelector, Principal},
+        command::{HashChange, Principal},
         event::StateChangeEvent,
-        execute::{OperationExecution, RequestedObjectChanges, RuleResult, change, find, reject},
+        execute::{ObjectEdits, OperationExecution, RuleResult, find_account, reject},
         level::FeatureLevel,
         rejection::Rejection,
         view::{ObjectView, StateView},
     },
-    history::recorded::HistoryRecord,
     model::{
         Time,
         edit::AttributeEdit,
@@ -77,7 +76,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let Principal::Token { id, account } = self.principal else {
             return reject(Rejection::OutOfScope { needed: None });
         };
-        let account = find(view, &ObjectSelector::AccountId(*account))?;
+        let account = find_account(view, *account)?;
         self.check_permissions(Action::Change(&account, &first.edits, PasswordAction::Set))?;
         let is_link = view
             .token(id)?
@@ -103,13 +102,13 @@ impl<V: StateView> OperationExecution<'_, V> {
         let kind = AttributeValue::Text(SecondFactorKind::Passkey.as_str().to_owned());
         let mut edits = first.edits.clone();
         edits.push(AttributeEdit::set(SECOND_FACTORS, kind));
-        let changes = RequestedObjectChanges {
+        let changes = ObjectEdits {
             verifier: &HashChange::Remove,
             password_by: Some(self.principal),
-            ..RequestedObjectChanges::of_attributes(&edits)
+            ..ObjectEdits::attributes(&edits)
         };
-        let mut executed = change(view, self.revision, self.stamp, account, &changes)?;
-        if let Some(HistoryRecord::Object(record)) = executed.record.as_deref_mut() {
+        let mut executed = self.change(account, &changes)?;
+        if let Some(record) = executed.record_mut() {
             record.tokens.push(effect);
         }
         // The change and the new session both remove expired links.

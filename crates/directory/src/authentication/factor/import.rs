@@ -13,10 +13,9 @@ use crate::{
         command::ObjectSelector,
         event::StateChangeEvent,
         execute::{
-            Execution, ExecutionError, OperationExecution, RuleResult, create, find, reject,
+            Execution, ExecutionError, OperationExecution, RuleResult, create, find, reject_kind,
             unique_value_events,
         },
-        rejection::Rejection,
         view::StateView,
     },
     groups::members::{DirectoryLimit, check_limit},
@@ -71,15 +70,10 @@ pub struct ImportedCredentials {
 }
 
 impl<V: StateView> OperationExecution<'_, V> {
-    pub(crate) fn import(
-        self,
-        Import {
-            account,
-            credentials,
-        }: &Import,
-    ) -> RuleResult<V> {
+    pub(crate) fn import(self, import: &Import) -> RuleResult<V> {
+        let credentials = &import.credentials;
         self.check_permissions(Action::Operate)?;
-        match account {
+        match &import.account {
             ImportedAccount::New {
                 id,
                 edits,
@@ -110,13 +104,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         before: DirectoryObject,
         credentials: &ImportedCredentials,
     ) -> RuleResult<V> {
-        let (view, id) = (self.view, before.id);
+        let view = self.view;
+        let id = before.id;
         if before.kind != ObjectKind::User {
-            return reject(Rejection::WrongKind {
-                id,
-                expected: ObjectKind::User,
-                actual: before.kind,
-            });
+            return reject_kind(&before, ObjectKind::User);
         }
         let mut tokens = view.tokens_of(&id)?;
         tokens.retain(|token| token.second_factor().is_some());

@@ -4,9 +4,9 @@ use super::{FactorCredential, LoginMethod, SecondFactorKind, SecondFactorLogin};
 use crate::{
     authentication::token::{AccountToken, TokenId, TokenPurpose},
     engine::{
-        command::{ObjectSelector, Principal},
+        command::Principal,
         event::StateChangeEvent,
-        execute::{ExecutionError, OperationExecution, RuleResult, find, reject},
+        execute::{ExecutionError, OperationExecution, RuleResult, find_account, reject},
         planted::{PlantedBug, is_planted},
         rejection::Rejection,
         view::StateView,
@@ -27,7 +27,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let view = self.view;
         let now = self.stamp.time;
         let id = login.proof.token;
-        let account = find(view, &ObjectSelector::AccountId(login.account))?;
+        let account = find_account(view, login.account)?;
         let factor = view.token(&id)?;
         let factor =
             factor.filter(|factor| factor.account == account.id && !factor.is_expired(now));
@@ -86,7 +86,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
             }
         }
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 
     /// Counts a wrong one-time code. Each time the count reaches the limit again, codes are locked
@@ -115,7 +115,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             credential.locked_until = Some(self.stamp.time.after(lock_ms));
         }
         let stored = StateChangeEvent::TokenStored(Box::new(factor));
-        Ok(self.directory_result(None, vec![stored]))
+        Ok(self.without_record(vec![stored]))
     }
 }
 

@@ -14,7 +14,10 @@ use crate::{
     engine::{
         command::{Principal, TokenSelector},
         event::StateChangeEvent,
-        execute::{Execution, ExecutionError, OperationExecution, RuleResult, find, reject},
+        execute::{
+            Execution, ExecutionError, OperationExecution, RuleResult, find, reject, reject_kind,
+            reject_violation,
+        },
         level::FeatureLevel,
         rejection::Rejection,
         view::StateView,
@@ -42,7 +45,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         account: DirectoryObject,
         new: &NewTokenSpec,
     ) -> RuleResult<V> {
-        check_kind(&account)?;
+        if !account.kind.is_account() {
+            return reject_kind(&account, ObjectKind::User);
+        }
         if new.purpose == TokenPurpose::Session && has_second_factor(&account) {
             return reject(Rejection::SecondFactorNeeded {
                 account: account.id,
@@ -60,10 +65,11 @@ impl<V: StateView> OperationExecution<'_, V> {
             if matches!(bar, Some(AccountBar::Disabled | AccountBar::Expired))
                 && self.view.level()? >= FeatureLevel::SAFE_DEFAULTS
             {
-                return reject(Rejection::SchemaViolation {
-                    attribute: self.view.schema().name(DISABLED),
-                    violation: SchemaViolation::LinkWhileDisabled,
-                });
+                return reject_violation(
+                    self.view.schema(),
+                    DISABLED,
+                    SchemaViolation::LinkWhileDisabled,
+                );
             }
         }
         let session = match &new.grant {
@@ -111,7 +117,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let token = token.filter(|token| !would_revive(token));
         let Some(token) = token else {
-            return Ok(self.directory_result(None, Vec::new()));
+            return Ok(self.no_change());
         };
         let (account, purpose) = (token.account, token.purpose);
         let app = token.app().copied();
@@ -134,7 +140,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         {
             events.extend(note_login(self.view, &account, app, now)?);
         }
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 
     /// The result of a change of tokens. The history records those in `tokens`.
@@ -145,7 +151,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         mut events: Vec<StateChangeEvent>,
     ) -> Execution {
         if tokens.is_empty() {
-            return self.directory_result(None, events);
+            return self.without_record(events);
         }
         let before = account.clone();
         account.set_version(self.revision, self.stamp);
@@ -467,16 +473,4 @@ fn history_effect(token: &AccountToken, created: bool) -> Option<TokenEffect> {
         | TokenPurpose::RememberedDevice => false,
     };
     is_change.then(|| TokenEffect::new(token, created))
-}
-
-fn check_kind<E>(object: &DirectoryObject) -> Result<(), ExecutionError<E>> {
-    if object.kind.is_account() {
-        Ok(())
-    } else {
-        reject(Rejection::WrongKind {
-            id: object.id,
-            expected: ObjectKind::User,
-            actual: object.kind,
-        })
-    }
 }

@@ -6,14 +6,11 @@ use super::{Refusal, Review, refuse};
 use crate::{
     engine::{
         command::{GroupMemberEdits, ObjectSelector, Principal},
-        execute::{ExecutionError, OperationExecution, RuleResult, find, reject},
+        execute::{ExecutionError, OperationExecution, RuleResult, find, reject_violation},
         rejection::Rejection,
         view::{ObjectView, StateView},
     },
-    groups::{
-        members::{GroupMembership, all_groups_of},
-        staged::CurrentGroupMembers,
-    },
+    groups::{members::all_groups_of, staged::CurrentMembers},
     model::{
         Time,
         edit::AttributeEdit,
@@ -40,9 +37,9 @@ pub enum Authority {
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Term {
     /// The review period, if the group has one. Existing members keep their expiry.
-    Usual,
+    Default,
     /// This time in ms.
-    For(u64),
+    Milliseconds(u64),
     Permanent,
 }
 
@@ -146,10 +143,7 @@ pub(crate) fn check_cycle<O: ObjectView>(
     let mut visited = BTreeSet::new();
     while let Some(id) = pending.pop() {
         if id == group.id || visited.len() > OWNING_GROUPS_MAX {
-            return reject(Rejection::SchemaViolation {
-                attribute: view.schema().name(OWNED_BY_GROUP),
-                violation: SchemaViolation::OwnerCycle,
-            });
+            return reject_violation(view.schema(), OWNED_BY_GROUP, SchemaViolation::OwnerCycle);
         }
         if !visited.insert(id) {
             continue;
@@ -185,8 +179,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         let now = self.stamp.time;
         let latest_expiry = Review::for_group(&group).map(|review| now.after(review.period_ms));
         let end = match term {
-            Term::Usual => latest_expiry,
-            Term::For(ms) => Some(now.after(ms)),
+            Term::Default => latest_expiry,
+            Term::Milliseconds(ms) => Some(now.after(ms)),
             Term::Permanent => None,
         };
         if latest_expiry.is_some_and(|latest_expiry| end.is_none_or(|end| end > latest_expiry)) {
@@ -198,17 +192,13 @@ impl<V: StateView> OperationExecution<'_, V> {
         let mut ends = BTreeMap::new();
         for selector in &members.add {
             let (member, is_member) = self.find_for_owner(&group, selector)?;
-            if !is_member || !matches!(term, Term::Usual) {
+            if !is_member || !matches!(term, Term::Default) {
                 ends.insert(member, end);
             }
         }
         if let Some(owner) = self.principal.account() {
             let own_groups = all_groups_of(&owner, |member| self.view.groups_of(member))?;
-            if own_groups
-                .iter()
-                .chain([&owner])
-                .any(|own| ends.contains_key(own))
-            {
+            if ends.contains_key(&owner) || own_groups.iter().any(|id| ends.contains_key(id)) {
                 return refuse(Refusal::OwnMembership);
             }
         }
@@ -228,12 +218,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             Err(ExecutionError::Rejected(_)) if is_group => return refuse(Refusal::OtherGroup),
             found => found?,
         };
-        let membership = GroupMembership {
-            group: group.id,
-            kind: member.kind,
-            member: member.id,
-        };
-        let is_member = CurrentGroupMembers::read(self.view, &group.id)?.contains(&membership)?;
+        let membership = member.membership_in(group.id);
+        let is_member = CurrentMembers::read(self.view, &group.id)?.contains(&membership)?;
         if is_group && !is_member {
             return refuse(Refusal::OtherGroup);
         }

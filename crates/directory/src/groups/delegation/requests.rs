@@ -15,7 +15,7 @@ use crate::{
         command::{GroupMemberEdits, ObjectSelector},
         deadline::{Deadline, DueTask},
         event::{ObjectChangeKind, StateChangeEvent},
-        execute::{ExecutionError, OperationExecution, RuleResult, find, reject},
+        execute::{ExecutionError, OperationExecution, RuleResult, find, find_account, reject},
         view::{ObjectView, StateView},
     },
     groups::timed_members::REASON_BYTES_MAX,
@@ -219,13 +219,13 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let mut events = earlier.map(Request::remove).unwrap_or_default();
         events.extend(request.store());
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 
     pub(super) fn withdraw_request(self, group: &ObjectSelector) -> RuleResult<V> {
         let request = self.open_request(self.own_request_key(group)?)?;
         let events = request.close(RequestState::Withdrawn, self.stamp.time);
-        Ok(self.directory_result(None, events))
+        Ok(self.without_record(events))
     }
 
     pub(super) fn answer_request(
@@ -252,7 +252,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             group: group.id,
         })?;
         if !approves {
-            return Ok(self.directory_result(None, request.close(RequestState::Refused, now)));
+            return Ok(self.without_record(request.close(RequestState::Refused, now)));
         }
         if self.principal.account() == Some(user.id) {
             return refuse(Refusal::OwnMembership);
@@ -261,7 +261,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             return refuse(Refusal::NotRequestable);
         }
         if view.groups_of(&user.id)?.contains(&group.id) {
-            return Ok(self.directory_result(None, request.close(RequestState::Approved, now)));
+            return Ok(self.without_record(request.close(RequestState::Approved, now)));
         }
         // `follow` closes the request.
         let members = GroupMemberEdits {
@@ -269,7 +269,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             remove: Vec::new(),
         };
         match authority {
-            Authority::Owner => self.change_as_owner(group, &members, Term::Usual, &request.reason),
+            Authority::Owner => {
+                self.change_as_owner(group, &members, Term::Default, &request.reason)
+            }
             Authority::Role => {
                 let end = Review::for_group(&group).map(|review| now.after(review.period_ms));
                 self.change_timed(
@@ -291,7 +293,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let Some(account) = self.principal.account() else {
             return refuse(Refusal::NotRequestable);
         };
-        let user = find(view, &ObjectSelector::AccountId(account))?;
+        let user = find_account(view, account)?;
         self.check_permissions(Action::Change(&user, &[], PasswordAction::Keep))?;
         match group.find_in(view, |id| view.object(id))? {
             Ok(group) if takes_requests(&group) && may_ask(view, self.stamp.time, &user)? => {
