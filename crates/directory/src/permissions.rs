@@ -230,8 +230,8 @@ pub fn authorize<O: ObjectView>(
 pub fn roles_of<O: ObjectView>(objects: &O, id: &ObjectId) -> Result<BTreeSet<Role>, O::Error> {
     let groups = match groups_within_limit(objects, id) {
         Ok(groups) => groups,
-        Err(GroupRoleLookupError::TooMany) => return roles_top_down(objects, id),
-        Err(GroupRoleLookupError::Unreadable(error)) => return Err(error),
+        Err(GroupSearchError::TooMany) => return roles_top_down(objects, id),
+        Err(GroupSearchError::Unreadable(error)) => return Err(error),
     };
     let mut roles = BTreeSet::new();
     for id in std::iter::once(*id).chain(groups) {
@@ -250,11 +250,9 @@ pub fn roles_in_use<O: ObjectView>(
         return Ok(BTreeSet::new());
     };
     let mut roles = roles_of(objects, &account)?;
-    if let Principal::Token { id, .. } = principal
-        && !roles.is_empty()
-        && objects
-            .token(id)?
-            .is_some_and(|token| token.is_password_only())
+    if !roles.is_empty()
+        && let Some(token) = principal.token(objects)?
+        && token.is_password_only()
     {
         roles.clear();
     }
@@ -283,7 +281,7 @@ fn groups_with_roles<O: ObjectView>(objects: &O) -> Result<Vec<ObjectId>, O::Err
 }
 
 /// Reason why the search for the groups of an object ended early.
-enum GroupRoleLookupError<E> {
+enum GroupSearchError<E> {
     Unreadable(E),
     TooMany,
 }
@@ -293,17 +291,17 @@ enum GroupRoleLookupError<E> {
 fn groups_within_limit<O: ObjectView>(
     objects: &O,
     id: &ObjectId,
-) -> Result<Vec<ObjectId>, GroupRoleLookupError<O::Error>> {
+) -> Result<Vec<ObjectId>, GroupSearchError<O::Error>> {
     let mut groups_read = 0;
     all_groups_of(id, |id| {
         let groups = objects
             .groups_of(id)
-            .map_err(GroupRoleLookupError::Unreadable)?;
+            .map_err(GroupSearchError::Unreadable)?;
         groups_read += groups.len();
         if groups_read <= DirectoryLimit::GroupsOfOne.max() {
             Ok(groups)
         } else {
-            Err(GroupRoleLookupError::TooMany)
+            Err(GroupSearchError::TooMany)
         }
     })
 }
@@ -369,9 +367,9 @@ fn check_roles<O: ObjectView>(
     action: Action<'_>,
 ) -> Result<(), ExecutionError<O::Error>> {
     if let Principal::Token { id, account } = principal {
-        check_token(objects, now, (id, account), action)?;
+        check_token(objects, now, id, account, action)?;
     }
-    let caller = ClientWithRoles::resolve(objects, now, principal)?;
+    let caller = Caller::resolve(objects, now, principal)?;
     let level = |target| caller.level(objects, target);
     let schema = objects.schema();
     match action {
@@ -380,8 +378,8 @@ fn check_roles<O: ObjectView>(
         }
         // A server proposes the creation of an account by an unauthenticated client only if its
         // configuration has `access = "open"`.
-        Action::Create(ObjectKind::User, edits) if caller == ClientWithRoles::Anyone => {
-            check_edits(schema, ObjectAccessLevel::Owner, edits)
+        Action::Create(ObjectKind::User, edits) if caller == Caller::Anyone => {
+            check_edits(schema, AccessLevel::Owner, edits)
         }
         Action::Create(..) => Err(role_needed(Role::UserManager)),
         Action::Change(target, edits, password) => {
@@ -394,25 +392,24 @@ fn check_roles<O: ObjectView>(
             }
             let level = level(target)?;
             let required_level = match password {
-                PasswordAction::Set => ObjectAccessLevel::Password,
+                PasswordAction::Set => AccessLevel::Password,
                 // The lowest access level is enough here, because `check_edits` checks the right to
                 // change each attribute.
-                PasswordAction::Keep if !edits.is_empty() => ObjectAccessLevel::Password,
-                PasswordAction::Keep | PasswordAction::Remove => ObjectAccessLevel::Owner,
+                PasswordAction::Keep if !edits.is_empty() => AccessLevel::Password,
+                PasswordAction::Keep | PasswordAction::Remove => AccessLevel::Owner,
             };
             if level < required_level {
                 return Err(denial(objects, &caller, target, Role::UserManager)?);
             }
             let is_rename = edits.iter().any(|edit| edit.attribute == LOGIN_NAME);
-            if level == ObjectAccessLevel::Owner && is_rename && is_privileged(objects, &target.id)?
-            {
+            if level == AccessLevel::Owner && is_rename && is_privileged(objects, &target.id)? {
                 return Err(role_needed_for(schema.name(LOGIN_NAME), Role::Operator));
             }
             // Groups grant scopes and roles by service name. If clients identify a service by a URL
             // or an alias, it would keep working after taking another service's name, and would get
             // that service's grants.
             let has_other_name = is_api(target) || target.has(CLIENT_ALIAS);
-            if level < ObjectAccessLevel::Admin && is_rename && has_other_name {
+            if level < AccessLevel::Admin && is_rename && has_other_name {
                 return Err(role_needed_for(schema.name(LOGIN_NAME), Role::Operator));
             }
             check_edits(schema, level, edits)
@@ -423,25 +420,23 @@ fn check_roles<O: ObjectView>(
         {
             Err(role_needed(Role::UserManager))
         }
-        Action::Delete(target) | Action::ChangeMembers(target) => match level(target)? {
-            ObjectAccessLevel::Nothing | ObjectAccessLevel::Password => {
-                Err(denial(objects, &caller, target, Role::UserManager)?)
+        Action::Delete(target) | Action::ChangeMembers(target) => {
+            if level(target)? >= AccessLevel::Owner {
+                return Ok(());
             }
-            ObjectAccessLevel::Owner | ObjectAccessLevel::Manager | ObjectAccessLevel::Admin => {
-                Ok(())
-            }
-        },
+            Err(denial(objects, &caller, target, Role::UserManager)?)
+        }
         Action::CreateToken(target, purpose) => {
             let is_own_account = principal.account() == Some(target.id);
             let (required_level, role) = match target.kind {
-                ObjectKind::Service => (ObjectAccessLevel::Manager, Role::UserManager),
-                ObjectKind::User | ObjectKind::Group => (ObjectAccessLevel::Admin, Role::Operator),
+                ObjectKind::Service => (AccessLevel::Manager, Role::UserManager),
+                ObjectKind::User | ObjectKind::Group => (AccessLevel::Admin, Role::Operator),
             };
             match purpose {
                 // An unauthenticated client may request a password reset link, but never sees it: a
                 // server sends the link to the account's email address.
                 TokenPurpose::PasswordLink
-                    if caller == ClientWithRoles::Anyone
+                    if caller == Caller::Anyone
                         && target.kind == ObjectKind::User
                         && target.has(MAIL) =>
                 {
@@ -482,7 +477,7 @@ fn check_roles<O: ObjectView>(
             }
         }
         Action::RevokeTokens(target) | Action::ChangeFactors(target) => {
-            if caller != ClientWithRoles::Anyone && level(target)? >= ObjectAccessLevel::Password {
+            if caller != Caller::Anyone && level(target)? >= AccessLevel::Password {
                 return Ok(());
             }
             Err(denial(objects, &caller, target, Role::HelpDesk)?)
@@ -490,17 +485,12 @@ fn check_roles<O: ObjectView>(
         Action::Restore(deleted) => {
             let privileged = was_privileged(objects, deleted)?;
             let Ok(level) = caller.level_of(deleted, || Ok::<_, Infallible>(privileged));
-            match level {
-                ObjectAccessLevel::Nothing | ObjectAccessLevel::Password => Err(role_needed(
-                    if privileged && caller.may_learn_roles(objects)? {
-                        Role::Operator
-                    } else {
-                        Role::UserManager
-                    },
-                )),
-                ObjectAccessLevel::Owner
-                | ObjectAccessLevel::Manager
-                | ObjectAccessLevel::Admin => Ok(()),
+            if level >= AccessLevel::Owner {
+                Ok(())
+            } else if privileged && caller.may_learn_roles(objects)? {
+                Err(role_needed(Role::Operator))
+            } else {
+                Err(role_needed(Role::UserManager))
             }
         }
         Action::ReadHistory(_) | Action::ExplainAccess
@@ -533,13 +523,13 @@ pub(crate) fn may_set_password<O: ObjectView>(
     let is_active = objects
         .object(account)?
         .is_some_and(|account| account.may_log_in(now));
-    let client = ClientWithRoles::of_account(*account, roles_of(objects, account)?);
-    Ok(is_active && client.level(objects, target)? >= ObjectAccessLevel::Password)
+    let client = Caller::for_account(*account, roles_of(objects, account)?);
+    Ok(is_active && client.level(objects, target)? >= AccessLevel::Password)
 }
 
 /// The client of a request, with the roles that it has in the current state.
 #[derive(Debug, PartialEq, Eq)]
-enum ClientWithRoles {
+enum Caller {
     Anyone,
     /// A client with an admin's certificate, or an account with the role `operator`.
     Admin,
@@ -549,7 +539,7 @@ enum ClientWithRoles {
 /// Permissions of a client on one object. Each level includes the permissions of the levels before
 /// it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum ObjectAccessLevel {
+enum AccessLevel {
     Nothing,
     /// The client can set the password of the object.
     Password,
@@ -562,7 +552,7 @@ enum ObjectAccessLevel {
     Admin,
 }
 
-impl ClientWithRoles {
+impl Caller {
     /// Determines the roles of `principal`. Rejects an account whose password has changed since the
     /// server checked it, or that is disabled, expired or not valid yet. Tokens must be checked
     /// before this call.
@@ -588,10 +578,13 @@ impl ClientWithRoles {
         if !object.as_ref().is_some_and(is_still_valid) {
             return reject(rejection);
         }
-        Ok(Self::of_account(account, roles_in_use(objects, principal)?))
+        Ok(Self::for_account(
+            account,
+            roles_in_use(objects, principal)?,
+        ))
     }
 
-    fn of_account(account: ObjectId, roles: BTreeSet<Role>) -> Self {
+    fn for_account(account: ObjectId, roles: BTreeSet<Role>) -> Self {
         if roles.contains(&Role::Operator) {
             Self::Admin
         } else {
@@ -615,10 +608,10 @@ impl ClientWithRoles {
     }
 
     /// The access level that the client has on objects that it creates.
-    fn level_on_new_objects(&self) -> ObjectAccessLevel {
+    fn level_on_new_objects(&self) -> AccessLevel {
         match self {
-            Self::Admin => ObjectAccessLevel::Admin,
-            Self::Anyone | Self::Account(..) => ObjectAccessLevel::Manager,
+            Self::Admin => AccessLevel::Admin,
+            Self::Anyone | Self::Account(..) => AccessLevel::Manager,
         }
     }
 
@@ -626,7 +619,7 @@ impl ClientWithRoles {
         &self,
         objects: &O,
         target: &DirectoryObject,
-    ) -> Result<ObjectAccessLevel, O::Error> {
+    ) -> Result<AccessLevel, O::Error> {
         self.level_of(target, || is_privileged(objects, &target.id))
     }
 
@@ -646,27 +639,25 @@ impl ClientWithRoles {
         &self,
         target: &DirectoryObject,
         is_privileged: impl FnOnce() -> Result<bool, E>,
-    ) -> Result<ObjectAccessLevel, E> {
+    ) -> Result<AccessLevel, E> {
         let is_user = target.kind == ObjectKind::User;
         let is_account = target.kind.is_account();
         let by_role = match self {
-            Self::Admin => return Ok(ObjectAccessLevel::Admin),
+            Self::Admin => return Ok(AccessLevel::Admin),
             // Otherwise the app itself, or a user manager, could silently stop provisioning to it,
             // or enable an identity provider.
             _ if is_admin_only(target) && self.is(&target.id) => {
-                return Ok(ObjectAccessLevel::Password);
+                return Ok(AccessLevel::Password);
             }
-            _ if is_admin_only(target) => return Ok(ObjectAccessLevel::Nothing),
-            Self::Account(id, _) if *id == target.id => return Ok(ObjectAccessLevel::Owner),
-            Self::Anyone if is_user && !has_credential(target) => ObjectAccessLevel::Owner,
-            Self::Account(..) if self.has(Role::UserManager) => ObjectAccessLevel::Manager,
-            Self::Account(..) if is_account && self.has(Role::HelpDesk) => {
-                ObjectAccessLevel::Password
-            }
-            Self::Anyone | Self::Account(..) => ObjectAccessLevel::Nothing,
+            _ if is_admin_only(target) => return Ok(AccessLevel::Nothing),
+            Self::Account(id, _) if *id == target.id => return Ok(AccessLevel::Owner),
+            Self::Anyone if is_user && !has_credential(target) => AccessLevel::Owner,
+            Self::Account(..) if self.has(Role::UserManager) => AccessLevel::Manager,
+            Self::Account(..) if is_account && self.has(Role::HelpDesk) => AccessLevel::Password,
+            Self::Anyone | Self::Account(..) => AccessLevel::Nothing,
         };
-        if by_role > ObjectAccessLevel::Nothing && is_privileged()? {
-            return Ok(ObjectAccessLevel::Nothing);
+        if by_role > AccessLevel::Nothing && is_privileged()? {
+            return Ok(AccessLevel::Nothing);
         }
         Ok(by_role)
     }
@@ -706,7 +697,7 @@ fn was_privileged<O: ObjectView>(objects: &O, deleted: &DirectoryObject) -> Resu
 
 fn check_edits<E>(
     schema: &Schema,
-    level: ObjectAccessLevel,
+    level: AccessLevel,
     edits: &[AttributeEdit],
 ) -> Result<(), ExecutionError<E>> {
     for edit in edits {
@@ -714,9 +705,9 @@ fn check_edits<E>(
         // rejects the edit later.
         let definition = schema.by_number(edit.attribute);
         let (required_level, role) = match definition.map(|definition| definition.changed_by) {
-            None | Some(WriteAccess::Owner) => (ObjectAccessLevel::Owner, Role::UserManager),
-            Some(WriteAccess::Manager) => (ObjectAccessLevel::Manager, Role::UserManager),
-            Some(WriteAccess::Operator) => (ObjectAccessLevel::Admin, Role::Operator),
+            None | Some(WriteAccess::Owner) => (AccessLevel::Owner, Role::UserManager),
+            Some(WriteAccess::Manager) => (AccessLevel::Manager, Role::UserManager),
+            Some(WriteAccess::Operator) => (AccessLevel::Admin, Role::Operator),
             Some(WriteAccess::Server) => {
                 return reject_violation(schema, edit.attribute, SchemaViolation::ReadOnly);
             }
@@ -733,26 +724,18 @@ fn check_edits<E>(
 /// role.
 fn denial<O: ObjectView>(
     objects: &O,
-    caller: &ClientWithRoles,
+    caller: &Caller,
     target: &DirectoryObject,
     role: Role,
 ) -> Result<ExecutionError<O::Error>, O::Error> {
     let has_password = target.kind.is_account() && target.password_version.is_some();
-    if *caller == ClientWithRoles::Anyone && has_password {
-        let account = target.id;
-        return Ok(ExecutionError::Rejected(Rejection::PasswordNeeded {
-            account,
-        }));
+    if *caller == Caller::Anyone && has_password {
+        let rejection = Rejection::PasswordNeeded { account: target.id };
+        return Ok(ExecutionError::Rejected(rejection));
     }
-    Ok(
-        if caller.may_learn_roles(objects)?
-            && (is_admin_only(target) || is_privileged(objects, &target.id)?)
-        {
-            role_needed(Role::Operator)
-        } else {
-            role_needed(role)
-        },
-    )
+    let needs_admin = caller.may_learn_roles(objects)?
+        && (is_admin_only(target) || is_privileged(objects, &target.id)?);
+    Ok(role_needed(if needs_admin { Role::Operator } else { role }))
 }
 
 pub(crate) fn role_needed<E>(role: Role) -> ExecutionError<E> {

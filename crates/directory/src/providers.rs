@@ -33,7 +33,7 @@ use crate::{
 };
 
 pub use binding::bound_to;
-pub(crate) use binding::{check_new_credential, check_way_in, creating_provider};
+pub(crate) use binding::{check_binding, check_new_credential, creating_provider};
 pub(crate) use link::has_usable_link;
 pub use link::{Link, has_link, links};
 pub(crate) use rules::{check_edits, check_linked};

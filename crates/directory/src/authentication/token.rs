@@ -25,7 +25,7 @@ use crate::{
         grant::{GrantState, OauthAppGrant},
     },
     authentication::factor::{FactorCredential, LoginMethod, SecondFactorKind},
-    engine::view::ObjectView,
+    engine::{event::StateChangeEvent, view::ObjectView},
     model::{
         ChangeMetadata, Revision, Time,
         id::ObjectId,
@@ -258,6 +258,45 @@ impl AccountToken {
     /// Resolution with which the last use of a web console session is stored, in ms.
     const IDLE_STEP_MS: u64 = 5 * 60 * 1_000;
 
+    /// A read-only token without a label, an expiry, or any data that only some purposes have.
+    pub(crate) fn new(
+        id: TokenId,
+        digest: TokenSecretDigest,
+        purpose: TokenPurpose,
+        account: ObjectId,
+        created: ChangeMetadata,
+    ) -> Self {
+        Self {
+            id,
+            account,
+            purpose,
+            scope: TokenScope::Read,
+            label: TokenLabel::default(),
+            digest,
+            created,
+            expires: None,
+            used: None,
+            idle_max_ms: None,
+            grant: None,
+            api: None,
+            login: LoginMethod::Password,
+            credential: None,
+            epoch: Revision(0),
+            is_trusted: None,
+            provider: None,
+        }
+    }
+
+    /// The event that stores this token.
+    pub(crate) fn into_event(self) -> StateChangeEvent {
+        StateChangeEvent::TokenStored(Box::new(self))
+    }
+
+    /// The event that removes this token.
+    pub(crate) fn removal(&self) -> StateChangeEvent {
+        StateChangeEvent::TokenRemoved { id: self.id }
+    }
+
     /// Kind of the second factor that the token stores; `None` for other tokens.
     pub fn second_factor(&self) -> Option<SecondFactorKind> {
         let TokenPurpose::SecondFactor(kind) = self.purpose else {
@@ -287,15 +326,13 @@ impl AccountToken {
 
     /// Time of the last stored use or rotation, or of the creation.
     pub(crate) fn last_use(&self) -> Time {
-        let rotated = self
-            .grant
-            .as_ref()
-            .filter(|grant| grant.state == GrantState::Rotated);
-        let times = [self.used, rotated.and_then(|grant| grant.changed)];
-        times
-            .into_iter()
-            .flatten()
-            .fold(self.created.time, Time::max)
+        let last_use = self.created.time.max(self.used.unwrap_or_default());
+        match &self.grant {
+            Some(grant) if grant.state == GrantState::Rotated => {
+                last_use.max(grant.changed.unwrap_or_default())
+            }
+            Some(_) | None => last_use,
+        }
     }
 
     /// Whether the token has expired. The token of a web console session also expires when it is
@@ -315,19 +352,14 @@ impl AccountToken {
             | TokenPurpose::DeviceLogin
             | TokenPurpose::SecondFactor(_)
             | TokenPurpose::RememberedDevice
-            | TokenPurpose::ProviderSecret => None,
-            TokenPurpose::Session => {
-                Some(last.after(self.idle_max_ms.unwrap_or(Self::IDLE_MAX_MS)))
-            }
+            | TokenPurpose::ProviderSecret => Time::NEVER,
+            TokenPurpose::Session => last.after(self.idle_max_ms.unwrap_or(Self::IDLE_MAX_MS)),
             TokenPurpose::Grant if state == Some(GrantState::Approved) => {
-                Some(last.after(OauthAppGrant::DEVICE_CODE_MS))
+                last.after(OauthAppGrant::DEVICE_CODE_MS)
             }
-            TokenPurpose::Grant => Some(last.after(Self::GRANT_IDLE_MAX_MS)),
+            TokenPurpose::Grant => last.after(Self::GRANT_IDLE_MAX_MS),
         };
-        [idle_expiry, self.expires]
-            .into_iter()
-            .flatten()
-            .fold(Time::NEVER, Time::min)
+        idle_expiry.min(self.expires.unwrap_or(Time::NEVER))
     }
 
     /// Whether a use of the token at this time must be stored. That is so if the rounded time is
@@ -397,12 +429,19 @@ pub struct TokenEffect {
 }
 
 impl TokenEffect {
-    pub(crate) fn new(token: &AccountToken, created: bool) -> Self {
+    pub(crate) fn creation(token: &AccountToken) -> Self {
         Self {
             id: token.id,
             purpose: token.purpose,
             label: token.label.clone(),
-            created,
+            created: true,
+        }
+    }
+
+    pub(crate) fn revocation(token: &AccountToken) -> Self {
+        Self {
+            created: false,
+            ..Self::creation(token)
         }
     }
 }

@@ -10,9 +10,13 @@ use crate::{
     authentication::{
         factor::{FirstPasskey, Import, NewSecondFactor, SecondFactorLogin},
         revocation::HolderRevocation,
-        token::{NewTokenSpec, TokenId, TokenSecretDigest},
+        token::{AccountToken, NewTokenSpec, TokenId, TokenPurpose, TokenSecretDigest},
     },
-    engine::{level::FeatureLevel, rejection::Rejection, view::StateView},
+    engine::{
+        level::FeatureLevel,
+        rejection::Rejection,
+        view::{ObjectView, StateView},
+    },
     groups::{
         delegation,
         origins::SourceMembers,
@@ -459,15 +463,12 @@ impl ObjectSelector {
         holder: impl FnOnce(&UniqueValueKey) -> Result<Option<ObjectId>, E>,
         object: impl FnOnce(&ObjectId) -> Result<Option<DirectoryObject>, E>,
     ) -> Result<Result<DirectoryObject, Rejection>, E> {
-        let held = match self {
-            Self::AccountId(_) | Self::GroupId(_) => None,
+        let id = match self {
+            Self::AccountId(id) | Self::GroupId(id) => Some(*id),
             Self::Username(name) => holder(&UniqueValueKey::username(name))?,
             Self::GroupName(name) => holder(&UniqueValueKey::group_name(name))?,
         };
-        let found = match (self, &held) {
-            (Self::AccountId(id) | Self::GroupId(id), _) | (_, Some(id)) => object(id)?,
-            (_, None) => None,
-        };
+        let found = id.as_ref().map_or(Ok(None), object)?;
         // The index of unique values also maps a reserved former username to its last owner, so
         // check that the object still has the name.
         let found = found.filter(|object| self.matches(object));
@@ -541,6 +542,26 @@ impl Principal {
                 ChangeAuthor::Account(*id)
             }
         }
+    }
+
+    /// The stored token that the client has presented, if any. Its validity is not checked.
+    pub(crate) fn token<O: ObjectView>(&self, view: &O) -> Result<Option<AccountToken>, O::Error> {
+        match self {
+            Self::Token { id, .. } => view.token(id),
+            Self::Unauthenticated | Self::Admin(_) | Self::Account { .. } => Ok(None),
+        }
+    }
+
+    /// Like [`actor`](Self::actor), but a request with a password reset link is attributed to the
+    /// link's creator.
+    pub(crate) fn responsible_author<O: ObjectView>(
+        &self,
+        view: &O,
+    ) -> Result<ChangeAuthor, O::Error> {
+        Ok(match self.token(view)? {
+            Some(token) if token.purpose == TokenPurpose::PasswordLink => token.created.actor,
+            Some(_) | None => self.actor(),
+        })
     }
 
     /// Id of the authenticated account; `None` for admins with a certificate and for

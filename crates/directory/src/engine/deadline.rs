@@ -155,11 +155,10 @@ pub(crate) fn upgrade_tokens<V: StateView>(
     if level >= FeatureLevel::SAFE_DEFAULTS {
         for token in &tokens {
             if token.outlasted_its_user(view, now)? {
-                events.push(StateChangeEvent::TokenRemoved { id: token.id });
+                events.push(token.removal());
                 continue;
             }
-            let upgraded = token.upgraded(view, now)?.map(Box::new);
-            events.extend(upgraded.map(StateChangeEvent::TokenStored));
+            events.extend(token.upgraded(view, now)?.map(AccountToken::into_event));
         }
     }
     Ok(events)
@@ -171,11 +170,8 @@ impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn pass_deadline(self) -> RuleResult<V> {
         let view = self.view;
         let now = self.stamp.time;
-        let Some(first) = view
-            .deadlines(1)?
-            .pop()
-            .filter(|deadline| deadline.time <= now)
-        else {
+        let is_due = |deadline: &Deadline| deadline.time <= now;
+        let Some(first) = view.deadlines(1)?.pop().filter(is_due) else {
             return Ok(self.no_change());
         };
         let mut events = vec![StateChangeEvent::DeadlineRemoved(first)];
@@ -183,14 +179,12 @@ impl<V: StateView> OperationExecution<'_, V> {
         let requeue = |task: DueTask| StateChangeEvent::DeadlineStored(task.at(now));
         match first.task {
             DueTask::EndMembership(GroupMembership { group, .. }) => {
-                let due = view
-                    .deadlines(STEP_ROWS)?
-                    .into_iter()
-                    .take_while(|deadline| deadline.time <= now);
                 let mut expired = Vec::new();
-                for deadline in due {
-                    if let DueTask::EndMembership(membership) = deadline.task {
-                        expired.extend((membership.group == group).then_some(membership));
+                for deadline in view.deadlines(STEP_ROWS)?.into_iter().take_while(is_due) {
+                    if let DueTask::EndMembership(membership) = deadline.task
+                        && membership.group == group
+                    {
+                        expired.push(membership);
                     }
                 }
                 return self.end_memberships(group, &expired);

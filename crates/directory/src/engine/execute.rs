@@ -18,7 +18,7 @@ use crate::{
         factor::has_second_factor,
         remedies::Remedy,
         revocation::HolderRevocation,
-        token::{TokenId, TokenPurpose, end_tokens, find_tokens, revokes_itself},
+        token::{AccountToken, TokenId, TokenPurpose, end_tokens, find_tokens, revokes_itself},
     },
     engine::{
         command::{GroupMemberEdits, HashChange, ObjectSelector, Operation, Principal},
@@ -408,8 +408,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let tokens = view.tokens_of(&id)?;
         events.extend(backchannel_logouts(view, stamp.time, &id, &tokens)?);
-        let tokens = tokens.into_iter();
-        events.extend(tokens.map(|token| StateChangeEvent::TokenRemoved { id: token.id }));
+        events.extend(tokens.iter().map(AccountToken::removal));
         let mut record = ChangeRecord::of_deletion(self.stamp, &object, ended.groups);
         if object.kind == ObjectKind::Group
             && !is_large
@@ -751,10 +750,10 @@ fn is_own_session<V: StateView>(
     principal: Option<&Principal>,
     account: &ObjectId,
 ) -> Result<bool, V::Error> {
-    let Some(Principal::Token { id, .. }) = principal else {
+    let Some(principal) = principal else {
         return Ok(false);
     };
-    let token = view.token(id)?;
+    let token = principal.token(view)?;
     Ok(token
         .is_some_and(|token| token.purpose == TokenPurpose::Session && token.account == *account))
 }

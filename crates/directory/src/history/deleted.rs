@@ -213,8 +213,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             StateChangeEvent::TombstoneRemoved { id },
         ];
         events.extend(verifier.map(|verifier| StateChangeEvent::VerifierStored { id, verifier }));
-        let factors = tombstone.factors.into_iter().map(Box::new);
-        events.extend(factors.map(StateChangeEvent::TokenStored));
+        events.extend(tombstone.factors.into_iter().map(AccountToken::into_event));
         let groups = self.restore_memberships(&id, &mut events)?;
         if self.view.suspended_groups()?.contains(&id) {
             events.push(StateChangeEvent::SuspensionEnded { group: id });

@@ -19,7 +19,8 @@ use crate::{
 pub(super) fn check_token<O: ObjectView>(
     objects: &O,
     now: Time,
-    (id, account): (&TokenId, &ObjectId),
+    id: &TokenId,
+    account: &ObjectId,
     action: Action<'_>,
 ) -> Result<(), ExecutionError<O::Error>> {
     let token = match objects.token(id)? {

@@ -5,7 +5,7 @@
 //! password again.
 
 use crate::{
-    authentication::{factor::has_second_factor, token::TokenPurpose},
+    authentication::factor::has_second_factor,
     engine::{command::Principal, level::FeatureLevel, view::StateView},
     history::{change_record::PasswordEffect, versions::DirectoryHistoryReader},
     model::{ChangeAuthor, object::DirectoryObject},
@@ -33,16 +33,9 @@ pub(crate) fn vouched_after<V: StateView>(
     if is_stranger {
         return Ok(Some(false));
     }
-    // The author of a change via a password reset link is the link's creator. A link requested
-    // without a login was sent to an email address that a manager has set.
-    let mut author = principal.actor();
-    if let Principal::Token { id, .. } = principal
-        && let Some(link) = view
-            .token(id)?
-            .filter(|token| token.purpose == TokenPurpose::PasswordLink)
-    {
-        author = link.created.actor;
-    }
+    // A link that was requested without a login was sent to an email address that a manager has
+    // set, so it vouches too.
+    let author = principal.responsible_author(view)?;
     // A passkey or an identity provider link that the stranger added would still work after the
     // password change.
     let vouches = author != ChangeAuthor::Account(account.id)
@@ -70,11 +63,10 @@ pub fn is_held_by_stranger<H: DirectoryHistoryReader>(
     }
     let mut version = account.password_version;
     for _ in 0..OWN_PASSWORDS_MAX {
-        let Some(record) = version
-            .map(|version| history.change(version))
-            .transpose()?
-            .flatten()
-        else {
+        let Some(revision) = version else {
+            return Ok(false);
+        };
+        let Some(record) = history.change(revision)? else {
             return Ok(false);
         };
         if record.stamp.actor == ChangeAuthor::Account(account.id)

@@ -61,16 +61,16 @@ pub(crate) fn creating_provider<O: ObjectView>(
     Ok(creator.filter(is_provider).map(|provider| provider.id))
 }
 
-/// Rejects a sign-in method that bypasses the provider of a bound account. `through` is the
+/// Rejects a sign-in method that bypasses the provider of a bound account. `provider_id` is the
 /// method's provider, if it has one. An account with a password is exempt, as it can already bypass
 /// the provider.
-pub(crate) fn check_way_in<O: ObjectView>(
+pub(crate) fn check_binding<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
-    through: Option<ObjectId>,
+    provider_id: Option<ObjectId>,
 ) -> Result<(), ExecutionError<O::Error>> {
     if account.password_version.is_none()
-        && bound_to(objects, account)?.is_some_and(|provider| Some(provider) != through)
+        && bound_to(objects, account)?.is_some_and(|provider| Some(provider) != provider_id)
     {
         return reject(Rejection::Provider(Refusal::Bound));
     }
@@ -118,14 +118,7 @@ pub(crate) fn check_new_credential<O: ObjectView>(
     if bound_to(objects, account)?.is_none() {
         return Ok(());
     }
-    // A request with a password reset link is attributed to the link's creator.
-    let mut author = principal.actor();
-    if let Principal::Token { id, .. } = principal
-        && let Some(token) = objects.token(id)?
-        && token.purpose == TokenPurpose::PasswordLink
-    {
-        author = token.created.actor;
-    }
+    let author = principal.responsible_author(objects)?;
     let is_allowed = if let ChangeAuthor::Account(id) = &author {
         account.password_version.is_some() || roles_of(objects, id)?.contains(&Role::Operator)
     } else {

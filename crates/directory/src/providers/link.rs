@@ -113,7 +113,7 @@ impl Link {
         )
     }
 
-    pub(super) fn value(&self) -> AttributeValue {
+    pub(crate) fn value(&self) -> AttributeValue {
         AttributeValue::Text(self.to_string())
     }
 }

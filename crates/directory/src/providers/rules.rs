@@ -1,7 +1,7 @@
 //! Rules for making, using and removing links.
 
 use super::{
-    Link, Permission, Refusal, Step, bound_to, check_way_in, followed_claims, has_usable_link,
+    Link, Permission, Refusal, Step, bound_to, check_binding, followed_claims, has_usable_link,
     is_provider, links,
 };
 use crate::{
@@ -13,8 +13,8 @@ use crate::{
         },
         remedies::Remedy,
         token::{
-            AccountToken, NewTokenSpec, TokenEffect, TokenId, TokenLabel, TokenPurpose, TokenScope,
-            TokenSecretDigest, end_tokens,
+            AccountToken, NewTokenSpec, TokenEffect, TokenId, TokenPurpose, TokenSecretDigest,
+            end_tokens,
         },
     },
     engine::{
@@ -30,7 +30,7 @@ use crate::{
     },
     history::change_record::ChangeRecord,
     model::{
-        Revision, Time,
+        Time,
         edit::{AttributeEdit, EditAction},
         id::ObjectId,
         object::{DirectoryObject, ObjectKind, SchemaViolation, UniqueValueKey},
@@ -77,38 +77,24 @@ impl<V: StateView> OperationExecution<'_, V> {
         require(is_provider(&provider), Refusal::NotAllowed)?;
         let is_secret = |token: &AccountToken| token.purpose == TokenPurpose::ProviderSecret;
         let mut events = end_tokens(self.view, self.stamp.time, &provider.id, is_secret)?;
-        let token = AccountToken {
-            id,
-            account: provider.id,
-            purpose: TokenPurpose::ProviderSecret,
-            scope: TokenScope::Read,
-            label: TokenLabel::default(),
-            // No text has this digest, so nobody can present the token.
-            digest: TokenSecretDigest::from_bytes([0; 32]),
-            created: self.stamp.clone(),
-            expires: None,
-            used: None,
-            idle_max_ms: None,
-            grant: None,
-            api: None,
-            login: LoginMethod::Password,
-            credential: Some(FactorCredential {
-                verifier: secret.to_vec(),
-                ..FactorCredential::default()
-            }),
-            epoch: Revision(0),
-            is_trusted: None,
-            provider: None,
-        };
-        let effects = vec![TokenEffect::new(&token, true)];
-        events.push(StateChangeEvent::TokenStored(Box::new(token)));
-        Ok(self.recorded(provider, effects, events))
+        // No text has this digest, so nobody can present the token.
+        let digest = TokenSecretDigest::from_bytes([0; 32]);
+        let purpose = TokenPurpose::ProviderSecret;
+        let mut token = AccountToken::new(id, digest, purpose, provider.id, self.stamp.clone());
+        token.credential = Some(FactorCredential {
+            verifier: secret.to_vec(),
+            ..FactorCredential::default()
+        });
+        let effects = vec![TokenEffect::creation(&token)];
+        events.push(token.into_event());
+        Ok(self.token_result(provider, effects, events))
     }
 
     /// Links the caller's own account. A password reset link can add only the account's first
     /// credential, so that it cannot bypass MFA. The change consumes the reset link.
     fn link_own(self, link: &Link) -> RuleResult<V> {
-        let (view, now) = (self.view, self.stamp.time);
+        let view = self.view;
+        let now = self.stamp.time;
         let Principal::Token { id, account } = self.principal else {
             return reject(Rejection::OutOfScope { needed: None });
         };
@@ -146,10 +132,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         let account = view.object(&owner)?.ok_or(refused(Refusal::AccountOff))?;
         // The index ignores case, and subjects do not.
         let is_exact = account.texts(EXTERNAL_ID).any(|id| id == external_id);
-        require(
-            is_exact && account.kind == ObjectKind::User,
-            Refusal::NotLinked,
-        )?;
+        require(is_exact, Refusal::NotLinked)?;
+        require(account.kind == ObjectKind::User, Refusal::NotLinked)?;
         require(account.may_log_in(self.stamp.time), Refusal::AccountOff)?;
         require(!is_privileged(view, &account.id)?, Refusal::Privileged)?;
         self.add_link(account, link, &provider)
@@ -163,7 +147,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         link: &Link,
         provider: &DirectoryObject,
     ) -> RuleResult<V> {
-        check_way_in(self.view, &account, Some(provider.id))?;
+        check_binding(self.view, &account, Some(provider.id))?;
         let existing = links(&account).find(|link| link.is_to(provider));
         if let Some(existing) = existing {
             require(existing.key() == link.key(), Refusal::LinkedOtherwise)?;
@@ -201,21 +185,16 @@ impl<V: StateView> OperationExecution<'_, V> {
             find_linked(view, self.stamp.time, self.principal, link)?
         };
         let group = find(view, &ObjectSelector::GroupId(group))?;
-        require(
-            followed_claims(&group, &provider).next().is_some(),
-            Refusal::NotAllowed,
-        )?;
-        require(
-            !is_member || !is_privileged(view, &group.id)?,
-            Refusal::Privileged,
-        )?;
+        let follows_provider = followed_claims(&group, &provider).next().is_some();
+        require(follows_provider, Refusal::NotAllowed)?;
         let mut members = GroupMemberEdits::default();
-        let list = if is_member {
-            &mut members.add
+        let member = ObjectSelector::AccountId(account.id);
+        if is_member {
+            require(!is_privileged(view, &group.id)?, Refusal::Privileged)?;
+            members.add.push(member);
         } else {
-            &mut members.remove
-        };
-        list.push(ObjectSelector::AccountId(account.id));
+            members.remove.push(member);
+        }
         let changes = ObjectEdits {
             members: Some(&members),
             origin: &crate::Origin::Provider(provider.username().to_owned()),
@@ -233,10 +212,8 @@ impl<V: StateView> OperationExecution<'_, V> {
     ) -> RuleResult<V> {
         let (provider, account) = check_linked(self.view, self.stamp.time, self.principal, link)?;
         require(account.id == id, Refusal::NotLinked)?;
-        require(
-            session.purpose == TokenPurpose::Session,
-            Refusal::NotAllowed,
-        )?;
+        let is_session = session.purpose == TokenPurpose::Session;
+        require(is_session, Refusal::NotAllowed)?;
         login.is_trusted &= provider.has(PROVIDER_TRUSTED_AMR);
         if has_second_factor(&account) && !login.is_trusted {
             return reject(Rejection::SecondFactorNeeded { account: id });
@@ -247,7 +224,8 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 
     fn unlink(self, account: &ObjectSelector, provider: ObjectId) -> RuleResult<V> {
-        let (view, now) = (self.view, self.stamp.time);
+        let view = self.view;
+        let now = self.stamp.time;
         let account = find(view, account)?;
         let (removed, kept): (Vec<_>, Vec<_>) =
             links(&account).partition(|link| link.provider == provider);
@@ -292,9 +270,9 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         for token in &tokens {
             if view.level()? < FeatureLevel::SAFE_DEFAULTS {
-                events.push(StateChangeEvent::TokenRemoved { id: token.id });
+                events.push(token.removal());
             }
-            record.tokens.push(TokenEffect::new(token, false));
+            record.tokens.push(TokenEffect::revocation(token));
         }
         Ok(Execution::object(after, record, events))
     }
@@ -343,7 +321,7 @@ pub(crate) fn check_linked<V: ObjectView>(
 ) -> RuleResult<V, (DirectoryObject, DirectoryObject)> {
     let (provider, account) = find_linked(view, now, principal, link)?;
     require(account.may_log_in(now), Refusal::AccountOff)?;
-    check_way_in(view, &account, Some(provider.id))?;
+    check_binding(view, &account, Some(provider.id))?;
     Ok((provider, account))
 }
 
@@ -370,15 +348,18 @@ pub(crate) fn check_edits<V: ObjectView>(
 ) -> RuleResult<V, ()> {
     let follows =
         edits.iter().any(|edit| edit.attribute == FOLLOWS_CLAIM) && object.has(FOLLOWS_CLAIM);
-    let (attribute, violation) =
-        if follows && (object.has(ROLE) || is_privileged(view, &object.id)?) {
-            (FOLLOWS_CLAIM, SchemaViolation::PrivilegedGroup)
-        } else if is_provider(object) && !["", object.username()].contains(&former_name) {
-            (LOGIN_NAME, SchemaViolation::ProviderRenamed)
-        } else {
-            return Ok(());
-        };
-    reject_violation(view.schema(), attribute, violation)
+    if follows && (object.has(ROLE) || is_privileged(view, &object.id)?) {
+        return reject_violation(
+            view.schema(),
+            FOLLOWS_CLAIM,
+            SchemaViolation::PrivilegedGroup,
+        );
+    }
+    let is_renamed = !former_name.is_empty() && former_name != object.username();
+    if is_provider(object) && is_renamed {
+        return reject_violation(view.schema(), LOGIN_NAME, SchemaViolation::ProviderRenamed);
+    }
+    Ok(())
 }
 
 fn replace_links(links: impl IntoIterator<Item = Link>) -> AttributeEdit {

@@ -8,9 +8,9 @@ use super::{
 };
 use crate::{
     authentication::{
-        factor::{LoginMethod, has_credential},
+        factor::has_credential,
         revocation::HolderName,
-        token::{AccountToken, TokenId, TokenLabel, TokenPurpose, TokenScope},
+        token::{AccountToken, TokenPurpose, TokenScope},
     },
     engine::{
         command::{ObjectSelector, Principal},
@@ -71,15 +71,11 @@ pub fn cancellation_obstacle<V: StateView>(
     let stage = view
         .invitation(&account.id)?
         .map(|invitation| invitation.state.stage());
-    Ok(
-        if stage.is_none_or(|stage| stage == InvitationStage::Answered) {
-            Some(InvitationObstacle::NotInvited)
-        } else if !may_create_link(view, now, principal, account)? {
-            Some(InvitationObstacle::NotPermitted)
-        } else {
-            None
-        },
-    )
+    if stage.is_none_or(|stage| stage == InvitationStage::Answered) {
+        return Ok(Some(InvitationObstacle::NotInvited));
+    }
+    let is_permitted = may_create_link(view, now, principal, account)?;
+    Ok((!is_permitted).then_some(InvitationObstacle::NotPermitted))
 }
 
 /// The event that updates an invitation after any change of its account. The change itself has
@@ -131,7 +127,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
             }
             InvitationStep::Issue(links) => {
-                let (mut accounts, mut ids) = (BTreeSet::new(), BTreeSet::new());
+                let mut accounts = BTreeSet::new();
+                let mut ids = BTreeSet::new();
                 for link in links.iter().take(AccountInvitation::BATCH_MAX) {
                     if accounts.insert(link.account) && ids.insert(link.id) {
                         events.extend(self.issue_link(link)?);
@@ -186,7 +183,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             return Ok(Vec::new());
         };
         let links = stored_links(self.view, &invitation)?;
-        let mut events: Vec<_> = links.iter().map(|link| removed_event(link.id)).collect();
+        let mut events: Vec<_> = links.iter().map(AccountToken::removal).collect();
         let account = account.id;
         events.push(StateChangeEvent::InvitationRemoved { account });
         Ok(events)
@@ -198,13 +195,13 @@ impl<V: StateView> OperationExecution<'_, V> {
         let view = self.view;
         let time = self.stamp.time;
         let invitation = view.invitation(&link.account)?.filter(is_queued);
-        let (Some(mut invitation), Some(account), None) = (
-            invitation,
-            view.object(&link.account)?,
-            view.token(&link.id)?,
-        ) else {
+        let (Some(mut invitation), Some(account)) = (invitation, view.object(&link.account)?)
+        else {
             return Ok(Vec::new());
         };
+        if view.token(&link.id)?.is_some() {
+            return Ok(Vec::new());
+        }
         let is_authorized = is_inviter_authorized(view, time, &invitation.requested, &account)?;
         let failure = account_failure(&invitation, &account, time)
             .or((!is_authorized).then_some(InvitationFailure::NotPermitted));
@@ -219,11 +216,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         to_remove.extend(valid.drain(..excess));
         invitation.links = valid.iter().map(|link| link.id).chain([link.id]).collect();
         let token = link_token(link, &invitation.requested, time);
-        let mut events: Vec<_> = to_remove
-            .iter()
-            .map(|link| removed_event(link.id))
-            .collect();
-        events.push(StateChangeEvent::TokenStored(Box::new(token)));
+        let mut events: Vec<_> = to_remove.iter().map(AccountToken::removal).collect();
+        events.push(token.into_event());
         events.push(StateChangeEvent::InvitationStored(Box::new(invitation)));
         Ok(events)
     }
@@ -271,7 +265,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let mut events = Vec::new();
         if !keeps_link {
             invitation.links.retain(|id| *id != delivery.link);
-            events.extend(token.map(|token| removed_event(token.id)));
+            events.extend(token.as_ref().map(AccountToken::removal));
         }
         events.push(stored_event(invitation, state));
         Ok(events)
@@ -346,27 +340,15 @@ fn stored_links<V: StateView>(
 }
 
 fn link_token(link: &InvitationLink, request: &ChangeMetadata, time: Time) -> AccountToken {
+    let created = ChangeMetadata {
+        time,
+        ..request.clone()
+    };
+    let purpose = TokenPurpose::PasswordLink;
     AccountToken {
-        id: link.id,
-        account: link.account,
-        purpose: TokenPurpose::PasswordLink,
         scope: TokenScope::Write,
-        label: TokenLabel::default(),
-        digest: link.digest,
-        created: ChangeMetadata {
-            time,
-            ..request.clone()
-        },
         expires: Some(time.after(AccountInvitation::LIFETIME_MS)),
-        used: None,
-        idle_max_ms: None,
-        grant: None,
-        api: None,
-        login: LoginMethod::Password,
-        credential: None,
-        epoch: Revision(0),
-        is_trusted: None,
-        provider: None,
+        ..AccountToken::new(link.id, link.digest, purpose, link.account, created)
     }
 }
 
@@ -375,8 +357,4 @@ fn stored_event(invitation: AccountInvitation, state: InvitationState) -> StateC
         state,
         ..invitation
     }))
-}
-
-fn removed_event(id: TokenId) -> StateChangeEvent {
-    StateChangeEvent::TokenRemoved { id }
 }

@@ -62,7 +62,7 @@ fn stale_login_events<V: StateView>(
         if token.purpose.is_login() {
             orphans.insert(token.id);
         } else {
-            events.push(StateChangeEvent::TokenRemoved { id: token.id });
+            events.push(token.removal());
         }
     }
     events.extend(Logins::new(view, now, *account, tokens).end_stale(&orphans)?);
@@ -318,7 +318,7 @@ impl<'a, V: StateView> Logins<'a, V> {
         }
         for (id, token) in self.tokens {
             if self.before.remove(&id).as_ref() != Some(&token) {
-                events.push(StateChangeEvent::TokenStored(Box::new(token)));
+                events.push(token.into_event());
             }
         }
         let removed = self.before.into_keys();

@@ -35,7 +35,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             return reject(Rejection::TokenEnded { token: *id });
         }
         grant.enter(GrantState::Redeemed, now);
-        Ok(self.without_record(vec![stored(token, grant)]))
+        Ok(self.without_record(vec![store_grant(token, grant)]))
     }
 
     /// Rotates the refresh token of an app. Apart from a retry, the use of a replaced token shows
@@ -68,7 +68,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             if has_grant_states {
                 grant.enter(GrantState::Rotated, now);
             }
-            events.push(stored(token, grant));
+            events.push(store_grant(token, grant));
             events
         } else if is_repeated && (!has_grant_states || token.allows_retry(GrantState::Rotated, now))
         {
@@ -105,9 +105,9 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 }
 
-fn stored(token: AccountToken, grant: OauthAppGrant) -> StateChangeEvent {
+fn store_grant(token: AccountToken, grant: OauthAppGrant) -> StateChangeEvent {
     let grant = Some(grant);
-    StateChangeEvent::TokenStored(Box::new(AccountToken { grant, ..token }))
+    AccountToken { grant, ..token }.into_event()
 }
 
 impl<V: StateView> OperationExecution<'_, V> {

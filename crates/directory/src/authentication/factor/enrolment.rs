@@ -6,13 +6,14 @@ use super::{FactorCredential, LoginMethod, NewSecondFactor, SecondFactorKind, ha
 use crate::{
     authentication::{
         remedies::Remedy,
-        token::{AccountToken, TokenEffect, TokenId, TokenPurpose, TokenScope},
+        token::{AccountToken, TokenEffect, TokenId, TokenPurpose},
     },
     engine::{
         command::{ObjectSelector, Principal},
         event::StateChangeEvent,
         execute::{
             Execution, ExecutionError, OperationExecution, RuleResult, find, find_account, reject,
+            reject_kind,
         },
         level::FeatureLevel,
         rejection::Rejection,
@@ -21,7 +22,7 @@ use crate::{
     groups::members::{DirectoryLimit, check_limit},
     history::change_record::ChangeRecord,
     model::{
-        ChangeMetadata, Revision, Time,
+        ChangeMetadata, Time,
         id::ObjectId,
         object::{DirectoryObject, ObjectKind},
         schema::SECOND_FACTORS,
@@ -69,13 +70,10 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// the earlier one, and recovery codes replace the earlier ones.
     pub(crate) fn add_factors(self, factors: &[NewSecondFactor]) -> RuleResult<V> {
         let view = self.view;
-        let Principal::Token {
-            id: session,
-            account,
-        } = self.principal
-        else {
+        let Principal::Token { id, account } = self.principal else {
             return reject(Rejection::OutOfScope { needed: None });
         };
+        let session = *id;
         let account = find_account(view, *account)?;
         check_own_change(view, self.stamp.time, self.principal, &account)?;
         let tokens = view.tokens_of(&account.id)?;
@@ -96,23 +94,22 @@ impl<V: StateView> OperationExecution<'_, V> {
             .iter()
             .any(|token| replaced(token) && token.second_factor().is_some_and(is_reusable));
         let mut events = if is_first {
-            Remedy::MfaAdded.apply(view, self.stamp.time, &account.id, Some(*session))?
+            Remedy::MfaAdded.apply(view, self.stamp.time, &account.id, Some(session))?
         } else if replaces_app {
-            Remedy::MfaRemoved.apply(view, self.stamp.time, &account.id, Some(*session))?
+            Remedy::MfaRemoved.apply(view, self.stamp.time, &account.id, Some(session))?
         } else {
             Vec::new()
         };
         // The session in which the first factor is added has just proved that factor.
-        let own_session = tokens.iter().find(|token| token.id == *session);
+        let own_session = tokens.iter().find(|token| token.id == session);
         if is_first && let Some((own_session, first_reusable)) = own_session.zip(first_reusable) {
-            events.push(StateChangeEvent::TokenStored(Box::new(AccountToken {
-                login: if own_session.login.is_by_provider() {
-                    LoginMethod::ProviderAnd(first_reusable.kind)
-                } else {
-                    LoginMethod::PasswordAnd(first_reusable.kind)
-                },
-                ..own_session.clone()
-            })));
+            let mut own_session = own_session.clone();
+            own_session.login = if own_session.login.is_by_provider() {
+                LoginMethod::ProviderAnd(first_reusable.kind)
+            } else {
+                LoginMethod::PasswordAnd(first_reusable.kind)
+            };
+            events.push(own_session.into_event());
         }
         // Additional factors need a login with an earlier one, so they inherit its confirmation.
         let is_confirmed = has_confirmed_factor(&tokens);
@@ -125,16 +122,8 @@ impl<V: StateView> OperationExecution<'_, V> {
         });
         let added: Vec<_> = added.collect();
         let (removed, kept): (Vec<_>, Vec<_>) = tokens.into_iter().partition(replaced);
-        let passkeys = kept.iter().chain(&added);
-        let passkeys =
-            passkeys.filter(|factor| factor.second_factor() == Some(SecondFactorKind::Passkey));
-        check_limit(DirectoryLimit::Passkeys, passkeys.count())?;
-        let change = SecondFactorChanges {
-            added,
-            removed,
-            kept,
-        };
-        Ok(change.result(self.revision, self.stamp, account, events))
+        check_passkey_limit(kept.iter().chain(&added))?;
+        Ok(self.replace_factors(account, &kept, &removed, added, events))
     }
 
     /// Removes one second factor of an account, or resets all of them, and ends the account's other
@@ -142,7 +131,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     pub(crate) fn remove_factors(
         self,
         account: &ObjectSelector,
-        only: Option<TokenId>,
+        factor_id: Option<TokenId>,
     ) -> RuleResult<V> {
         let view = self.view;
         let account = find(view, account)?;
@@ -154,10 +143,10 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let mut factors = view.tokens_of(&account.id)?;
         factors.retain(|token| token.second_factor().is_some());
-        let is_selected = |token: &AccountToken| only.is_none_or(|id| id == token.id);
+        let is_selected = |token: &AccountToken| factor_id.is_none_or(|id| id == token.id);
         let (mut removed, mut kept): (Vec<_>, Vec<_>) = factors.into_iter().partition(is_selected);
         if removed.is_empty() {
-            return match only {
+            return match factor_id {
                 Some(token) => reject(Rejection::TokenNotFound { token }),
                 None => Ok(Execution::unchanged(account)),
             };
@@ -165,7 +154,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         // Without a password and a provider, a passkey is the only sign-in method.
         if self.principal.account() == Some(account.id)
             && account.password_version.is_none()
-            && !lasting_kinds(&kept).contains(&SecondFactorKind::Passkey)
+            && !reusable_kinds(&kept).contains(&SecondFactorKind::Passkey)
             && view.level()? >= FeatureLevel::PASSKEY_ACCOUNTS
             && !has_usable_link(view, self.stamp.time, links(&account))?
         {
@@ -173,20 +162,31 @@ impl<V: StateView> OperationExecution<'_, V> {
                 account: account.id,
             });
         }
-        if lasting_kinds(&kept).is_empty() {
+        if reusable_kinds(&kept).is_empty() {
             removed.append(&mut kept);
         }
         let kept_session = match self.principal {
-            Principal::Token { id, .. } => only.and(Some(*id)),
+            Principal::Token { id, .. } => factor_id.and(Some(*id)),
             Principal::Unauthenticated | Principal::Admin(_) | Principal::Account { .. } => None,
         };
         let events = Remedy::MfaRemoved.apply(view, self.stamp.time, &account.id, kept_session)?;
-        let change = SecondFactorChanges {
-            added: Vec::new(),
-            removed,
-            kept,
-        };
-        Ok(change.result(self.revision, self.stamp, account, events))
+        Ok(self.replace_factors(account, &kept, &removed, Vec::new(), events))
+    }
+
+    /// The result of a change of an account's second factors, whose events follow `events`.
+    fn replace_factors(
+        self,
+        before: DirectoryObject,
+        kept: &[AccountToken],
+        removed: &[AccountToken],
+        added: Vec<AccountToken>,
+        mut events: Vec<StateChangeEvent>,
+    ) -> Execution {
+        let mut after = before.clone();
+        after.set_version(self.revision, self.stamp);
+        set_factor_kinds(&mut after, kept.iter().chain(&added));
+        events.push(StateChangeEvent::ObjectStored(after.clone()));
+        factor_result(&before, after, removed, added, events)
     }
 }
 
@@ -196,24 +196,11 @@ pub(super) fn factor_token(
     account: ObjectId,
     stamp: &ChangeMetadata,
 ) -> AccountToken {
+    let purpose = TokenPurpose::SecondFactor(new.kind);
     AccountToken {
-        id: new.id,
-        account,
-        purpose: TokenPurpose::SecondFactor(new.kind),
-        scope: TokenScope::Read,
         label: new.label.clone(),
-        digest: new.digest,
-        created: stamp.clone(),
-        expires: None,
-        used: None,
-        idle_max_ms: None,
-        grant: None,
-        api: None,
-        login: LoginMethod::Password,
         credential: Some(new.credential.clone()),
-        epoch: Revision(0),
-        is_trusted: None,
-        provider: None,
+        ..AccountToken::new(new.id, new.digest, purpose, account, stamp.clone())
     }
 }
 
@@ -227,23 +214,18 @@ pub(crate) fn check_own_change<V: StateView>(
 ) -> Result<TokenId, ExecutionError<V::Error>> {
     let action = Action::ChangeFactors(account);
     check_permissions(view, now, principal, action)?;
-    let session = match principal {
-        Principal::Token { id, .. } => view.token(id)?,
-        Principal::Unauthenticated | Principal::Admin(_) | Principal::Account { .. } => None,
-    };
-    let checked = match session.filter(|token| token.purpose == TokenPurpose::Session) {
-        _ if account.kind != ObjectKind::User => Err(Rejection::WrongKind {
-            id: account.id,
-            expected: ObjectKind::User,
-            actual: account.kind,
-        }),
-        Some(session) => check_factor_change(account, (session.created.time, session.login), now)
-            .map(|()| session.id),
-        None => Err(Rejection::FreshLoginNeeded {
+    if account.kind != ObjectKind::User {
+        return reject_kind(account, ObjectKind::User);
+    }
+    let session = principal.token(view)?;
+    let Some(session) = session.filter(|token| token.purpose == TokenPurpose::Session) else {
+        return reject(Rejection::FreshLoginNeeded {
             account: account.id,
-        }),
+        });
     };
-    checked.map_err(ExecutionError::Rejected)
+    let login = (session.created.time, session.login);
+    check_factor_change(account, login, now).map_err(ExecutionError::Rejected)?;
+    Ok(session.id)
 }
 
 /// Whether a factor of this kind serves many logins. Recovery codes do not.
@@ -251,61 +233,51 @@ fn is_reusable(kind: SecondFactorKind) -> bool {
     kind != SecondFactorKind::RecoveryCode
 }
 
-pub(super) fn lasting_kinds<'a>(
+pub(super) fn reusable_kinds<'a>(
     tokens: impl IntoIterator<Item = &'a AccountToken>,
 ) -> BTreeSet<SecondFactorKind> {
     let kinds = tokens.into_iter().filter_map(AccountToken::second_factor);
     kinds.filter(|kind| is_reusable(*kind)).collect()
 }
 
-/// Second factors that one command adds to an account and removes from it.
-struct SecondFactorChanges {
+/// Lists the kinds of these factors in the account's attribute `second_factors`.
+pub(super) fn set_factor_kinds<'a>(
+    account: &mut DirectoryObject,
+    factors: impl IntoIterator<Item = &'a AccountToken>,
+) {
+    let kinds = reusable_kinds(factors).into_iter();
+    let values = kinds.map(|kind| AttributeValue::Text(kind.as_str().to_owned()));
+    account.set_values(SECOND_FACTORS, values.collect());
+}
+
+pub(super) fn check_passkey_limit<'a, E>(
+    factors: impl Iterator<Item = &'a AccountToken>,
+) -> Result<(), ExecutionError<E>> {
+    let passkeys = factors.filter(|token| token.second_factor() == Some(SecondFactorKind::Passkey));
+    check_limit(DirectoryLimit::Passkeys, passkeys.count())
+}
+
+/// Completes the change of an account: removes and stores factors after `events`, and records both.
+pub(super) fn factor_result(
+    before: &DirectoryObject,
+    after: DirectoryObject,
+    removed: &[AccountToken],
     added: Vec<AccountToken>,
-    removed: Vec<AccountToken>,
-    /// Tokens of the account that the command keeps.
-    kept: Vec<AccountToken>,
+    mut events: Vec<StateChangeEvent>,
+) -> Execution {
+    let mut record = ChangeRecord::between(Some(before), &after);
+    let revocations = recorded_factors(removed).map(TokenEffect::revocation);
+    let creations = recorded_factors(&added).map(TokenEffect::creation);
+    record.tokens = revocations.chain(creations).collect();
+    events.extend(removed.iter().map(AccountToken::removal));
+    events.extend(added.into_iter().map(AccountToken::into_event));
+    Execution::object(after, record, events)
 }
 
-impl SecondFactorChanges {
-    /// Stores the changed factors after `events`, and lists their kinds in the account's attribute
-    /// `second_factors`.
-    fn result(
-        self,
-        revision: Revision,
-        stamp: ChangeMetadata,
-        mut account: DirectoryObject,
-        mut events: Vec<StateChangeEvent>,
-    ) -> Execution {
-        let before = account.clone();
-        account.set_version(revision, stamp);
-        let kinds = lasting_kinds(self.kept.iter().chain(&self.added)).into_iter();
-        let kinds = kinds.map(|kind| AttributeValue::Text(kind.as_str().to_owned()));
-        match kinds.collect::<Vec<_>>() {
-            kinds if kinds.is_empty() => account.attributes.remove(&SECOND_FACTORS),
-            kinds => account.attributes.insert(SECOND_FACTORS, kinds),
-        };
-        let record = ChangeRecord {
-            tokens: [history(&self.removed, false), history(&self.added, true)].concat(),
-            ..ChangeRecord::between(Some(&before), &account)
-        };
-        events.push(StateChangeEvent::ObjectStored(account.clone()));
-        let removed = self.removed.iter();
-        events.extend(removed.map(|token| StateChangeEvent::TokenRemoved { id: token.id }));
-        let added = self.added.into_iter().map(Box::new);
-        events.extend(added.map(StateChangeEvent::TokenStored));
-        Execution::object(account, record, events)
-    }
-}
-
-/// Describes added or removed factors for the history. One entry stands for all recovery codes.
-pub(super) fn history(factors: &[AccountToken], created: bool) -> Vec<TokenEffect> {
+/// The factors that the history lists. One recovery code stands for all of them.
+fn recorded_factors(factors: &[AccountToken]) -> impl Iterator<Item = &AccountToken> {
     let is_reusable_token = |token: &&AccountToken| token.second_factor().is_some_and(is_reusable);
     let recovery_code = factors.iter().find(|token| !is_reusable_token(token));
-    let listed = factors
-        .iter()
-        .filter(is_reusable_token)
-        .chain(recovery_code);
-    listed
-        .map(|factor| TokenEffect::new(factor, created))
-        .collect()
+    let reusable = factors.iter().filter(is_reusable_token);
+    reusable.chain(recovery_code)
 }

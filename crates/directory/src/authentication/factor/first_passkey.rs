@@ -9,7 +9,6 @@ use crate::{
     authentication::token::{AccountToken, TokenEffect, TokenPurpose},
     engine::{
         command::{HashChange, Principal},
-        event::StateChangeEvent,
         execute::{ObjectEdits, OperationExecution, RuleResult, find_account, reject},
         level::FeatureLevel,
         rejection::Rejection,
@@ -23,7 +22,7 @@ use crate::{
         value::AttributeValue,
     },
     permissions::{Action, PasswordAction},
-    providers::{check_way_in, has_link},
+    providers::{check_binding, has_link},
 };
 
 /// Whether an account has a password, a second factor or a link to a provider.
@@ -92,12 +91,12 @@ impl<V: StateView> OperationExecution<'_, V> {
                 account: account.id,
             });
         }
-        check_way_in(view, &account, None)?;
+        check_binding(view, &account, None)?;
         let method = LoginMethod::Passkey;
         let mut added = self.new_token_events(&account, &first.session, method)?;
         let passkey = factor_token(&first.passkey, account.id, &self.stamp);
-        let effect = TokenEffect::new(&passkey, true);
-        added.push(StateChangeEvent::TokenStored(Box::new(passkey)));
+        let effect = TokenEffect::creation(&passkey);
+        added.push(passkey.into_event());
 
         let kind = AttributeValue::Text(SecondFactorKind::Passkey.as_str().to_owned());
         let mut edits = first.edits.clone();

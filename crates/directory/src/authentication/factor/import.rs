@@ -5,7 +5,9 @@
 
 use super::{
     NewSecondFactor, SecondFactorKind,
-    enrolment::{factor_token, history, lasting_kinds},
+    enrolment::{
+        check_passkey_limit, factor_result, factor_token, reusable_kinds, set_factor_kinds,
+    },
 };
 use crate::{
     authentication::{remedies::Remedy, token::AccountToken},
@@ -19,14 +21,12 @@ use crate::{
         view::StateView,
     },
     groups::members::{DirectoryLimit, check_limit},
-    history::change_record::ChangeRecord,
     model::{
         ChangeAuthor, StoredHash,
         edit::AttributeEdit,
         id::ObjectId,
         object::{DirectoryObject, ObjectKind},
-        schema::{AttributeNumber, PROVIDER_LINK, SECOND_FACTORS},
-        value::AttributeValue,
+        schema::PROVIDER_LINK,
     },
     permissions::Action,
     providers::{Link, links},
@@ -89,7 +89,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 set_credential_attributes(&mut user, &added, credentials);
                 check_limits(&user, &added)?;
                 let mut created = create(self.view, user, edits, verifier.clone(), &[])?;
-                created.events.extend(added.into_iter().map(stored));
+                let stored = added.into_iter().map(AccountToken::into_event);
+                created.events.extend(stored);
                 Ok(created)
             }
             ImportedAccount::Existing(selector) => {
@@ -120,7 +121,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                     .any(|factor| factor.digest == token.digest)
         };
         let (mut kept, mut removed): (Vec<_>, Vec<_>) = tokens.into_iter().partition(is_kept);
-        let has_totp = lasting_kinds(&kept).contains(&SecondFactorKind::Totp);
+        let has_totp = reusable_kinds(&kept).contains(&SecondFactorKind::Totp);
         let is_new = |new: &&NewSecondFactor| {
             kept.iter().all(|factor| factor.digest != new.digest)
                 && (!has_totp || new.kind != SecondFactorKind::Totp)
@@ -133,7 +134,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             .collect();
         kept.extend(added.iter().cloned());
         // Recovery codes end with the last other factor.
-        if lasting_kinds(&kept).is_empty() {
+        if reusable_kinds(&kept).is_empty() {
             removed.append(&mut kept);
         }
         let mut after = before.clone();
@@ -154,17 +155,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         after.set_version(self.revision, self.stamp);
         events.push(StateChangeEvent::ObjectStored(after.clone()));
         events.extend(unique_value_events(view, Some(&before), &after)?);
-        let record = ChangeRecord {
-            tokens: [history(&removed, false), history(&added, true)].concat(),
-            ..ChangeRecord::between(Some(&before), &after)
-        };
-        events.extend(
-            removed
-                .iter()
-                .map(|token| StateChangeEvent::TokenRemoved { id: token.id }),
-        );
-        events.extend(added.into_iter().map(stored));
-        Ok(Execution::object(after, record, events))
+        Ok(factor_result(&before, after, &removed, added, events))
     }
 }
 
@@ -182,45 +173,17 @@ fn set_credential_attributes(
                 .iter()
                 .any(|link| link.provider == old.provider && !is_linked(link))
     };
-    let new = imported
-        .links
-        .iter()
-        .filter(|link| !is_linked(link))
-        .cloned();
-    let all = links(user)
-        .filter(|link| !is_replaced(link))
-        .chain(new)
-        .map(|link| link.to_string())
-        .collect();
-    set(user, PROVIDER_LINK, all);
-    let kinds = lasting_kinds(factors)
-        .into_iter()
-        .map(|kind| kind.as_str().to_owned());
-    set(user, SECOND_FACTORS, kinds.collect());
-}
-
-fn set(user: &mut DirectoryObject, attribute: AttributeNumber, texts: Vec<String>) {
-    if texts.is_empty() {
-        user.attributes.remove(&attribute);
-    } else {
-        user.attributes.insert(
-            attribute,
-            texts.into_iter().map(AttributeValue::Text).collect(),
-        );
-    }
+    let kept = links(user).filter(|link| !is_replaced(link));
+    let new = imported.links.iter().filter(|link| !is_linked(link));
+    let all = kept.chain(new.cloned()).map(|link| link.value()).collect();
+    user.set_values(PROVIDER_LINK, all);
+    set_factor_kinds(user, factors);
 }
 
 fn check_limits<E>(
     user: &DirectoryObject,
     factors: &[AccountToken],
 ) -> Result<(), ExecutionError<E>> {
-    let passkeys = factors
-        .iter()
-        .filter(|factor| factor.second_factor() == Some(SecondFactorKind::Passkey));
-    check_limit(DirectoryLimit::Passkeys, passkeys.count())?;
+    check_passkey_limit(factors.iter())?;
     check_limit(DirectoryLimit::ObjectBytes, user.attribute_bytes())
-}
-
-fn stored(token: AccountToken) -> StateChangeEvent {
-    StateChangeEvent::TokenStored(Box::new(token))
 }

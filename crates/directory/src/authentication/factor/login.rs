@@ -1,6 +1,8 @@
 //! Rules for logins with a second factor.
 
-use super::{FactorCredential, LoginMethod, SecondFactorKind, SecondFactorLogin};
+use super::{
+    FactorCredential, LoginMethod, SecondFactorKind, SecondFactorLogin, SecondFactorProof,
+};
 use crate::{
     authentication::token::{AccountToken, TokenId, TokenPurpose},
     engine::{
@@ -13,7 +15,7 @@ use crate::{
     },
     model::{Revision, Time},
     permissions::Action,
-    providers::{check_linked, check_way_in},
+    providers::{check_binding, check_linked},
     site::settings::DirectorySetting,
 };
 
@@ -31,16 +33,17 @@ impl<V: StateView> OperationExecution<'_, V> {
         let factor = view.token(&id)?;
         let factor =
             factor.filter(|factor| factor.account == account.id && !factor.is_expired(now));
-        let mut factor = factor.ok_or_else(|| refused(id))?;
+        let mut factor = factor.ok_or_else(|| factor_rejection(id))?;
         let by_passkey = Principal::Token {
             id,
             account: account.id,
         };
-        let method = match (factor.purpose, *self.principal == by_passkey) {
+        let is_passwordless = *self.principal == by_passkey;
+        let method = match (factor.purpose, is_passwordless) {
             (TokenPurpose::SecondFactor(SecondFactorKind::Passkey), true)
                 if account.may_log_in(now) =>
             {
-                check_way_in(view, &account, None)?;
+                check_binding(view, &account, None)?;
                 LoginMethod::Passkey
             }
             (TokenPurpose::SecondFactor(kind), false) if login.link.is_some() => {
@@ -51,12 +54,12 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             (TokenPurpose::SecondFactor(kind), false) => LoginMethod::PasswordAnd(kind),
             (TokenPurpose::RememberedDevice, false) => LoginMethod::RememberedDevice,
-            _ => return Err(refused(id)),
+            _ => return Err(factor_rejection(id)),
         };
         if let Some(link) = &login.link {
             let (_, linked) = check_linked(view, now, self.principal, link)?;
             if linked.id != account.id {
-                return Err(refused(id));
+                return Err(factor_rejection(id));
             }
         } else if method != LoginMethod::Passkey {
             let action = Action::CreateToken(&account, TokenPurpose::Session);
@@ -67,11 +70,11 @@ impl<V: StateView> OperationExecution<'_, V> {
             confirm(&mut factor);
             for mut other in view.tokens_at(&account.id, None)? {
                 if other.id != id && confirm(&mut other) {
-                    events.push(StateChangeEvent::TokenStored(Box::new(other)));
+                    events.push(other.into_event());
                 }
             }
         }
-        events.push(use_factor(self.revision, now, factor, login)?);
+        events.push(use_factor(self.revision, now, factor, &login.proof)?);
         // A login with a remembered device cannot extend how long the device is remembered.
         let device = match &login.device {
             Some(device) if method.used_factor() => Some((device, LoginMethod::Password)),
@@ -95,8 +98,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         let view = self.view;
         let totp = TokenPurpose::SecondFactor(SecondFactorKind::Totp);
         let factor = view.token(id)?.filter(|factor| factor.purpose == totp);
-        let mut factor = factor.ok_or_else(|| refused(*id))?;
-        let credential = factor.credential.as_mut().ok_or_else(|| refused(*id))?;
+        let mut factor = factor.ok_or_else(|| factor_rejection(*id))?;
+        let credential = factor
+            .credential
+            .as_mut()
+            .ok_or_else(|| factor_rejection(*id))?;
         check_unlocked(credential, self.stamp.time)?;
         credential.wrong_codes = credential.wrong_codes.saturating_add(1);
         // Six digits are too easy to guess without a limit, so codes have one even if passwords
@@ -114,8 +120,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 .min(LOCK_MAX_MS);
             credential.locked_until = Some(self.stamp.time.after(lock_ms));
         }
-        let stored = StateChangeEvent::TokenStored(Box::new(factor));
-        Ok(self.without_record(vec![stored]))
+        Ok(self.without_record(vec![factor.into_event()]))
     }
 }
 
@@ -133,25 +138,26 @@ fn use_factor<E>(
     revision: Revision,
     now: Time,
     mut factor: AccountToken,
-    SecondFactorLogin { proof, .. }: &SecondFactorLogin,
+    proof: &SecondFactorProof,
 ) -> Result<StateChangeEvent, ExecutionError<E>> {
     factor.used = Some(factor.rounded_use_time(now));
     let (TokenPurpose::SecondFactor(kind), Some(credential)) =
         (factor.purpose, &mut factor.credential)
     else {
-        return Ok(StateChangeEvent::TokenStored(Box::new(factor)));
+        return Ok(factor.into_event());
     };
     check_unlocked(credential, now)?;
     if proof.step < credential.next_step && !is_planted(PlantedBug::CodeAcceptedTwice) {
-        return Err(refused(factor.id));
+        return Err(factor_rejection(factor.id));
     }
     match kind {
         SecondFactorKind::RecoveryCode => {
-            return Ok(StateChangeEvent::TokenRemoved { id: factor.id });
+            return Ok(factor.removal());
         }
         SecondFactorKind::Totp => {
             credential.next_step = proof.step.saturating_add(1);
-            (credential.wrong_codes, credential.locked_until) = (0, None);
+            credential.wrong_codes = 0;
+            credential.locked_until = None;
         }
         SecondFactorKind::Passkey => {
             // If the signature counter of a passkey does not rise, a copy of the key exists
@@ -159,14 +165,14 @@ fn use_factor<E>(
             let has_stalled =
                 credential.sign_count > 0 && proof.sign_count <= credential.sign_count;
             if has_stalled && !credential.is_synced {
-                return Err(refused(factor.id));
+                return Err(factor_rejection(factor.id));
             }
             // Every challenge that was issued before this login has a lower revision.
             credential.next_step = revision.0;
             credential.sign_count = proof.sign_count;
         }
     }
-    Ok(StateChangeEvent::TokenStored(Box::new(factor)))
+    Ok(factor.into_event())
 }
 
 fn check_unlocked<E>(credential: &FactorCredential, now: Time) -> Result<(), ExecutionError<E>> {
@@ -176,6 +182,6 @@ fn check_unlocked<E>(credential: &FactorCredential, now: Time) -> Result<(), Exe
     }
 }
 
-fn refused<E>(token: TokenId) -> ExecutionError<E> {
+fn factor_rejection<E>(token: TokenId) -> ExecutionError<E> {
     ExecutionError::Rejected(Rejection::FactorRefused { token })
 }

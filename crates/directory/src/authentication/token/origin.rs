@@ -10,9 +10,10 @@ use crate::{
     model::{
         ChangeAuthor, Time,
         id::ObjectId,
-        object::{AccountBar, DirectoryObject, ObjectKind},
+        object::{DirectoryObject, ObjectKind},
     },
     providers::links,
+    provisioning::has_left,
     site::settings::DirectorySetting,
 };
 
@@ -50,13 +51,9 @@ impl AccountToken {
     ) -> Result<bool, O::Error> {
         Ok(self.purpose == TokenPurpose::Program
             && self.is_trusted.is_none()
-            && objects.object(&self.account)?.is_some_and(|user| {
-                user.kind == ObjectKind::User
-                    && matches!(
-                        user.bar(now),
-                        Some(AccountBar::Disabled | AccountBar::Expired)
-                    )
-            }))
+            && objects
+                .object(&self.account)?
+                .is_some_and(|user| has_left(&user, now)))
     }
 
     /// Returns a token from below feature level 16 as that level would have stored it, or `None`
@@ -106,16 +103,10 @@ pub(super) fn record_origin<V: StateView>(
     token: &mut AccountToken,
 ) -> Result<(), V::Error> {
     let is_own = principal.account() == Some(account.id);
-    let session = match principal {
-        Principal::Token { id, .. } if is_own => view.token(id)?,
-        Principal::Token { .. }
-        | Principal::Account { .. }
-        | Principal::Admin(_)
-        | Principal::Unauthenticated => None,
-    };
-    let inherited = session.as_ref().and_then(|session| session.provider);
+    let session = if is_own { principal.token(view)? } else { None };
+    let session_provider = session.as_ref().and_then(|session| session.provider);
     if is_api_token(token.purpose, account) {
-        token.provider = inherited;
+        token.provider = session_provider;
         // Only admins create tokens for other users. Servers accept the password of a user who has
         // or needs MFA only within an MFA login.
         token.is_trusted = Some(
@@ -125,7 +116,7 @@ pub(super) fn record_origin<V: StateView>(
                 || LoginRequirement::SecondFactor.applies_to(view, &account.id)?,
         );
     } else if token.purpose == TokenPurpose::Grant {
-        token.provider = inherited;
+        token.provider = session_provider;
     } else if token.login.is_by_provider() {
         token.provider = author(token);
     }

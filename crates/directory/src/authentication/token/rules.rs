@@ -25,7 +25,7 @@ use crate::{
     groups::members::{DirectoryLimit, check_limit},
     history::change_record::ChangeRecord,
     model::{
-        ChangeAuthor, ChangeMetadata, Revision, Time,
+        ChangeAuthor, ChangeMetadata, Time,
         id::ObjectId,
         object::{AccountBar, DirectoryObject, ObjectKind, SchemaViolation},
         schema::DISABLED,
@@ -78,13 +78,15 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let login = session.map(|session| session.login).unwrap_or_default();
         let events = self.new_token_events(&account, new, login)?;
-        let created = events.iter().filter_map(|event| {
-            let StateChangeEvent::TokenStored(token) = event else {
-                return None;
-            };
-            history_effect(token, true)
-        });
-        Ok(self.recorded(account, created.collect(), events))
+        let mut effects = Vec::new();
+        for event in &events {
+            if let StateChangeEvent::TokenStored(token) = event
+                && is_recorded(token)
+            {
+                effects.push(TokenEffect::creation(token));
+            }
+        }
+        Ok(self.token_result(account, effects, events))
     }
 
     /// Revokes tokens of an account.
@@ -97,34 +99,28 @@ impl<V: StateView> OperationExecution<'_, V> {
             return Ok(Execution::unchanged(account));
         }
         let events = revocation_events(self.view, self.stamp.time, &account.id, tokens)?;
-        let changes = tokens
-            .iter()
-            .filter_map(|token| history_effect(token, false));
-        Ok(self.recorded(account, changes.collect(), events))
+        let recorded = tokens.iter().filter(|token| is_recorded(token));
+        let effects = recorded.map(TokenEffect::revocation).collect();
+        Ok(self.token_result(account, effects, events))
     }
 
     /// Stores the time of a token's last use. The history gets no record of it.
     pub(crate) fn store_token_use(self, id: &TokenId) -> RuleResult<V> {
         let now = self.stamp.time;
-        let token = self
-            .view
-            .token(id)?
-            .filter(|token| token.should_store_use(now));
-        // A use must not revive a session or a grant that has timed out.
-        let is_expiry_final = self.view.level()? >= FeatureLevel::GRANT_STATES;
-        let would_revive = |token: &AccountToken| {
-            is_expiry_final && token.purpose.is_login() && token.is_expired(now)
-        };
-        let token = token.filter(|token| !would_revive(token));
-        let Some(token) = token else {
+        let token = self.view.token(id)?;
+        let Some(mut token) = token.filter(|token| token.should_store_use(now)) else {
             return Ok(self.no_change());
         };
-        let (account, purpose) = (token.account, token.purpose);
+        // A use must not revive a session or a grant that has timed out.
+        let is_expiry_final = self.view.level()? >= FeatureLevel::GRANT_STATES;
+        if is_expiry_final && token.purpose.is_login() && token.is_expired(now) {
+            return Ok(self.no_change());
+        }
+        let account = token.account;
+        let purpose = token.purpose;
         let app = token.app().copied();
-        let mut events = vec![StateChangeEvent::TokenStored(Box::new(AccountToken {
-            used: Some(token.rounded_use_time(now)),
-            ..token
-        }))];
+        token.used = Some(token.rounded_use_time(now));
+        let mut events = vec![token.into_event()];
         if [
             TokenPurpose::Program,
             TokenPurpose::Session,
@@ -144,7 +140,7 @@ impl<V: StateView> OperationExecution<'_, V> {
     }
 
     /// The result of a change of tokens. The history records those in `tokens`.
-    pub(crate) fn recorded(
+    pub(crate) fn token_result(
         self,
         mut account: DirectoryObject,
         tokens: Vec<TokenEffect>,
@@ -204,28 +200,18 @@ impl<V: StateView> OperationExecution<'_, V> {
                 .and_then(|app| changeable_subject(&app, account));
         }
         let mut token = AccountToken {
-            id: new.id,
-            account: account.id,
-            purpose: new.purpose,
             scope: new.scope,
             label: new.label.clone(),
-            digest: new.digest,
-            created: stamp.clone(),
             expires: new.lifetime_ms.map(|lifetime| now.after(lifetime)),
-            used: None,
             idle_max_ms,
             grant,
             api: new.api.clone(),
             login,
-            credential: None,
-            epoch: if new.purpose.is_login() {
-                view.login_epoch()?
-            } else {
-                Revision(0)
-            },
-            is_trusted: None,
-            provider: None,
+            ..AccountToken::new(new.id, new.digest, new.purpose, account.id, stamp.clone())
         };
+        if new.purpose.is_login() {
+            token.epoch = view.login_epoch()?;
+        }
         if view.level()? >= FeatureLevel::SAFE_DEFAULTS {
             record_origin(view, self.principal, account, &mut token)?;
         }
@@ -245,14 +231,10 @@ impl<V: StateView> OperationExecution<'_, V> {
             logins.add(token);
             events.extend(logins.into_events()?);
         } else {
-            events.push(StateChangeEvent::TokenStored(Box::new(token)));
+            events.push(token.into_event());
         }
-        events.extend(
-            new.grant
-                .as_ref()
-                .and_then(|grant| grant.device)
-                .map(removed),
-        );
+        let device_login = new.grant.as_ref().and_then(|grant| grant.device);
+        events.extend(device_login.map(removed));
         if new.purpose == TokenPurpose::Session {
             events.extend(login_event(view, account.id, now)?);
         }
@@ -272,15 +254,15 @@ fn replaced_tokens<E>(
     has_grant_states: bool,
 ) -> Result<Vec<TokenId>, ExecutionError<E>> {
     let now = stamp.time;
-    let (mut expired, mut others): (Vec<_>, Vec<_>) =
+    let (expired, mut others): (Vec<_>, Vec<_>) =
         tokens.into_iter().partition(|token| token.is_expired(now));
-    let without_session: Vec<_> = others
+    let orphans = others.iter().filter(|token| !has_session(token, &others));
+    let mut ended: Vec<_> = expired
         .iter()
-        .filter(|token| !has_session(token, &others))
+        .chain(orphans)
+        .map(|token| token.id)
         .collect();
-    expired.extend(without_session.into_iter().cloned());
     others.retain(|token| token.purpose == new.purpose && token.id != new.id);
-    let mut ended: Vec<_> = expired.iter().map(|token| token.id).collect();
     match new.purpose {
         TokenPurpose::Program
         | TokenPurpose::ClientSecret
@@ -309,22 +291,17 @@ fn replaced_tokens<E>(
         TokenPurpose::Session
         | TokenPurpose::Grant
         | TokenPurpose::DeviceLogin
-        | TokenPurpose::RememberedDevice
-            if others.len() >= DirectoryLimit::Tokens.max() =>
-        {
+        | TokenPurpose::RememberedDevice => {
             let oldest = others
                 .iter()
                 .min_by_key(|token| (token.created.time, token.id));
-            ended.extend(
-                oldest
-                    .map(|token| token.id)
-                    .filter(|id| !ended.contains(id)),
-            );
+            if others.len() >= DirectoryLimit::Tokens.max()
+                && let Some(oldest) = oldest
+                && !ended.contains(&oldest.id)
+            {
+                ended.push(oldest.id);
+            }
         }
-        TokenPurpose::Session
-        | TokenPurpose::Grant
-        | TokenPurpose::DeviceLogin
-        | TokenPurpose::RememberedDevice => {}
         // A password reset link that an unauthenticated client requests replaces only earlier links
         // that such clients requested, not links that the help desk has created.
         TokenPurpose::PasswordLink if stamp.actor == ChangeAuthor::Unauthenticated => {
@@ -377,13 +354,11 @@ pub(crate) fn find_tokens<V: StateView>(
                 let grant = other.grant.as_ref();
                 grant.is_some_and(|grant| grant.session == *id && !grant.outlives_session())
             };
+            let is_session = token.purpose == TokenPurpose::Session;
             let mut tokens = vec![token];
-            if tokens[0].purpose == TokenPurpose::Session {
-                tokens.extend(
-                    view.tokens_of(&account.id)?
-                        .into_iter()
-                        .filter(is_also_revoked),
-                );
+            if is_session {
+                let others = view.tokens_of(&account.id)?.into_iter();
+                tokens.extend(others.filter(is_also_revoked));
             }
             Ok((account, tokens))
         }
@@ -437,7 +412,7 @@ pub(crate) fn revocation_events<V: StateView>(
     let has_logins = tokens.iter().any(|token| token.purpose.is_login());
     if !has_logins || view.level()? < FeatureLevel::GRANT_STATES {
         let mut events = backchannel_logouts(view, now, account, tokens)?;
-        events.extend(tokens.iter().map(|token| removed(token.id)));
+        events.extend(tokens.iter().map(AccountToken::removal));
         return Ok(events);
     }
     let mut logins = Logins::for_account(view, now, account)?;
@@ -446,7 +421,7 @@ pub(crate) fn revocation_events<V: StateView>(
         if token.purpose.is_login() {
             logins.revoke(&token.id)?;
         } else {
-            events.push(removed(token.id));
+            events.push(token.removal());
         }
     }
     events.extend(logins.into_events()?);
@@ -457,11 +432,11 @@ fn removed(id: TokenId) -> StateChangeEvent {
     StateChangeEvent::TokenRemoved { id }
 }
 
-/// The history record for the creation or revocation of a token. `None` for sessions, logins to
-/// apps, and password reset links that unauthenticated clients requested: any client can read how
-/// often an account changed, so recording these would reveal the account's activity.
-fn history_effect(token: &AccountToken, created: bool) -> Option<TokenEffect> {
-    let is_change = match token.purpose {
+/// Whether the history records the creation and revocation of a token. It does not for sessions,
+/// logins to apps, and password reset links that unauthenticated clients requested: any client can
+/// read how often an account changed, so recording these would reveal the account's activity.
+fn is_recorded(token: &AccountToken) -> bool {
+    match token.purpose {
         TokenPurpose::Program
         | TokenPurpose::ClientSecret
         | TokenPurpose::SecondFactor(_)
@@ -471,6 +446,5 @@ fn history_effect(token: &AccountToken, created: bool) -> Option<TokenEffect> {
         | TokenPurpose::Grant
         | TokenPurpose::DeviceLogin
         | TokenPurpose::RememberedDevice => false,
-    };
-    is_change.then(|| TokenEffect::new(token, created))
+    }
 }
