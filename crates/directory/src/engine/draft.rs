@@ -16,7 +16,7 @@ use crate::{
     provisioning::{Checklist, Item, Line, ProvisioningTarget, RemoteCopy, TargetId},
 };
 
-const HIGHEST: ObjectId = ObjectId::from_bytes([u8::MAX; 16]);
+const MAX_ID: ObjectId = ObjectId::from_bytes([u8::MAX; 16]);
 
 /// An overlay on a state that overrides objects, unique values and memberships. Everything else,
 /// such as tokens, tombstones and the history, is read from the base, so a draft cannot preview
@@ -36,7 +36,7 @@ pub struct Draft<'a, V> {
     timed: BTreeSet<GroupMembership>,
     origins: BTreeMap<(ObjectId, ObjectId), Vec<crate::Origin>>,
     /// Pending steps of applying new group rules.
-    passes: BTreeSet<Deadline>,
+    rule_passes: BTreeSet<Deadline>,
     rules: LazyRules,
 }
 
@@ -53,7 +53,7 @@ impl<'a, V: StateView> Draft<'a, V> {
             ends: BTreeMap::new(),
             timed: BTreeSet::new(),
             origins: BTreeMap::new(),
-            passes: BTreeSet::new(),
+            rule_passes: BTreeSet::new(),
             rules: LazyRules::default(),
         }
     }
@@ -65,24 +65,27 @@ impl<'a, V: StateView> Draft<'a, V> {
         revision: Revision,
         command: &Command,
     ) -> Result<Result<(), Rejection>, V::Error> {
-        let decision = decide(self, revision, command)?;
-        for event in decision.events {
-            self.apply(event);
-        }
-        let mut result = decision.outcome.result.map(drop);
-        while result.is_ok() && !self.passes.is_empty() {
+        let mut result = self.execute_one(revision, command)?;
+        while result.is_ok() && !self.rule_passes.is_empty() {
             let step = Command {
                 operation: Operation::PassDeadline,
                 ..command.clone()
             };
-            let decision = decide(self, revision, &step)?;
-            decision
-                .events
-                .into_iter()
-                .for_each(|event| self.apply(event));
-            result = decision.outcome.result.map(drop);
+            result = self.execute_one(revision, &step)?;
         }
         Ok(result)
+    }
+
+    fn execute_one(
+        &mut self,
+        revision: Revision,
+        command: &Command,
+    ) -> Result<Result<(), Rejection>, V::Error> {
+        let decision = decide(self, revision, command)?;
+        for event in decision.events {
+            self.apply(event);
+        }
+        Ok(decision.outcome.result.map(drop))
     }
 
     pub(crate) fn base(&self) -> &'a V {
@@ -135,10 +138,10 @@ impl<'a, V: StateView> Draft<'a, V> {
             StateChangeEvent::DeadlineStored(deadline)
                 if matches!(deadline.task, DueTask::ApplyRule(_)) =>
             {
-                self.passes.insert(deadline);
+                self.rule_passes.insert(deadline);
             }
             StateChangeEvent::DeadlineRemoved(deadline) => {
-                self.passes.remove(&deadline);
+                self.rule_passes.remove(&deadline);
             }
             _ => {}
         }
@@ -170,23 +173,23 @@ impl<V: StateView> ObjectView for Draft<'_, V> {
     }
 
     fn object(&self, id: &ObjectId) -> Result<Option<DirectoryObject>, V::Error> {
-        self.objects
-            .get(id)
-            .cloned()
-            .map_or_else(|| self.base.object(id), Ok)
+        match self.objects.get(id) {
+            Some(object) => Ok(object.clone()),
+            None => self.base.object(id),
+        }
     }
 
     fn unique_value_owner(&self, key: &UniqueValueKey) -> Result<Option<ObjectId>, V::Error> {
-        self.owners
-            .get(key)
-            .copied()
-            .map_or_else(|| self.base.unique_value_owner(key), Ok)
+        match self.owners.get(key) {
+            Some(&changed) => Ok(changed),
+            None => self.base.unique_value_owner(key),
+        }
     }
 
     fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, V::Error> {
         let changes = self
             .groups
-            .range((*member, ObjectId::MIN)..=(*member, HIGHEST));
+            .range((*member, ObjectId::MIN)..=(*member, MAX_ID));
         let groups = patched(
             self.base.groups_of(member)?,
             changes.map(|((_, group), exists)| (*group, *exists)),
@@ -238,10 +241,10 @@ impl<V: StateView> StateView for Draft<'_, V> {
     }
 
     fn is_member(&self, membership: &GroupMembership) -> Result<bool, V::Error> {
-        self.memberships
-            .get(membership)
-            .copied()
-            .map_or_else(|| self.base.is_member(membership), Ok)
+        match self.memberships.get(membership) {
+            Some(&changed) => Ok(changed),
+            None => self.base.is_member(membership),
+        }
     }
 
     fn members(
@@ -255,18 +258,12 @@ impl<V: StateView> StateView for Draft<'_, V> {
             kind,
             member,
         };
-        let changes = self
-            .memberships
-            .range(bound(ObjectId::MIN)..=bound(HIGHEST));
+        let changes = self.memberships.range(bound(ObjectId::MIN)..=bound(MAX_ID));
         let stored =
             self.base
                 .members(group, kind, limit.saturating_add(changes.clone().count()))?;
-        Ok(patched(
-            stored,
-            changes.map(|(membership, exists)| (membership.member, *exists)),
-        )
-        .take(limit)
-        .collect())
+        let changes = changes.map(|(membership, exists)| (membership.member, *exists));
+        Ok(patched(stored, changes).take(limit).collect())
     }
 
     fn membership_end(
@@ -274,10 +271,10 @@ impl<V: StateView> StateView for Draft<'_, V> {
         group: &ObjectId,
         member: &ObjectId,
     ) -> Result<Option<Time>, V::Error> {
-        self.ends
-            .get(&(*member, *group))
-            .copied()
-            .map_or_else(|| self.base.membership_end(group, member), Ok)
+        match self.ends.get(&(*member, *group)) {
+            Some(&changed) => Ok(changed),
+            None => self.base.membership_end(group, member),
+        }
     }
 
     fn stored_origins(
@@ -290,18 +287,17 @@ impl<V: StateView> StateView for Draft<'_, V> {
     }
 
     fn deadlines(&self, limit: usize) -> Result<Vec<Deadline>, V::Error> {
-        Ok(self.passes.iter().take(limit).copied().collect())
+        Ok(self.rule_passes.iter().take(limit).copied().collect())
     }
 
     fn account_ids(&self) -> Result<Vec<ObjectId>, V::Error> {
         let mut ids = self.base.account_ids()?;
         ids.retain(|id| !self.objects.contains_key(id));
-        let changed = self.objects.values().flatten();
-        ids.extend(
-            changed
-                .filter(|object| object.kind.is_account())
-                .map(|object| object.id),
-        );
+        for object in self.objects.values().flatten() {
+            if object.kind.is_account() {
+                ids.push(object.id);
+            }
+        }
         ids.sort();
         Ok(ids)
     }

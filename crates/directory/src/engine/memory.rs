@@ -6,6 +6,7 @@ mod whole;
 use std::{
     collections::{BTreeMap, BTreeSet},
     convert::Infallible,
+    fmt::Debug,
 };
 
 use crate::{
@@ -132,38 +133,24 @@ impl MemoryState {
             StateChangeEvent::ObjectStored(object) => {
                 self.objects.insert(object.id, object.clone());
             }
-            StateChangeEvent::ObjectRemoved { id } => {
-                let before = self.objects.remove(id);
-                assert!(before.is_some(), "no object {id} to remove");
-            }
+            StateChangeEvent::ObjectRemoved { id } => remove_existing(&mut self.objects, id),
             StateChangeEvent::UniqueValueAssigned { key, holder } => {
-                let before = self.unique.insert(key.clone(), *holder);
-                assert!(before.is_none(), "{key:?} has a holder already");
+                insert_new(&mut self.unique, key.clone(), *holder);
             }
-            StateChangeEvent::UniqueValueFreed { key } => {
-                let before = self.unique.remove(key);
-                assert!(before.is_some(), "no holder of {key:?}");
-            }
+            StateChangeEvent::UniqueValueFreed { key } => remove_existing(&mut self.unique, key),
             StateChangeEvent::VerifierStored { id, verifier } => {
                 self.verifiers.insert(*id, verifier.clone());
             }
-            StateChangeEvent::VerifierRemoved { id } => {
-                let before = self.verifiers.remove(id);
-                assert!(before.is_some(), "no verifier of {id} to remove");
-            }
+            StateChangeEvent::VerifierRemoved { id } => remove_existing(&mut self.verifiers, id),
             StateChangeEvent::TokenStored(token) => {
                 self.tokens.insert(token.id, (**token).clone());
             }
-            StateChangeEvent::TokenRemoved { id } => {
-                let before = self.tokens.remove(id);
-                assert!(before.is_some(), "no token {id} to remove");
-            }
+            StateChangeEvent::TokenRemoved { id } => remove_existing(&mut self.tokens, id),
             StateChangeEvent::LastLoginStored { account, day } => {
                 self.last_logins.insert(*account, *day);
             }
             StateChangeEvent::LastLoginRemoved { account } => {
-                let before = self.last_logins.remove(account);
-                assert!(before.is_some(), "no login of {account} to remove");
+                remove_existing(&mut self.last_logins, account)
             }
             StateChangeEvent::MemberAdded(membership) => {
                 let is_new = self.memberships.insert(*membership);
@@ -181,9 +168,8 @@ impl MemoryState {
                 origins,
             } => {
                 let key = (membership.group, membership.member);
-                self.origins.remove(&key);
-                self.origins
-                    .extend((!origins.is_empty()).then(|| (key, origins.clone())));
+                let origins = (!origins.is_empty()).then(|| origins.clone());
+                set_or_remove(&mut self.origins, key, origins);
             }
             StateChangeEvent::DeadlineStored(deadline) => drop(self.deadlines.insert(*deadline)),
             StateChangeEvent::DeadlineRemoved(deadline) => drop(self.deadlines.remove(deadline)),
@@ -191,15 +177,11 @@ impl MemoryState {
                 drop(self.targets.insert(target.id, (**target).clone()))
             }
             StateChangeEvent::TargetRemoved(id) => drop(self.targets.remove(id)),
-            StateChangeEvent::CopySet { since, item, copy } => match copy {
-                Some(copy) => drop(self.copies.insert((*since, *item), copy.clone())),
-                None => drop(self.copies.remove(&(*since, *item))),
-            },
+            StateChangeEvent::CopySet { since, item, copy } => {
+                set_or_remove(&mut self.copies, (*since, *item), copy.clone())
+            }
             StateChangeEvent::MembershipRequestStored(request) => {
-                let earlier = self
-                    .membership_requests
-                    .insert(request.key, request.clone());
-                assert_eq!(earlier, None, "an earlier request is removed first");
+                insert_new(&mut self.membership_requests, request.key, request.clone());
             }
             StateChangeEvent::MembershipRequestRemoved(key) => {
                 drop(self.membership_requests.remove(key))
@@ -210,11 +192,14 @@ impl MemoryState {
             StateChangeEvent::GroupNoticeRemoved(notice) => {
                 self.group_notices.remove(notice);
             }
-            StateChangeEvent::ChecklistSet { account, checklist } => match checklist {
-                Some(checklist) => drop(self.checklists.insert(*account, checklist.clone())),
-                None => drop(self.checklists.remove(account)),
-            },
-            StateChangeEvent::TombstoneStored(tombstone) => self.store_tombstone(tombstone),
+            StateChangeEvent::ChecklistSet { account, checklist } => {
+                set_or_remove(&mut self.checklists, *account, checklist.clone())
+            }
+            StateChangeEvent::TombstoneStored(tombstone) => {
+                let id = tombstone.object.id;
+                insert_new(&mut self.tombstones, id, (**tombstone).clone());
+                self.add_expiry(tombstone.until, ExpiringItem::Tombstone(id));
+            }
             StateChangeEvent::TombstoneRemoved { id } => {
                 let tombstone = self.tombstones.remove(id).expect("a tombstone to remove");
                 self.remove_expiry(tombstone.until, ExpiringItem::Tombstone(*id));
@@ -228,10 +213,8 @@ impl MemoryState {
                 assert!(existed, "no {membership:?} that ended with {gone}");
             }
             StateChangeEvent::MembershipsSuspended { group } => {
-                assert!(
-                    self.suspended.insert(*group),
-                    "{group} is suspended already"
-                );
+                let is_new = self.suspended.insert(*group);
+                assert!(is_new, "{group} is suspended already");
             }
             StateChangeEvent::SuspensionEnded { group } => {
                 assert!(self.suspended.remove(group), "{group} is not suspended");
@@ -240,8 +223,7 @@ impl MemoryState {
                 self.staged_changes.insert(change.id, change.clone());
             }
             StateChangeEvent::StagedChangeRemoved { change } => {
-                let before = self.staged_changes.remove(change);
-                assert!(before.is_some(), "no {change:?} to remove");
+                remove_existing(&mut self.staged_changes, change)
             }
             StateChangeEvent::StagedMemberStored { change, member } => {
                 self.staged_members
@@ -257,17 +239,11 @@ impl MemoryState {
                 self.deferred_redactions.insert(*object, *next);
             }
             StateChangeEvent::RedactionEnded { object } => {
-                let next = self.deferred_redactions.remove(object);
-                assert!(next.is_some(), "the redaction of {object} is not deferred");
+                remove_existing(&mut self.deferred_redactions, object)
             }
             StateChangeEvent::NameReserved { reserved, until } => {
-                let before = self.reserved.insert(reserved.clone(), *until);
-                assert!(before.is_none(), "{reserved:?} is reserved already");
-                let expiring = ExpiringItem::Reservation(reserved.clone());
-                self.due.insert(Expiry {
-                    time: *until,
-                    item: expiring,
-                });
+                insert_new(&mut self.reserved, reserved.clone(), *until);
+                self.add_expiry(*until, ExpiringItem::Reservation(reserved.clone()));
             }
             StateChangeEvent::ReservationEnded { reserved } => {
                 let until = self.reserved.remove(reserved);
@@ -293,14 +269,11 @@ impl MemoryState {
                 self.next_number = *next;
             }
             StateChangeEvent::SettingChanged(change) => {
-                match change.value() {
-                    Some(value) => self.settings.insert(change.setting(), value),
-                    None => self.settings.remove(&change.setting()),
-                };
+                set_or_remove(&mut self.settings, change.setting(), change.value());
             }
             StateChangeEvent::Revoked(revocation) => {
-                let (holder, until) = (revocation.holder.clone(), revocation.issued_until);
-                let before = self.revoked.insert(holder, until);
+                let until = revocation.issued_until;
+                let before = self.revoked.insert(revocation.holder.clone(), until);
                 assert!(before < Some(until), "more are revoked, never less");
             }
             StateChangeEvent::InvitationStored(invitation) => {
@@ -308,45 +281,35 @@ impl MemoryState {
                     .insert(invitation.account, (**invitation).clone());
             }
             StateChangeEvent::InvitationRemoved { account } => {
-                let removed = self.invitations.remove(account);
-                assert!(removed.is_some(), "no invitation of {account} to remove");
+                remove_existing(&mut self.invitations, account)
             }
             StateChangeEvent::SsoConfigured(sso) => self.sso = Some((**sso).clone()),
             StateChangeEvent::CertificatesStored(all) => self.certificates = (**all).clone(),
-            StateChangeEvent::SourceSet { name, source } => match source {
-                Some(source) => drop(self.sources.insert(name.clone(), (**source).clone())),
-                None => drop(self.sources.remove(name)),
-            },
+            StateChangeEvent::SourceSet { name, source } => {
+                set_or_remove(&mut self.sources, name.clone(), source.as_deref().cloned())
+            }
             StateChangeEvent::LoginEpochBegun(epoch) => self.login_epoch = *epoch,
             StateChangeEvent::SweepCursorStored(cursor) => self.sweep_cursor = Some(*cursor),
             StateChangeEvent::AssertionStored(assertion) => {
                 self.assertions.insert(assertion.id, *assertion);
             }
-            StateChangeEvent::AssertionRemoved { id } => {
-                assert!(
-                    self.assertions.remove(id).is_some(),
-                    "no assertion {id} to remove"
-                );
-            }
+            StateChangeEvent::AssertionRemoved { id } => remove_existing(&mut self.assertions, id),
             StateChangeEvent::BackchannelLogoutStored(notice) => {
                 let key = (notice.session, notice.app);
                 self.backchannel_logouts.insert(key, notice.clone());
             }
             StateChangeEvent::BackchannelLogoutRemoved { session, app } => {
-                let before = self.backchannel_logouts.remove(&(*session, *app));
-                assert!(before.is_some(), "no notice for {app} to remove");
+                remove_existing(&mut self.backchannel_logouts, &(*session, *app))
             }
             StateChangeEvent::LevelRaised { to } => {
                 assert!(*to > self.level, "the level only rises");
                 self.level = *to;
             }
             StateChangeEvent::OutcomeRecorded { request, outcome } => {
-                let before = self.outcomes.insert(*request, outcome.clone());
-                assert!(before.is_none(), "request {request} has an outcome already");
+                insert_new(&mut self.outcomes, *request, outcome.clone());
             }
             StateChangeEvent::OutcomeForgotten { request } => {
-                let before = self.outcomes.remove(request);
-                assert!(before.is_some(), "no outcome of {request} to forget");
+                remove_existing(&mut self.outcomes, request)
             }
             StateChangeEvent::TimedRequestsFloorRaised { floor } => {
                 assert!(*floor > self.timed_requests_floor, "the floor only rises");
@@ -356,20 +319,13 @@ impl MemoryState {
         }
     }
 
+    fn add_expiry(&mut self, time: Time, item: ExpiringItem) {
+        self.due.insert(Expiry { time, item });
+    }
+
     fn remove_expiry(&mut self, time: Time, item: ExpiringItem) {
         let expiry = Expiry { time, item };
         assert!(self.due.remove(&expiry), "it would have ended");
-    }
-
-    fn store_tombstone(&mut self, tombstone: &Tombstone) {
-        let id = tombstone.object.id;
-        let before = self.tombstones.insert(id, tombstone.clone());
-        assert!(before.is_none(), "{id} is deleted already");
-        let (time, expiring) = (tombstone.until, ExpiringItem::Tombstone(id));
-        self.due.insert(Expiry {
-            time,
-            item: expiring,
-        });
     }
 
     fn record(&mut self, revision: Revision, record: &HistoryRecord) {
@@ -456,9 +412,9 @@ impl MemoryState {
 
     fn current_memberships_where(
         &self,
-        is_wanted: impl Fn(&GroupMembership) -> bool,
+        is_selected: impl Fn(&GroupMembership) -> bool,
     ) -> BTreeSet<GroupMembership> {
-        let stored = self.memberships.iter().copied().filter(&is_wanted);
+        let stored = self.memberships.iter().copied().filter(&is_selected);
         let mut current: BTreeSet<_> = stored
             .filter(|membership| !self.suspended.contains(&membership.group))
             .collect();
@@ -469,7 +425,7 @@ impl MemoryState {
                 kind,
                 member,
             };
-            if phase == StagedChangePhase::Committed && is_wanted(&membership) {
+            if phase == StagedChangePhase::Committed && is_selected(&membership) {
                 if staged.added {
                     current.insert(membership)
                 } else {
@@ -521,6 +477,26 @@ impl MemoryState {
     pub fn outcomes(&self) -> &BTreeMap<RequestId, CommandOutcome> {
         &self.outcomes
     }
+}
+
+/// Inserts an entry, and panics if its key exists.
+#[track_caller]
+fn insert_new<K: Ord + Debug, T>(map: &mut BTreeMap<K, T>, key: K, value: T) {
+    assert!(!map.contains_key(&key), "{key:?} is stored already");
+    map.insert(key, value);
+}
+
+/// Removes an entry, and panics if it is missing.
+#[track_caller]
+fn remove_existing<K: Ord + Debug, T>(map: &mut BTreeMap<K, T>, key: &K) {
+    assert!(map.remove(key).is_some(), "no {key:?} to remove");
+}
+
+fn set_or_remove<K: Ord, T>(map: &mut BTreeMap<K, T>, key: K, value: Option<T>) {
+    match value {
+        Some(value) => map.insert(key, value),
+        None => map.remove(&key),
+    };
 }
 
 impl ObjectView for MemoryState {
@@ -582,11 +558,8 @@ impl ObjectView for MemoryState {
         account: &ObjectId,
         app: &ObjectId,
     ) -> Result<Option<Line>, Infallible> {
-        Ok(self
-            .checklists
-            .get(account)
-            .and_then(|list| list.line(app))
-            .cloned())
+        let checklist = self.checklists.get(account);
+        Ok(checklist.and_then(|list| list.line(app)).cloned())
     }
 
     fn login_epoch(&self) -> Result<Revision, Infallible> {
@@ -604,15 +577,13 @@ impl ObjectView for MemoryState {
 
 impl DirectoryHistoryReader for MemoryState {
     fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Infallible> {
-        Ok(self
-            .changes
-            .get(&revision)
-            .map(|stored| match stored.object() {
-                Some(record) if self.deferred_redactions.contains_key(&record.id) => {
-                    HistoryRecord::Object(record.redacted(true))
-                }
-                Some(_) | None => stored.clone(),
-            }))
+        let stored = self.changes.get(&revision);
+        if let Some(HistoryRecord::Object(record)) = stored
+            && self.deferred_redactions.contains_key(&record.id)
+        {
+            return Ok(Some(HistoryRecord::Object(record.redacted(true))));
+        }
+        Ok(stored.cloned())
     }
 
     fn mentions(
@@ -719,11 +690,8 @@ impl StateView for MemoryState {
         id: &ObjectId,
         limit: usize,
     ) -> Result<Vec<DirectoryObject>, Infallible> {
-        let later = self.objects.range(id..).filter(|(other, _)| *other != id);
-        Ok(later
-            .map(|(_, object)| object.clone())
-            .take(limit)
-            .collect())
+        let later = self.objects.values().filter(|object| object.id > *id);
+        Ok(later.take(limit).cloned().collect())
     }
 
     fn membership_requests(&self, id: &ObjectId) -> Result<Vec<Request>, Infallible> {
@@ -843,11 +811,8 @@ impl StateView for MemoryState {
     }
 
     fn assertions_after(&self, id: &TokenId, limit: usize) -> Result<Vec<Assertion>, Infallible> {
-        let later = self
-            .assertions
-            .range(id..)
-            .filter(|(other, _)| *other != id);
-        Ok(later.map(|(_, assertion)| *assertion).take(limit).collect())
+        let later = self.assertions().filter(|assertion| assertion.id > *id);
+        Ok(later.take(limit).copied().collect())
     }
 
     fn invitation(&self, account: &ObjectId) -> Result<Option<AccountInvitation>, Infallible> {

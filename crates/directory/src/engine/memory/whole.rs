@@ -65,29 +65,16 @@ impl MemoryState {
             time: *until,
             item: ExpiringItem::Reservation(reserved.clone()),
         });
-        assert_eq!(
-            tombstone_expiries
-                .chain(name_expiries)
-                .collect::<BTreeSet<_>>(),
-            self.due
-        );
+        let expiries: BTreeSet<_> = tombstone_expiries.chain(name_expiries).collect();
+        assert_eq!(expiries, self.due);
         let is_permanent = |key: &UniqueValueKey| key.is_never_reused(&self.schema);
         for (key, id) in self.unique.iter().filter(|(key, _)| is_permanent(key)) {
             unique.entry(key.clone()).or_insert(*id);
         }
         assert_eq!(unique, self.unique);
-        assert!(
-            self.verifiers
-                .keys()
-                .all(|id| self.objects.contains_key(id))
-        );
-        assert!(
-            self.last_logins
-                .keys()
-                .all(|id| self.objects.contains_key(id))
-        );
-        for account in self.invitations.keys() {
-            assert!(self.objects.contains_key(account), "{account} is invited");
+        let accounts = self.verifiers.keys().chain(self.last_logins.keys());
+        for account in accounts.chain(self.invitations.keys()) {
+            assert!(self.objects.contains_key(account), "{account} is missing");
         }
         for token in self.tokens.values() {
             let account = self.objects.get(&token.account);
@@ -115,11 +102,9 @@ impl MemoryState {
             let Ok(outer) = all_groups_of(group, |id| self.groups_of(id));
             assert!(!outer.contains(group), "{group} is a member of itself");
         }
-        assert!(
-            self.suspended
-                .iter()
-                .all(|id| !self.objects.contains_key(id))
-        );
+        for group in &self.suspended {
+            assert!(!self.objects.contains_key(group), "{group} is not deleted");
+        }
         let former = self.former.iter().map(|(_, membership)| membership);
         let known = self.memberships.iter().chain(former);
         let known: BTreeSet<_> = known.map(|known| (known.group, known.member)).collect();
