@@ -267,7 +267,7 @@ impl RemoteCopy {
 
     /// Whether the copy only records what was read: the user was not provisioned to the target, and
     /// no request is pending.
-    fn is_only_noted(&self) -> bool {
+    fn is_only_observed(&self) -> bool {
         self.id.is_empty() && self.state == CopyState::Inactive && self.due.is_none()
     }
 }

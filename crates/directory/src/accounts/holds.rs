@@ -139,19 +139,18 @@ impl DirectoryObject {
     ) -> Result<(), SchemaViolation> {
         let had_manual = before.contains(&Hold::Manual);
         let mut holds: Vec<_> = self.texts(HOLDS).map(Hold::parse).collect();
-        let has_manual = match &edit.action {
-            _ if edit.attribute == DISABLED && !self.is_set(DISABLED) => {
-                holds.clear();
-                false
+        let has_manual = if edit.attribute == HOLDS {
+            match &edit.action {
+                EditAction::Remove(lifted) => had_manual && !lifted.contains(&Hold::Manual.value()),
+                EditAction::Replace(values) => had_manual && values.is_empty(),
+                EditAction::Add(_) | EditAction::Clear | EditAction::Assign => had_manual,
             }
-            EditAction::Remove(_) if edit.attribute == DISABLED => had_manual,
-            _ if edit.attribute == DISABLED => true,
-            EditAction::Remove(lifted) => had_manual && !lifted.contains(&Hold::Manual.value()),
-            EditAction::Replace(values) if !values.is_empty() => false,
-            EditAction::Add(_)
-            | EditAction::Replace(_)
-            | EditAction::Clear
-            | EditAction::Assign => had_manual,
+        } else if self.is_set(DISABLED) {
+            // Setting `disabled` adds the manual hold. A removal that left it set changes nothing.
+            had_manual || !matches!(edit.action, EditAction::Remove(_))
+        } else {
+            holds.clear();
+            false
         };
         if has_manual && !holds.contains(&Hold::Manual) {
             holds.push(Hold::Manual);

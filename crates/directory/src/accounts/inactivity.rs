@@ -58,25 +58,21 @@ impl InactivityState {
         let is_inactive = is_unused(view, account, after_ms, now)?
             && (!roles_of(view, &account.id)?.contains(&Role::Operator)
                 || has_permanent_admin(view, now, is_active)?);
-        let Some(deadline) = account.inactivity_deadline() else {
-            return Ok(if is_inactive {
-                Self::Unwarned
-            } else {
-                Self::Unaffected
-            });
+        let deadline = match account.inactivity_deadline() {
+            Some(deadline) => deadline,
+            None if is_inactive => return Ok(Self::Unwarned),
+            None => return Ok(Self::Unaffected),
         };
         // A login since the warning cancels it. This needs its own check: with a short
         // `dormant_after`, the user can be inactive again before the deadline.
         let warned_at = Time(deadline.0.saturating_sub(GRACE_MS));
-        Ok(
-            if !is_inactive || view.last_login(&account.id)? >= Some(warned_at.day()) {
-                Self::Reprieved
-            } else if now < deadline {
-                Self::Warned
-            } else {
-                Self::Due
-            },
-        )
+        if !is_inactive || view.last_login(&account.id)? >= Some(warned_at.day()) {
+            Ok(Self::Reprieved)
+        } else if now < deadline {
+            Ok(Self::Warned)
+        } else {
+            Ok(Self::Due)
+        }
     }
 }
 

@@ -40,7 +40,7 @@ pub use applicant::{Applicant, Memberships};
 pub use names::{NameCheck, check_name, identifies_by_name};
 pub use opening::{EVERYBODY, GROUPS, OpenTo, is_unrestricted, open_to};
 pub(crate) use opening::{
-    check_apps_of_deleted, keep_apps_closed, keep_edited_app_closed, opening_groups,
+    assigned_groups, check_apps_of_deleted, keep_apps_closed, keep_edited_app_closed,
 };
 
 /// Placeholder for a login whose strength is checked later.
@@ -91,7 +91,7 @@ pub struct Admission {
     pub paths: Vec<Vec<ObjectId>>,
     /// The account's roles in an app or at an API, in order.
     pub roles: Vec<String>,
-    /// The account's scopes at an API, among the wanted ones.
+    /// The account's scopes at an API, among the requested ones.
     pub scopes: Vec<String>,
     /// Whether a login needs a second factor.
     pub needs_factor: bool,
@@ -136,7 +136,7 @@ pub enum Refusal {
     /// The login had no second factor.
     #[error("the app or API requires a login with MFA")]
     SecondFactor,
-    /// The API has scopes, and the account has none of the wanted ones.
+    /// The API has scopes, and the account has none of the requested ones.
     #[error("none of the account's groups grants any of the requested scopes")]
     NoScope,
 }
@@ -165,7 +165,7 @@ pub fn decide<O: ObjectView>(
         Target::Provisioning(_) | Target::Adoption(_) => Ok(()),
     };
     let may_adopt = matches!(target, Target::Adoption(_));
-    let case = Case {
+    let facts = Facts {
         applicant,
         service,
         open_to: open_to(view, service)?,
@@ -174,11 +174,11 @@ pub fn decide<O: ObjectView>(
         needs_factor,
         now,
     };
-    Ok(case.judge(target))
+    Ok(facts.evaluate(target))
 }
 
 /// The facts on which a decision depends.
-struct Case<'a> {
+struct Facts<'a> {
     applicant: &'a Applicant,
     service: &'a DirectoryObject,
     open_to: OpenTo,
@@ -188,8 +188,8 @@ struct Case<'a> {
     now: Time,
 }
 
-impl Case<'_> {
-    fn judge(&self, target: Target<'_>) -> Result<Admission, Refusal> {
+impl Facts<'_> {
+    fn evaluate(&self, target: Target<'_>) -> Result<Admission, Refusal> {
         match target {
             Target::App { app, login, .. } => {
                 self.check_client(app)?;
@@ -212,10 +212,8 @@ impl Case<'_> {
                 require(api.may_log_in(self.now), Refusal::ApiDisabled)?;
                 let mut admission = self.admit()?;
                 if let Some(login) = login {
-                    require(
-                        self.applicant.account.kind == ObjectKind::User,
-                        Refusal::NoUser,
-                    )?;
+                    let is_user = self.applicant.account.kind == ObjectKind::User;
+                    require(is_user, Refusal::NoUser)?;
                     self.check_login(login)?;
                 }
                 self.add_scopes(&mut admission, scopes)?;
@@ -253,10 +251,8 @@ impl Case<'_> {
     }
 
     fn check_login(&self, login: LoginMethod) -> Result<(), Refusal> {
-        require(
-            !self.needs_factor || login.is_multi_factor(),
-            Refusal::SecondFactor,
-        )
+        let is_strong_enough = !self.needs_factor || login.is_multi_factor();
+        require(is_strong_enough, Refusal::SecondFactor)
     }
 
     /// Applies the rules that all targets share.
@@ -300,11 +296,11 @@ impl Case<'_> {
 
     /// Adds the requested scopes that the account's groups grant. At least one is required, unless
     /// the API has no scopes.
-    fn add_scopes(&self, admission: &mut Admission, wanted: &[String]) -> Result<(), Refusal> {
+    fn add_scopes(&self, admission: &mut Admission, requested: &[String]) -> Result<(), Refusal> {
         let api = self.service;
         let granted: Vec<_> = self.applicant.grants_at(api).collect();
-        let is_wanted = |scope: &&str| wanted.iter().any(|wanted| wanted == scope);
-        for scope in api.texts(API_SCOPE).filter(is_wanted) {
+        let is_requested = |scope: &&str| requested.iter().any(|requested| requested == scope);
+        for scope in api.texts(API_SCOPE).filter(is_requested) {
             let grants = granted
                 .iter()
                 .filter(|(name, _)| grants_scope(api, name, scope));
@@ -313,10 +309,10 @@ impl Case<'_> {
                 admission.end_by(latest_expiry);
             }
         }
-        require(
-            !admission.scopes.is_empty() || !api.has(API_SCOPE),
-            Refusal::NoScope,
-        )
+        if api.has(API_SCOPE) && admission.scopes.is_empty() {
+            return Err(Refusal::NoScope);
+        }
+        Ok(())
     }
 }
 

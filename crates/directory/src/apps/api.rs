@@ -40,24 +40,24 @@ pub(crate) fn grants_scope(api: &DirectoryObject, granted: &str, scope: &str) ->
     granted == scope || granted == short_scope(api.username(), scope)
 }
 
-/// The scopes of the API `to` for which the API `from` may exchange a token that has `held`.
+/// The scopes of the API `to` for which the API `from` may exchange a token with `token_scopes`.
 ///
 /// A scope is exchanged only for one of the same name, so that a token for reading never becomes
 /// one for writing.
 pub fn exchangeable_scopes(
     from: &DirectoryObject,
-    held: &[String],
+    token_scopes: &[String],
     to: &DirectoryObject,
 ) -> Vec<String> {
     let from_name = from.username();
     let to_name = to.username();
-    let held: Vec<_> = held
+    let token_scopes: Vec<_> = token_scopes
         .iter()
         .map(|scope| short_scope(to_name, short_scope(from_name, scope)))
         .collect();
-    let is_held = |scope: &&str| held.contains(&short_scope(to_name, scope));
+    let is_in_token = |scope: &&str| token_scopes.contains(&short_scope(to_name, scope));
     to.texts(API_SCOPE)
-        .filter(is_held)
+        .filter(is_in_token)
         .map(str::to_owned)
         .collect()
 }

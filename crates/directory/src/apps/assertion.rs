@@ -17,7 +17,7 @@ use crate::{
 
 /// Number of stored assertions that a new one examines, to remove those that have expired. Ids are
 /// digests, so its neighbours are a random sample, and no index by time is needed.
-const EXAMINED: usize = 8;
+const SAMPLE_SIZE: usize = 8;
 /// Id of the row with the latest expiry among the removed assertions. It is the lowest id, so it is
 /// never examined as a neighbour.
 const FLOOR: TokenId = TokenId::from_bytes([0; 8]);
@@ -47,35 +47,26 @@ impl<V: StateView> OperationExecution<'_, V> {
     /// to have been removed already, even if the clock was set back.
     pub(crate) fn use_assertion(self, new: Assertion) -> RuleResult<V> {
         let has_expired = |assertion: &Assertion| assertion.expires <= self.stamp.time;
-        let floor = self
-            .view
-            .assertion(&FLOOR)?
-            .map_or(Time(0), |assertion| assertion.expires);
-        let is_used = self
-            .view
-            .assertion(&new.id)?
-            .is_some_and(|assertion| !has_expired(&assertion));
+        let floor = self.view.assertion(&FLOOR)?;
+        let floor = floor.map_or(Time(0), |floor| floor.expires);
+        let stored = self.view.assertion(&new.id)?;
+        let is_used = stored.is_some_and(|assertion| !has_expired(&assertion));
         let is_replay = is_used && !is_planted(PlantedBug::AssertionAcceptedTwice);
         if is_replay || has_expired(&new) || new.expires <= floor {
             return reject(Rejection::TokenEnded { token: new.id });
         }
-        let mut expired = self.view.assertions_after(&new.id, EXAMINED)?;
+        let mut expired = self.view.assertions_after(&new.id, SAMPLE_SIZE)?;
         expired.retain(has_expired);
-        let removed = expired
-            .iter()
-            .map(|assertion| StateChangeEvent::AssertionRemoved { id: assertion.id });
-        let latest = expired
-            .iter()
-            .map(|assertion| assertion.expires)
-            .max()
-            .filter(|expires| *expires > floor);
-        let stored = latest
-            .map(|expires| Assertion { id: FLOOR, expires })
-            .into_iter()
-            .chain([new]);
-        let events = removed
-            .chain(stored.map(StateChangeEvent::AssertionStored))
-            .collect();
+        let mut events = Vec::new();
+        for assertion in &expired {
+            events.push(StateChangeEvent::AssertionRemoved { id: assertion.id });
+        }
+        let latest = expired.iter().map(|assertion| assertion.expires).max();
+        if let Some(expires) = latest.filter(|expires| *expires > floor) {
+            let floor = Assertion { id: FLOOR, expires };
+            events.push(StateChangeEvent::AssertionStored(floor));
+        }
+        events.push(StateChangeEvent::AssertionStored(new));
         Ok(self.without_record(events))
     }
 }

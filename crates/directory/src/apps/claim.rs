@@ -79,7 +79,10 @@ pub(crate) fn changeable_subject(
     account: &DirectoryObject,
 ) -> Option<String> {
     let chosen = Subject::chosen_by(app);
-    (chosen != Subject::Id).then(|| chosen.value_for(account))?
+    if chosen == Subject::Id {
+        return None;
+    }
+    chosen.value_for(account)
 }
 
 /// Rejects a new `former_subject` or `machine_subject` that is the `sub` of another account.
@@ -109,21 +112,18 @@ pub(crate) fn check_former_subject<O: ObjectView>(
         let Some(id) = holder.or(referenced(value)).filter(|id| *id != account.id) else {
             return Ok(());
         };
-        let deleted = view
-            .tombstone(&id)?
-            .map(|tombstone| (tombstone.object.kind, OwnershipReason::Deleted));
-        let current = view
-            .object(&id)?
-            .map(|other| (other.kind, OwnershipReason::Current));
-        if let Some((kind, held)) = current.or(deleted) {
-            return reject(Rejection::ValueTaken {
-                attribute: view.schema().name(own),
-                value: value.clone(),
-                kind,
-                holder: id,
-                held,
-            });
-        }
+        let (kind, held) = match (view.object(&id)?, view.tombstone(&id)?) {
+            (Some(holder), _) => (holder.kind, OwnershipReason::Current),
+            (None, Some(tombstone)) => (tombstone.object.kind, OwnershipReason::Deleted),
+            (None, None) => return Ok(()),
+        };
+        return reject(Rejection::ValueTaken {
+            attribute: view.schema().name(own),
+            value: value.clone(),
+            kind,
+            holder: id,
+            held,
+        });
     }
     Ok(())
 }

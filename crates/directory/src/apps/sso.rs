@@ -173,19 +173,19 @@ impl SsoConfiguration {
     /// The key that signs new tokens by an algorithm, such as `RS256`.
     pub fn signing_key(&self, algorithm: &str) -> Option<&SsoSigningKey> {
         let active = |key: &&SsoSigningKey| key.signs_from.is_some() && key.replaced.is_none();
-        self.keys_of(algorithm).rfind(active)
+        self.keys_for(algorithm).rfind(active)
     }
 
     /// The change of an algorithm's signing keys that is due at this time. Each algorithm has its
     /// own schedule.
     pub fn next_rotation_step(&self, algorithm: &str, now: Time) -> Option<SigningKeyRotationStep> {
         let has_elapsed = |since: Time, ms: u64| since.after(ms) <= now;
-        let oldest = self.keys_of(algorithm).next().and_then(|key| key.replaced);
+        let oldest = self.keys_for(algorithm).next().and_then(|key| key.replaced);
         if oldest.is_some_and(|replaced| has_elapsed(replaced, Self::PUBLISHED_FOR_MS)) {
             return Some(SigningKeyRotationStep::Remove);
         }
         let signs_from = self.signing_key(algorithm).and_then(|key| key.signs_from);
-        match self.keys_of(algorithm).next_back() {
+        match self.keys_for(algorithm).next_back() {
             Some(next) if next.signs_from.is_none() => {
                 let is_known = has_elapsed(next.published, Self::PUBLISHED_FOR_MS);
                 let is_needed = signs_from.is_none_or(|from| has_elapsed(from, Self::SIGNS_FOR_MS));
@@ -202,7 +202,7 @@ impl SsoConfiguration {
     /// Publishes a new key. The first key of an algorithm signs at once, because no other one can
     /// sign meanwhile.
     pub fn publish_key(&mut self, mut key: SsoSigningKey) {
-        let is_first = self.keys_of(&key.algorithm).next().is_none();
+        let is_first = self.keys_for(&key.algorithm).next().is_none();
         key.signs_from = is_first.then_some(key.published);
         self.keys.push(key);
     }
@@ -228,7 +228,7 @@ impl SsoConfiguration {
         }
     }
 
-    fn keys_of(&self, algorithm: &str) -> impl DoubleEndedIterator<Item = &SsoSigningKey> {
+    fn keys_for(&self, algorithm: &str) -> impl DoubleEndedIterator<Item = &SsoSigningKey> {
         self.keys
             .iter()
             .filter(move |key| key.algorithm == algorithm)
@@ -286,9 +286,9 @@ impl<V: StateView> OperationExecution<'_, V> {
             .as_ref()
             .is_some_and(|config| config.secret != new.secret)
             && self.view.level()? >= FeatureLevel::GRANT_STATES;
-        let (version, site) = stored.map_or((Revision(0), Site::default()), |stored| {
-            (stored.version, stored.site)
-        });
+        let (version, site) = stored
+            .map(|stored| (stored.version, stored.site))
+            .unwrap_or_default();
         if version != new.version || !new.is_within_limits() {
             return Ok(self.no_change());
         }
@@ -336,13 +336,9 @@ pub(crate) fn backchannel_logouts<V: StateView>(
     let has_subjects = view.level()? >= FeatureLevel::STATED_ACCESS;
     let mut notices = BTreeMap::new();
     for token in view.tokens_of(account)? {
-        let Some(grant) = token
-            .grant
-            .filter(|grant| has_ended(&grant.session) || has_ended(&token.id))
-        else {
-            continue;
-        };
-        if !takes_backchannel_logouts(view, &grant.app)? {
+        let Some(grant) = token.grant else { continue };
+        let is_affected = has_ended(&grant.session) || has_ended(&token.id);
+        if !is_affected || !takes_backchannel_logouts(view, &grant.app)? {
             continue;
         }
         let mut notice = BackchannelLogout {

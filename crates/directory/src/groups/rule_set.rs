@@ -106,12 +106,11 @@ impl RuleSet {
         let mut indexes = others.clone();
         for user in users {
             for (attribute, by_text) in by_value {
-                let texts = user.texts(*attribute);
-                indexes.extend(
-                    texts
-                        .filter_map(|text| by_text.get(&text.to_ascii_lowercase()))
-                        .flatten(),
-                );
+                for text in user.texts(*attribute) {
+                    if let Some(rules) = by_text.get(&text.to_ascii_lowercase()) {
+                        indexes.extend(rules);
+                    }
+                }
             }
         }
         indexes.sort_unstable();
@@ -165,20 +164,17 @@ impl LazyRules {
 
     /// The rules of `view`, whose events have all been passed to [`follow`](Self::follow).
     pub fn get_or_read<V: ObjectView>(&self, view: &V) -> Result<RuleSet, V::Error> {
-        let rules = self
-            .0
-            .get()
-            .cloned()
-            .map_or_else(|| RuleSet::read(view), Ok)?;
+        if let Some(rules) = self.0.get() {
+            return Ok(rules.clone());
+        }
+        let rules = RuleSet::read(view)?;
         Ok(self.0.get_or_init(|| rules).clone())
     }
 
     /// Invalidates the cache if this event changes them.
     pub fn follow(&mut self, event: &StateChangeEvent) {
-        if self
-            .0
-            .get()
-            .is_some_and(|rules| rules.is_outdated_by(event))
+        if let Some(rules) = self.0.get()
+            && rules.is_outdated_by(event)
         {
             self.0.take();
         }

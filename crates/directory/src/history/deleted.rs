@@ -510,6 +510,11 @@ pub(crate) fn find_owner<V: StateView>(
     let schema = view.schema();
     let has_key = |holder: &DirectoryObject| holder.unique_keys(schema).any(|(own, _)| own == *key);
     let owned_by_other = |kind, held| Ownership::Other { id, kind, held };
+    let free = || {
+        Ownership::Ended(vec![StateChangeEvent::UniqueValueFreed {
+            key: key.clone(),
+        }])
+    };
     let existing = view.object(&id)?;
     if let Some(holder) = existing.as_ref().filter(|holder| has_key(holder)) {
         return Ok(owned_by_other(holder.kind, OwnershipReason::Current));
@@ -517,14 +522,10 @@ pub(crate) fn find_owner<V: StateView>(
     let tombstone = view.tombstone(&id)?;
     if let Some(tombstone) = tombstone.filter(|tombstone| has_key(&tombstone.object)) {
         if is_planted(PlantedBug::TombstoneFreesName) {
-            return Ok(Ownership::Ended(vec![StateChangeEvent::UniqueValueFreed {
-                key: key.clone(),
-            }]));
+            return Ok(free());
         }
-        return Ok(owned_by_other(
-            tombstone.object.kind,
-            OwnershipReason::Deleted,
-        ));
+        let kind = tombstone.object.kind;
+        return Ok(owned_by_other(kind, OwnershipReason::Deleted));
     }
     let reserved = UsernameReservation {
         owner: id,
@@ -536,11 +537,7 @@ pub(crate) fn find_owner<V: StateView>(
             owned_by_other(kind, OwnershipReason::Reserved(until))
         }
         Some(_) => Ownership::Ended(end_reservation(reserved).to_vec()),
-        None if key.is_never_reused(schema) => {
-            Ownership::Ended(vec![StateChangeEvent::UniqueValueFreed {
-                key: key.clone(),
-            }])
-        }
+        None if key.is_never_reused(schema) => free(),
         None => owned_by_other(object.kind, OwnershipReason::Current),
     })
 }

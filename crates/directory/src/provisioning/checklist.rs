@@ -4,7 +4,7 @@
 //! The list is stored because its sources do not last: logins expire, and users who leave are
 //! removed from their groups.
 
-use super::consequences::may_bar;
+use super::consequences::may_affect_login;
 use crate::{
     engine::{
         event::{ObjectChangeKind, StateChangeEvent},
@@ -118,7 +118,7 @@ impl Checklist {
         Ok(())
     }
 
-    fn stored_for(self, account: ObjectId) -> StateChangeEvent {
+    fn into_event(self, account: ObjectId) -> StateChangeEvent {
         StateChangeEvent::ChecklistSet {
             account,
             checklist: Some(self),
@@ -152,7 +152,7 @@ pub(crate) fn note_login<V: StateView>(
     }
     line.has_login = true;
     let is_known = line.last_opened.replace(now.day()) == Some(now.day());
-    Ok((!is_known).then(|| checklist.stored_for(account.id)))
+    Ok((!is_known).then(|| checklist.into_event(account.id)))
 }
 
 /// The event that removes the list of an account that can no longer be restored.
@@ -160,12 +160,11 @@ pub(crate) fn forget<V: StateView>(
     view: &V,
     account: ObjectId,
 ) -> Result<Option<StateChangeEvent>, V::Error> {
-    Ok(view
-        .checklist(&account)?
-        .map(|_| StateChangeEvent::ChecklistSet {
-            account,
-            checklist: None,
-        }))
+    let removal = StateChangeEvent::ChecklistSet {
+        account,
+        checklist: None,
+    };
+    Ok(view.checklist(&account)?.map(|_| removal))
 }
 
 /// The event that completes the list of a user who leaves, or reopens the lines of one who returns.
@@ -181,12 +180,12 @@ pub(crate) fn follow_departure<V: StateView>(
         return Ok(None);
     }
     let time = record.stamp.time;
-    let stores_tombstone = |event: &StateChangeEvent| matches!(event, StateChangeEvent::TombstoneStored(tombstone) if tombstone.object.id == account.id);
+    let stores_tombstone = |event: &StateChangeEvent| matches!(event, StateChangeEvent::TombstoneStored(stored) if stored.object.id == account.id);
     let has_departed = match record.done {
         ObjectChangeKind::Deleted if events.iter().any(stores_tombstone) => true,
         ObjectChangeKind::Deleted | ObjectChangeKind::Purged => return forget(view, account.id),
         ObjectChangeKind::Restored => has_left(account, time),
-        ObjectChangeKind::Changed if may_bar(record) => has_left(account, time),
+        ObjectChangeKind::Changed if may_affect_login(record) => has_left(account, time),
         ObjectChangeKind::Created | ObjectChangeKind::Changed => return Ok(None),
     };
     let before = view.checklist(&account.id)?.unwrap_or_default();
@@ -198,7 +197,7 @@ pub(crate) fn follow_departure<V: StateView>(
         checklist.departure = Some(Departure { revision, time });
         checklist.add_present(view, &account.id, time)?;
     }
-    Ok((checklist != before).then(|| checklist.stored_for(account.id)))
+    Ok((checklist != before).then(|| checklist.into_event(account.id)))
 }
 
 /// The event that ends a renamed user's exemptions from the check of usernames. `events` are those
@@ -228,7 +227,7 @@ pub(crate) fn follow_rename<V: StateView>(
         for line in &mut checklist.lines {
             line.checks_name = true;
         }
-        checklist.stored_for(record.id)
+        checklist.into_event(record.id)
     }))
 }
 
@@ -248,7 +247,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let mut checklist = self.view.checklist(&tick.account)?.unwrap_or_default();
         checklist.add(tick.app).tick = tick.is_done.then(|| self.stamp.clone());
-        let event = has_departed.then(|| checklist.stored_for(tick.account));
+        let event = has_departed.then(|| checklist.into_event(tick.account));
         Ok(self.without_record(event.into_iter().collect()))
     }
 }

@@ -19,7 +19,7 @@ use crate::{
 };
 
 /// Number of deactivations or creations that never wait for an admin.
-const FEW: usize = 10;
+const SMALL_CHANGE_MAX: usize = 10;
 
 /// The work that one change causes for a target.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -41,17 +41,17 @@ pub struct Consequences {
 /// Whether this many deactivations or creations need an admin's approval: more than ten, and more
 /// than a fifth of all accounts.
 pub fn exceeds_threshold(count: u64, accounts: u64) -> bool {
-    count > FEW as u64 && count * 5 > accounts
+    count > SMALL_CHANGE_MAX as u64 && count * 5 > accounts
 }
 
 /// Whether a change may have taken access away from a few users. Such a change is sent before
 /// others.
 pub fn is_urgent(record: &ChangeRecord) -> bool {
     let removed = record.members.iter().filter(|member| !member.added).count();
-    let may_block_login = record.kind.is_account() && may_bar(record);
+    let may_block_login = record.kind.is_account() && may_affect_login(record);
     let has_left_group =
         record.kind == ObjectKind::User && record.own_memberships().any(|(_, joined)| !joined);
-    let removes_few_members = (1..=FEW).contains(&removed) && !record.is_rule_step();
+    let removes_few_members = (1..=SMALL_CHANGE_MAX).contains(&removed) && !record.is_rule_step();
     may_block_login
         || has_left_group
         || removes_few_members
@@ -59,14 +59,17 @@ pub fn is_urgent(record: &ChangeRecord) -> bool {
 }
 
 /// Whether a change may have deleted an account, or decided whether it can log in.
-pub(super) fn may_bar(record: &ChangeRecord) -> bool {
+pub(super) fn may_affect_login(record: &ChangeRecord) -> bool {
     match record.done {
         ObjectChangeKind::Deleted => true,
         // A change to an account has a reason only if expiry, inactivity or a denial by an identity
         // provider caused it.
         ObjectChangeKind::Changed => {
-            let bars = [DISABLED, EXPIRES, VALID_FROM];
-            !record.reason.is_empty() || bars.iter().any(|bar| record.attributes.contains_key(bar))
+            let attributes = [DISABLED, EXPIRES, VALID_FROM];
+            !record.reason.is_empty()
+                || attributes
+                    .iter()
+                    .any(|attribute| record.attributes.contains_key(attribute))
         }
         ObjectChangeKind::Created | ObjectChangeKind::Restored | ObjectChangeKind::Purged => false,
     }
@@ -90,7 +93,7 @@ impl<V: StateView> Scope<'_, V> {
         ended: &[(ObjectId, ObjectId)],
     ) -> Result<BTreeSet<ObjectId>, V::Error> {
         let mut groups = BTreeSet::new();
-        let mut next = self.opening_groups.clone();
+        let mut next = self.assigned_groups.clone();
         while let Some(group) = next.pop() {
             if groups.insert(group) {
                 next.extend(self.view.nested_groups(&group)?);
@@ -107,15 +110,15 @@ impl<V: StateView> Scope<'_, V> {
     /// group's earlier changes.
     pub fn consequences(&self, groups: &BTreeSet<ObjectId>, record: &ChangeRecord) -> Consequences {
         let mut consequences = Consequences::default();
+        // Whether the changed object has joined or left one of the app's groups.
+        let mut outer_groups = record.groups.iter();
+        let joins_or_leaves = outer_groups.any(|outer| groups.contains(&outer.group));
         match record.kind {
             ObjectKind::User => {
                 let email = record.attributes.get(&MAIL);
                 let is_exempt = record.done != ObjectChangeKind::Changed
-                    || may_bar(record)
-                    || record
-                        .groups
-                        .iter()
-                        .any(|change| groups.contains(&change.group))
+                    || may_affect_login(record)
+                    || joins_or_leaves
                     || email.is_some_and(|email| email.after.is_empty());
                 if is_exempt {
                     consequences.exempt.push(record.id);
@@ -133,15 +136,12 @@ impl<V: StateView> Scope<'_, V> {
             ObjectKind::Group => {
                 consequences.changed.push(record.id);
                 let app = AttributeValue::Text(self.app.id.to_string());
-                let opened = record.attributes.get(&OPENS_APP);
+                let assigned_apps = record.attributes.get(&OPENS_APP);
                 consequences.needs_comparison = record.is_redacted()
-                    || opened.is_some_and(|apps| {
+                    || assigned_apps.is_some_and(|apps| {
                         apps.before.contains(&app) != apps.after.contains(&app)
                     })
-                    || record
-                        .groups
-                        .iter()
-                        .any(|outer| groups.contains(&outer.group));
+                    || joins_or_leaves;
                 if groups.contains(&record.id) {
                     consequences.add_members(record);
                 }
@@ -170,7 +170,11 @@ impl Consequences {
         self.has_members = !record.members.is_empty();
         // Never exempt the steps of a membership rule: each may be small while their total is
         // large.
-        let exempt_max = if record.is_rule_step() { 0 } else { FEW };
+        let exempt_max = if record.is_rule_step() {
+            0
+        } else {
+            SMALL_CHANGE_MAX
+        };
         if removed.len() > exempt_max {
             self.needs_comparison = true;
         } else {

@@ -64,12 +64,12 @@ impl RemoteCopy {
         match observation {
             Observation::Conflict(names) => self.add_conflict(names.clone()),
             Observation::Created(names) => self.resolve_conflicts(|conflict| {
-                let mut taken = conflict.iter();
-                taken.all(|taken| names.iter().any(|name| name.eq_ignore_ascii_case(taken)))
+                let mut sent = conflict.iter();
+                sent.all(|sent| names.iter().any(|name| name.eq_ignore_ascii_case(sent)))
             }),
             Observation::Names(shown) => self.resolve_conflicts(|conflict| {
-                let mut taken = conflict.iter();
-                taken.any(|taken| shown.iter().any(|name| name.eq_ignore_ascii_case(taken)))
+                let mut sent = conflict.iter();
+                sent.any(|sent| shown.iter().any(|name| name.eq_ignore_ascii_case(sent)))
             }),
             Observation::Active(id) => {
                 self.remember(id);

@@ -40,12 +40,12 @@ pub(crate) fn follow_addresses<V: StateView>(
             let forget = DueTask::ForgetCopies(stored.since).at(record.stamp.time);
             events.push(StateChangeEvent::DeadlineStored(forget));
         }
+        if address.after.is_empty() {
+            events.push(StateChangeEvent::TargetRemoved(id));
+            continue;
+        }
         let new = ProvisioningTarget::new(id, revision);
         let target = match (protocol, stored) {
-            _ if address.after.is_empty() => {
-                events.push(StateChangeEvent::TargetRemoved(id));
-                continue;
-            }
             (_, None) => new,
             // The chain of webhooks continues at the new address.
             (Protocol::Webhook, Some(stored)) => ProvisioningTarget {
@@ -54,18 +54,10 @@ pub(crate) fn follow_addresses<V: StateView>(
                 ..stored
             },
             // Start without copies: the same ids may belong to other users at the new server.
-            (
-                Protocol::Scim,
-                Some(ProvisioningTarget {
-                    pause,
-                    secrets,
-                    secret_set,
-                    ..
-                }),
-            ) => ProvisioningTarget {
-                pause,
-                secrets,
-                secret_set,
+            (Protocol::Scim, Some(stored)) => ProvisioningTarget {
+                pause: stored.pause,
+                secrets: stored.secrets,
+                secret_set: stored.secret_set,
                 ..new
             },
         };
@@ -108,7 +100,12 @@ impl ProvisioningTarget {
     }
 
     /// Keeps the counters in step with a change of a copy.
-    fn count(&mut self, item: Item, before: Option<&RemoteCopy>, after: Option<&RemoteCopy>) {
+    fn update_counters(
+        &mut self,
+        item: Item,
+        before: Option<&RemoteCopy>,
+        after: Option<&RemoteCopy>,
+    ) {
         let adjust = |counter: &mut u64, counts: &dyn Fn(&RemoteCopy) -> bool| {
             *counter += u64::from(after.is_some_and(counts));
             *counter = counter.saturating_sub(before.is_some_and(counts).into());
@@ -134,7 +131,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             (Control::Pause, _) => target.pause = Some(Pause::Operator),
             (Control::Resume, _) => target.pause = None,
             (Control::Compare, Protocol::Scim) => {
-                (progress.read, progress.is_comparing) = (None, true);
+                progress.read = None;
+                progress.is_comparing = true;
                 // Try all features again, as the app may have been upgraded. Except `MemberList`:
                 // hidden members would count as missing, and a read detects it if they become
                 // visible.
@@ -144,7 +142,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                     .collect();
             }
             (Control::Approve(count), Protocol::Scim) => {
-                (progress.allowed, progress.is_comparing) = (*count, true);
+                progress.allowed = *count;
+                progress.is_comparing = true;
                 if progress.held_creations > 0 {
                     progress.allowed_creations = count.saturating_sub(progress.held);
                     progress.allowed = progress.held.min(*count);
@@ -161,16 +160,17 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             (Control::SetSecret(secret), _) => {
                 target.secrets.insert(0, secret.clone());
-                target
-                    .secrets
-                    .truncate(if protocol == Protocol::Webhook { 2 } else { 1 });
+                // A webhook endpoint keeps the replaced key too, for the time of a rotation.
+                let secrets_max = if protocol == Protocol::Webhook { 2 } else { 1 };
+                target.secrets.truncate(secrets_max);
                 target.secret_set = self.stamp.time;
             }
             (Control::SetHeader(header), Protocol::Webhook) => target.header.clone_from(header),
             (Control::Compare | Control::Approve(_), Protocol::Webhook)
             | (Control::Rewind(_) | Control::SetHeader(_), Protocol::Scim) => {}
         }
-        (target.version, target.revision) = (self.revision, self.revision);
+        target.version = self.revision;
+        target.revision = self.revision;
         Ok(self.without_record(vec![StateChangeEvent::TargetStored(Box::new(target))]))
     }
 
@@ -181,19 +181,16 @@ impl<V: StateView> OperationExecution<'_, V> {
         };
         let since = target.since;
         let mut events = Vec::new();
-        let is_scim = target.id.protocol == Protocol::Scim;
+        // The last value of each item counts.
         let mut copies = BTreeMap::new();
-        if is_scim {
-            copies.extend(
-                report
-                    .copies
-                    .iter()
-                    .map(|reported| (reported.item, reported.copy.clone())),
-            );
+        if target.id.protocol == Protocol::Scim {
+            for change in &report.copies {
+                copies.insert(change.item, change.copy.clone());
+            }
         }
         for (item, copy) in copies {
             let before = self.view.copies_of(since, &item.object)?.remove(&item);
-            target.count(item, before.as_ref(), copy.as_ref());
+            target.update_counters(item, before.as_ref(), copy.as_ref());
             events.push(StateChangeEvent::CopySet { since, item, copy });
         }
         target.progress = report.progress.clone();

@@ -1,7 +1,7 @@
-//! Decides what a SCIM target should have, and compares that with its copies.
+//! Computes the desired state of a SCIM target, and compares it with the stored [`RemoteCopy`]s.
 //!
-//! The target gets everybody who may open the app, and the groups that open it. Groups are flat
-//! there: their members are the active users in them at any depth.
+//! The target gets all users who have access to the app, and the groups assigned to it. Groups are
+//! flat there: their members are the active users in them at any depth.
 
 use sha2::{Digest as _, Sha256};
 
@@ -26,8 +26,8 @@ pub struct Scope<'v, V> {
     has_groups: bool,
     adopts_by_name: bool,
     now: Time,
-    /// The groups that open the app, in order.
-    pub(super) opening_groups: Vec<ObjectId>,
+    /// The groups that are assigned to the app, in ascending order.
+    pub(super) assigned_groups: Vec<ObjectId>,
 }
 
 /// The attributes of a user that a target gets. Missing ones are empty.
@@ -149,7 +149,7 @@ impl Wanted {
 }
 
 impl Step {
-    /// Whether the target has confirmed the wanted state.
+    /// Whether the target has confirmed the desired state.
     pub fn is_confirmed(&self) -> bool {
         self.copy
             .as_ref()
@@ -197,14 +197,14 @@ impl<'v, V: StateView> Scope<'v, V> {
             adopts_by_name: options.adopts && options.user_name == UserName::LoginName,
             has_groups: !lacks.contains(Feature::Groups),
             now,
-            opening_groups: access::open_to(view, app)?.groups().to_vec(),
+            assigned_groups: access::open_to(view, app)?.groups().to_vec(),
         })
     }
 
     /// The groups that the target gets, in order.
     pub fn groups(&self) -> &[ObjectId] {
         if self.has_groups {
-            &self.opening_groups
+            &self.assigned_groups
         } else {
             &[]
         }
@@ -223,7 +223,9 @@ impl<'v, V: StateView> Scope<'v, V> {
             Some(account) if account.kind == ObjectKind::User => {
                 let applicant = Applicant::without_grants(self.view, account, self.now)?;
                 let account = &applicant.account;
-                let was_sent = own_copy.as_ref().is_some_and(|copy| !copy.is_only_noted());
+                let was_sent = own_copy
+                    .as_ref()
+                    .is_some_and(|copy| !copy.is_only_observed());
                 let target = if self.adopts_by_name && !was_sent {
                     Target::Adoption(self.app)
                 } else {
@@ -234,10 +236,7 @@ impl<'v, V: StateView> Scope<'v, V> {
                         if self.has_groups {
                             groups.extend(admission.paths.iter().filter_map(|path| path.last()));
                         }
-                        Some(Wanted::User(Box::new(ScimUser::new(
-                            account,
-                            self.user_name(account),
-                        ))))
+                        Some(Wanted::User(Box::new(self.scim_user(account))))
                     }
                     // A user who is blocked before they are first provisioned may already have an
                     // account at the target.
@@ -285,11 +284,8 @@ impl<'v, V: StateView> Scope<'v, V> {
                 object: *id,
                 group: Some(group),
             };
-            let remote = self
-                .view
-                .copies_of(self.target.since, &group)?
-                .into_values()
-                .next();
+            let group_copies = self.view.copies_of(self.target.since, &group)?;
+            let remote = group_copies.into_values().next();
             // The creation of the group causes a comparison, which adds its members.
             if let Some(remote) = remote.filter(|remote| !remote.id.is_empty()) {
                 let wanted = Wanted::Member(remote.id, remote_user_id.clone());
@@ -324,10 +320,20 @@ impl<'v, V: StateView> Scope<'v, V> {
         Ok(Some(departed.max(self.target.progress.restored)))
     }
 
-    fn user_name(&self, user: &DirectoryObject) -> String {
-        match self.user_name {
-            UserName::LoginName => user.username().to_owned(),
-            UserName::Mail => user.text(MAIL).to_owned(),
+    fn scim_user(&self, user: &DirectoryObject) -> ScimUser {
+        let text = |attribute| user.text(attribute).to_owned();
+        ScimUser {
+            user_name: match self.user_name {
+                UserName::LoginName => user.username().to_owned(),
+                UserName::Mail => text(MAIL),
+            },
+            display_name: text(REAL_NAME),
+            given_name: text(GIVEN_NAME),
+            family_name: text(FAMILY_NAME),
+            mail: text(MAIL),
+            title: text(TITLE),
+            language: text(LOCALE),
+            zone: text(ZONE),
         }
     }
 
@@ -340,21 +346,5 @@ impl<'v, V: StateView> Scope<'v, V> {
             .collect();
         names.dedup();
         Wanted::Inactive { names, is_admitted }
-    }
-}
-
-impl ScimUser {
-    fn new(user: &DirectoryObject, user_name: String) -> Self {
-        let text = |attribute| user.text(attribute).to_owned();
-        Self {
-            user_name,
-            display_name: text(REAL_NAME),
-            given_name: text(GIVEN_NAME),
-            family_name: text(FAMILY_NAME),
-            mail: text(MAIL),
-            title: text(TITLE),
-            language: text(LOCALE),
-            zone: text(ZONE),
-        }
     }
 }

@@ -223,17 +223,14 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }));
             }
         }
-        events.push(StateChangeEvent::CertificatesStored(Box::new(
-            Certificates {
-                version: self.revision,
-                backup_due: if new.outdates_backups(&stored) {
-                    self.revision
-                } else {
-                    stored.backup_due
-                },
-                ..new.clone()
-            },
-        )));
+        let mut certificates = Box::new(new.clone());
+        certificates.version = self.revision;
+        certificates.backup_due = if new.outdates_backups(&stored) {
+            self.revision
+        } else {
+            stored.backup_due
+        };
+        events.push(StateChangeEvent::CertificatesStored(certificates));
         Ok(self.directory_result(change, events))
     }
 }

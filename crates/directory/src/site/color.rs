@@ -47,7 +47,8 @@ impl RgbColor {
 
     /// Contrast ratio by WCAG 2.2, from 1 to 21.
     pub fn contrast(self, other: Self) -> f64 {
-        let (a, b) = (self.luminance(), other.luminance());
+        let a = self.luminance();
+        let b = other.luminance();
         (a.max(b) + 0.05) / (a.min(b) + 0.05)
     }
 

@@ -48,8 +48,8 @@ impl Entitlements {
     /// Computes the entitlements of an account that has access to the client. `requested` has the
     /// scopes of the request.
     pub fn new(applicant: &Applicant, client: &DirectoryObject, requested: &[String]) -> Self {
-        let held = applicant.shared_roles();
-        let has_role = |role: &str| held.iter().any(|held| held == role);
+        let own_roles = applicant.shared_roles();
+        let has_role = |role: &str| own_roles.iter().any(|own| own == role);
         let optional = applicable_values(client.texts(OPTIONAL_SCOPE), has_role)
             .filter(|scope| requested.iter().any(|requested| requested == scope));
         let scopes: BTreeSet<_> = applicable_values(client.texts(DEFAULT_SCOPE), has_role)
@@ -60,7 +60,7 @@ impl Entitlements {
         let has_scope = |scope: &str| scopes.contains(scope);
         let filter: Vec<_> = applicable_values(client.texts(ROLE_FILTER), has_scope).collect();
         let passes_filter = |role: &&str| filter.contains(&ALL_ROLES) || filter.contains(role);
-        let roles: BTreeSet<_> = held
+        let roles: BTreeSet<_> = own_roles
             .iter()
             .map(String::as_str)
             .filter(passes_filter)
@@ -85,11 +85,8 @@ impl Entitlements {
     /// Computes the entitlements for a request with all optional scopes.
     pub(super) fn widest(applicant: &Applicant, client: &DirectoryObject) -> Self {
         let optional = applicable_values(client.texts(OPTIONAL_SCOPE), |_| true);
-        Self::new(
-            applicant,
-            client,
-            &optional.map(str::to_owned).collect::<Vec<_>>(),
-        )
+        let requested: Vec<_> = optional.map(str::to_owned).collect();
+        Self::new(applicant, client, &requested)
     }
 
     /// The values that have no condition, or whose scope is granted, without their conditions.
@@ -141,10 +138,10 @@ pub fn split_condition(text: &str) -> (Option<&str>, &str) {
 /// Returns the values that have no condition, or whose condition holds.
 fn applicable_values<'a>(
     values: impl Iterator<Item = &'a str>,
-    holds: impl Fn(&str) -> bool,
+    is_met: impl Fn(&str) -> bool,
 ) -> impl Iterator<Item = &'a str> {
     values
         .map(split_condition)
-        .filter(move |(condition, _)| condition.is_none_or(&holds))
+        .filter(move |(condition, _)| condition.is_none_or(&is_met))
         .map(|(_, value)| value)
 }

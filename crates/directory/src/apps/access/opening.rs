@@ -63,12 +63,12 @@ impl<G> OpenTo<G> {
 pub fn open_to<O: ObjectView>(view: &O, service: &DirectoryObject) -> Result<OpenTo, O::Error> {
     Ok(OpenTo::new(
         service.text(OPEN_TO),
-        opening_groups(view, &service.id)?,
+        assigned_groups(view, &service.id)?,
     ))
 }
 
 /// The groups that have a service in their `opens_app`, in ascending order.
-pub(crate) fn opening_groups<O: ObjectView>(
+pub(crate) fn assigned_groups<O: ObjectView>(
     view: &O,
     service: &ObjectId,
 ) -> Result<Vec<ObjectId>, O::Error> {
@@ -91,7 +91,7 @@ pub(crate) fn keep_edited_app_closed<V: StateView>(
     if is_unrestricted(after)
         && !is_unrestricted(before)
         && view.level()? >= FeatureLevel::SAFE_DEFAULTS
-        && opening_groups(view, &after.id)?.is_empty()
+        && assigned_groups(view, &after.id)?.is_empty()
     {
         close(after, "");
     }
@@ -121,7 +121,7 @@ pub(crate) fn keep_apps_closed<V: StateView>(
         // Close the service only if its `open_to` has this value.
         let open_value = if after.contains(&id) {
             EVERYBODY
-        } else if opening_groups(view, &id)? == [record.id] {
+        } else if assigned_groups(view, &id)? == [record.id] {
             ""
         } else {
             continue;

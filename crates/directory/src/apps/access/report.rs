@@ -203,15 +203,10 @@ impl<'a, V: StateView> Report<'a, V> {
             Scope::Service(_) => self.query.with_refused || self.account.is_some(),
             Scope::Group(_) => true,
         };
-        let mut entries = self
-            .catalog
-            .entries(account, with_refused && self.account.is_some())?;
-        if self.query.only_privileged
-            && self.scope == Scope::All
-            && entries
-                .iter()
-                .all(|entry| entry.resource.kind != ResourceKind::Role)
-        {
+        let with_unassigned = with_refused && self.account.is_some();
+        let mut entries = self.catalog.entries(account, with_unassigned)?;
+        let is_role = |entry: &Entry| entry.resource.kind == ResourceKind::Role;
+        if self.query.only_privileged && self.scope == Scope::All && !entries.iter().any(is_role) {
             entries.extend(self.catalog.reachable_role(account)?);
         }
         entries.retain(|entry| with_refused || entry.decision.is_ok());
@@ -222,10 +217,8 @@ impl<'a, V: StateView> Report<'a, V> {
             && let Some(checklist) = self.period.first.timeline.present.checklist(account)?
         {
             for entry in entries.iter_mut().filter(|entry| is_user_at_app(entry)) {
-                entry.last_opened = entry
-                    .resource
-                    .id
-                    .and_then(|app| checklist.line(&app)?.last_opened);
+                let line = entry.resource.id.and_then(|app| checklist.line(&app));
+                entry.last_opened = line.and_then(|line| line.last_opened);
             }
         }
         if let Some(since) = self.query.unused_since {
@@ -245,35 +238,28 @@ impl<'a, V: StateView> Report<'a, V> {
             .collect();
         groups.sort_by_key(|(_, deletion)| deletion.time);
         for (&id, deletion) in groups.into_iter().rev() {
-            let deleted = deletion.time;
             if self.period.versions(&id)?.is_empty() {
                 continue;
             }
             if deletion.lacks_permissions {
-                return Ok(Some(Obstacle::Purged {
-                    kind: deletion.kind,
-                    id,
-                    deleted,
-                }));
+                return Ok(Some(deletion.obstacle(id)));
             }
             if !deletion.lacks_members {
                 continue;
             }
-            for outer in timeline.groups_around(&id)?.iter().chain([&id]) {
-                if self
-                    .period
-                    .versions(outer)?
+            for outer in timeline.outer_groups(&id)?.iter().chain([&id]) {
+                let versions = self.period.versions(outer)?;
+                if versions
                     .iter()
                     .any(|group| self.depends_on(group, resource))
                 {
-                    return Ok(Some(Obstacle::MembersUnknown {
-                        group: if deletion.name.is_empty() {
-                            purged_name(&id)
-                        } else {
-                            deletion.name.clone()
-                        },
-                        deleted,
-                    }));
+                    let group = if deletion.name.is_empty() {
+                        purged_name(&id)
+                    } else {
+                        deletion.name.clone()
+                    };
+                    let deleted = deletion.time;
+                    return Ok(Some(Obstacle::MembersUnknown { group, deleted }));
                 }
             }
         }
@@ -288,36 +274,30 @@ impl<'a, V: StateView> Report<'a, V> {
                     .iter()
                     .any(|service| is_api(service) || service.name() == name)
         };
+        let mut apps = group.referenced_ids(OPENS_APP);
+        let mut grants = group.texts(GRANTS).filter_map(|text| text.split_once(':'));
         self.scope == Scope::Group(group.id)
             || group.has(ROLE)
             || group.has(SHARED_ROLE)
             || group.has(NEEDS_SECOND_FACTOR)
-            || group
-                .referenced_ids(OPENS_APP)
-                .any(|app| self.services.contains(&app))
-            || group
-                .texts(GRANTS)
-                .filter_map(|grant| grant.split_once(':'))
-                .any(|(service, _)| is_about(service))
+            || apps.any(|app| self.services.contains(&app))
+            || grants.any(|(service, _)| is_about(service))
     }
 }
 
 impl<'a, V: StateView> Period<'a, V> {
     /// The first moment, and those after each change of an object.
     fn moments(&self, id: &ObjectId) -> Vec<Moment<'a, V>> {
-        let edits = self
-            .first
-            .timeline
-            .edits(id)
-            .filter(|revision| *revision <= self.last.revision);
-        [self.first.revision]
-            .into_iter()
-            .chain(edits)
-            .map(|revision| Moment {
-                revision,
-                ..self.first
-            })
-            .collect()
+        let mut moments = vec![self.first];
+        for revision in self.first.timeline.edits(id) {
+            if revision <= self.last.revision {
+                moments.push(Moment {
+                    revision,
+                    ..self.first
+                });
+            }
+        }
+        moments
     }
 
     fn versions(&self, id: &ObjectId) -> Result<Vec<DirectoryObject>, V::Error> {
@@ -333,17 +313,11 @@ impl<'a, V: StateView> Period<'a, V> {
         selector: &ObjectSelector,
     ) -> Result<Result<Vec<DirectoryObject>, Obstacle>, V::Error> {
         let timeline = self.first.timeline;
-        for id in timeline.named(selector)? {
-            if let Some(deletion) = timeline
-                .deletions()
-                .get(&id)
-                .filter(|deletion| deletion.lacks_permissions)
+        for id in timeline.ids_by_name(selector)? {
+            if let Some(deletion) = timeline.deletions().get(&id)
+                && deletion.lacks_permissions
             {
-                return Ok(Err(Obstacle::Purged {
-                    kind: deletion.kind,
-                    id,
-                    deleted: deletion.time,
-                }));
+                return Ok(Err(deletion.obstacle(id)));
             }
             let versions = self.versions(&id)?;
             if versions
@@ -353,8 +327,9 @@ impl<'a, V: StateView> Period<'a, V> {
                 return Ok(Ok(versions));
             }
         }
+        let present = timeline.present;
         Ok(Err(
-            match selector.find_in(timeline.present, |id| timeline.present.object(id))? {
+            match selector.find_in(present, |id| present.object(id))? {
                 Ok(object) => Obstacle::Absent(object.name().to_owned()),
                 Err(_) => Obstacle::Missing(selector.clone()),
             },
@@ -365,9 +340,8 @@ impl<'a, V: StateView> Period<'a, V> {
     fn open_to(&self, id: &ObjectId) -> Result<OpenTo, V::Error> {
         let mut groups = Vec::new();
         for moment in self.moments(id) {
-            if let Some(service) = moment
-                .shared(id)?
-                .filter(|service| is_app(service) || is_api(service))
+            if let Some(service) = moment.cached(id)?
+                && (is_app(&service) || is_api(&service))
             {
                 match open_to(&moment, &service)? {
                     OpenTo::Everybody => return Ok(OpenTo::Everybody),

@@ -12,6 +12,7 @@ use self::memberships::Events;
 pub use self::moment::Moment;
 pub(super) use self::moment::purged_name;
 use crate::{
+    apps::access::report::Obstacle,
     engine::{
         command::ObjectSelector, event::ObjectChangeKind, level::FeatureLevel, view::StateView,
     },
@@ -58,6 +59,17 @@ pub(super) struct Deletion {
     /// Whether some former members of this group are in neither the state nor the history.
     pub(super) lacks_members: bool,
     revisions: Vec<Revision>,
+}
+
+impl Deletion {
+    /// The reason why a report that needs this purged object is impossible.
+    pub(super) fn obstacle(&self, id: ObjectId) -> Obstacle {
+        Obstacle::Purged {
+            kind: self.kind,
+            id,
+            deleted: self.time,
+        }
+    }
 }
 
 impl Index {
@@ -192,7 +204,7 @@ impl<'a, V: StateView> Timeline<'a, V> {
 
     /// The objects that a name may mean: its present holder first, then those that were deleted
     /// with it.
-    pub(super) fn named(&self, selector: &ObjectSelector) -> Result<Vec<ObjectId>, V::Error> {
+    pub(super) fn ids_by_name(&self, selector: &ObjectSelector) -> Result<Vec<ObjectId>, V::Error> {
         let name = match selector {
             ObjectSelector::AccountId(id) | ObjectSelector::GroupId(id) => return Ok(vec![*id]),
             ObjectSelector::Username(name) => name.to_string(),
@@ -237,13 +249,13 @@ impl<'a, V: StateView> Timeline<'a, V> {
     }
 
     /// The revisions that have raised the feature level.
-    pub(super) fn raises(&self) -> impl Iterator<Item = Revision> {
+    pub(super) fn level_raises(&self) -> impl Iterator<Item = Revision> {
         self.index.levels.iter().map(|(revision, _)| *revision)
     }
 }
 
 /// The items of a sorted slice that have this key.
-fn equal_range<'a, T, K: Ord>(items: &'a [T], wanted: &K, key: impl Fn(&T) -> K) -> &'a [T] {
-    let rest = &items[items.partition_point(|item| key(item) < *wanted)..];
-    &rest[..rest.partition_point(|item| key(item) == *wanted)]
+fn equal_range<'a, T, K: Ord>(items: &'a [T], target: &K, key: impl Fn(&T) -> K) -> &'a [T] {
+    let rest = &items[items.partition_point(|item| key(item) < *target)..];
+    &rest[..rest.partition_point(|item| key(item) == *target)]
 }

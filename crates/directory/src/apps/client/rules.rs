@@ -58,11 +58,10 @@ pub(crate) fn check_change<O: ObjectView>(
             attribute: other,
             key: id.into(),
         };
-        if let Some(holder) = view
-            .unique_value_owner(&key)?
-            .filter(|holder| *holder != after.id)
+        if let Some(holder) = view.unique_value_owner(&key)?
+            && holder != after.id
             && let Some(holder) = view.object(&holder)?
-            && client_ids(&holder).any(|held| held == (other, id))
+            && client_ids(&holder).any(|client_id| client_id == (other, id))
         {
             return reject(Rejection::ValueTaken {
                 attribute: view.schema().name(CLIENT_ALIAS),

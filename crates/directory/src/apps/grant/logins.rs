@@ -144,11 +144,9 @@ impl<'a, V: StateView> Logins<'a, V> {
         };
         let peers: Vec<_> = self.tokens.values().filter(is_peer).collect();
         if peers.len() >= DirectoryLimit::Tokens.max()
-            && let Some(id) = peers
-                .iter()
-                .min_by_key(|token| token.last_use())
-                .map(|token| token.id)
+            && let Some(oldest) = peers.iter().min_by_key(|token| token.last_use())
         {
+            let id = oldest.id;
             match new.grant {
                 Some(_) => self.end_grant(&id, GrantState::Evicted),
                 None => self.end_session(&id, GrantState::Evicted),
@@ -190,10 +188,8 @@ impl<'a, V: StateView> Logins<'a, V> {
 
     /// Ends a grant without notifying its app. Does nothing for a session.
     pub(super) fn end_grant(&mut self, id: &TokenId, state: GrantState) {
-        if let Some(grant) = self
-            .tokens
-            .get_mut(id)
-            .and_then(|token| token.grant.as_mut())
+        if let Some(token) = self.tokens.get_mut(id)
+            && let Some(grant) = &mut token.grant
         {
             grant.enter(state, self.now);
         }
@@ -202,12 +198,11 @@ impl<'a, V: StateView> Logins<'a, V> {
     /// Removes a session and notifies its apps. The grants that do not outlive it enter `state`.
     fn end_session(&mut self, id: &TokenId, state: GrantState) {
         self.to_notify.extend(self.tokens.remove(id));
-        for grant in self
-            .tokens
-            .values_mut()
-            .filter_map(|token| token.grant.as_mut())
-        {
-            if grant.session == *id && !grant.outlives_session() {
+        for token in self.tokens.values_mut() {
+            if let Some(grant) = &mut token.grant
+                && grant.session == *id
+                && !grant.outlives_session()
+            {
                 grant.enter(state, self.now);
             }
         }
@@ -284,11 +279,10 @@ impl<'a, V: StateView> Logins<'a, V> {
     /// which servers of feature level 13 revoke a grant.
     fn is_out_of_scope(&self, user: &Applicant, app: &ObjectId) -> Result<bool, V::Error> {
         if let Some(app) = self.view.object(app)? {
-            return Ok(
-                access::decide(self.view, user, Target::Provisioning(&app), self.now)?.is_err(),
-            );
+            let target = Target::Provisioning(&app);
+            return Ok(access::decide(self.view, user, target, self.now)?.is_err());
         }
-        let groups = access::opening_groups(self.view, app)?;
+        let groups = access::assigned_groups(self.view, app)?;
         Ok(user.is_stranger || (!groups.is_empty() && user.among(&groups).next().is_none()))
     }
 
@@ -303,18 +297,10 @@ impl<'a, V: StateView> Logins<'a, V> {
                     .filter_map(session_deadline)
                     .collect::<BTreeSet<_>>()
             });
-            events.extend(
-                before
-                    .difference(&after)
-                    .copied()
-                    .map(StateChangeEvent::DeadlineRemoved),
-            );
-            events.extend(
-                after
-                    .difference(&before)
-                    .copied()
-                    .map(StateChangeEvent::DeadlineStored),
-            );
+            let removed = before.difference(&after).copied();
+            events.extend(removed.map(StateChangeEvent::DeadlineRemoved));
+            let added = after.difference(&before).copied();
+            events.extend(added.map(StateChangeEvent::DeadlineStored));
         }
         for (id, token) in self.tokens {
             if self.before.remove(&id).as_ref() != Some(&token) {

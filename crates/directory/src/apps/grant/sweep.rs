@@ -86,10 +86,8 @@ pub fn concerned_by<O: ObjectView>(
             | DirectoryWideChange::Revoked(_) => false,
         },
     };
-    Ok(affects_everybody
-        .then_some(Concerned::Everybody)
-        .into_iter()
-        .collect())
+    let everybody = affects_everybody.then_some(Concerned::Everybody);
+    Ok(everybody.into_iter().collect())
 }
 
 /// Includes added members, who lose their logins if the group requires MFA.

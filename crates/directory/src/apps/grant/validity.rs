@@ -1,5 +1,5 @@
-//! The conditions under which a grant is valid: [`access::decide`] admits its user, and its own
-//! facts hold.
+//! The conditions under which a grant is valid: [`access::decide`] admits its user, and the grant
+//! has not ended, timed out, or outlived its keys, provider or subject.
 
 use super::OauthAppGrant;
 use crate::{
@@ -160,13 +160,13 @@ impl<'a> Login<'a> {
         api: Option<&'a ApiAccess>,
         method: LoginMethod,
     ) -> Result<Self, O::Error> {
-        let is_stated = view.level()? >= FeatureLevel::STATED_ACCESS;
-        let flow = if is_stated && grant.device.is_some() {
+        let checks_flow_and_api = view.level()? >= FeatureLevel::STATED_ACCESS;
+        let flow = if checks_flow_and_api && grant.device.is_some() {
             Flow::DeviceCode
         } else {
             Flow::AuthorizationCode
         };
-        let api = api.filter(|api| is_stated && !api.is_optional);
+        let api = api.filter(|api| checks_flow_and_api && !api.is_optional);
         Ok(Self {
             app,
             flow,
@@ -183,27 +183,17 @@ impl<'a> Login<'a> {
         user: &Applicant,
         now: Time,
     ) -> Result<Result<(Admission, Time), Refusal>, O::Error> {
-        let Self {
-            app,
-            flow,
-            api,
-            method,
-        } = *self;
-        let admission = match access::decide(
-            view,
-            user,
-            Target::App {
-                app,
-                flow,
-                login: method,
-            },
-            now,
-        )? {
+        let target = Target::App {
+            app: self.app,
+            flow: self.flow,
+            login: self.method,
+        };
+        let admission = match access::decide(view, user, target, now)? {
             Ok(admission) => admission,
             Err(refusal) => return Ok(Err(refusal)),
         };
         let until = admission.until;
-        let Some(allowed) = api else {
+        let Some(allowed) = self.api else {
             return Ok(Ok((admission, until)));
         };
         let Some(api) = view.object(&allowed.api)? else {
@@ -211,9 +201,9 @@ impl<'a> Login<'a> {
         };
         let target = Target::Api {
             api: &api,
-            client: app,
-            flow,
-            login: Some(method),
+            client: self.app,
+            flow: self.flow,
+            login: Some(self.method),
             scopes: &allowed.scopes,
         };
         Ok(access::decide(view, user, target, now)?

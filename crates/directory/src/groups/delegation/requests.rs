@@ -120,16 +120,11 @@ impl Request {
         ]
     }
 
-    fn close(self, state: RequestState, time: Time) -> Vec<StateChangeEvent> {
+    fn close(mut self, state: RequestState, time: Time) -> Vec<StateChangeEvent> {
         let mut events = self.remove();
-        events.extend(
-            Self {
-                state,
-                time,
-                ..self
-            }
-            .store(),
-        );
+        self.state = state;
+        self.time = time;
+        events.extend(self.store());
         events
     }
 }
@@ -199,14 +194,11 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         let own_requests = view.membership_requests(&key.account)?;
         let earlier = own_requests.iter().find(|request| request.key == key);
-        if earlier.is_some_and(|request| request.counts_toward_limit(now)) {
+        let counts = |request: &&Request| request.counts_toward_limit(now);
+        if earlier.as_ref().is_some_and(counts) {
             return refuse(Refusal::AlreadyAsked);
         }
-        if own_requests
-            .iter()
-            .filter(|request| request.counts_toward_limit(now))
-            .count()
-            >= REQUESTS_PER_USER_MAX
+        if own_requests.iter().filter(counts).count() >= REQUESTS_PER_USER_MAX
             || view.membership_requests(&key.group)?.len() >= REQUESTS_PER_GROUP_MAX
         {
             return refuse(Refusal::TooManyRequests);
@@ -274,12 +266,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             Authority::Role => {
                 let end = Review::for_group(&group).map(|review| now.after(review.period_ms));
-                self.change_timed(
-                    group,
-                    &members,
-                    &BTreeMap::from([(user.id, end)]),
-                    &request.reason,
-                )
+                let ends = BTreeMap::from([(user.id, end)]);
+                self.change_timed(group, &members, &ends, &request.reason)
             }
         }
     }
@@ -319,11 +307,8 @@ pub(crate) fn expire<V: StateView>(
     view: &V,
     key: RequestKey,
 ) -> Result<Vec<StateChangeEvent>, V::Error> {
-    Ok(key
-        .find(view)?
-        .as_ref()
-        .map(Request::remove)
-        .unwrap_or_default())
+    let request = key.find(view)?;
+    Ok(request.as_ref().map(Request::remove).unwrap_or_default())
 }
 
 /// Removes the requests of a deleted object and of a group that no longer accepts requests, and
@@ -336,20 +321,14 @@ pub(super) fn follow<V: StateView>(
     let stopped_accepting =
         record.attributes.contains_key(&TAKES_REQUESTS) && !takes_requests(object);
     if record.done == ObjectChangeKind::Deleted || stopped_accepting {
-        return Ok(view
-            .membership_requests(&object.id)?
-            .iter()
-            .flat_map(Request::remove)
-            .collect());
+        let requests = view.membership_requests(&object.id)?;
+        return Ok(requests.iter().flat_map(Request::remove).collect());
     }
     let mut events = Vec::new();
     if takes_requests(object) && !record.members.is_empty() {
         for request in view.membership_requests(&object.id)? {
-            if record
-                .members
-                .iter()
-                .any(|change| change.added && change.member == request.key.account)
-            {
+            let mut added = record.members.iter().filter(|change| change.added);
+            if added.any(|change| change.member == request.key.account) {
                 events.extend(request.close(RequestState::Approved, record.stamp.time));
             }
         }

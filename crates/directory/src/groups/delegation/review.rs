@@ -39,7 +39,8 @@ impl Review {
     /// The group id spreads the reminders of different groups over the interval.
     fn next_reminder(self, group: ObjectId, now: Time) -> StateChangeEvent {
         let interval_ms = self.interval_ms();
-        let offset_ms = group.uuid().as_u64_pair().1 % interval_ms;
+        let (_, low_bits) = group.uuid().as_u64_pair();
+        let offset_ms = low_bits % interval_ms;
         let passed_ms = (now.0 % interval_ms + offset_ms) % interval_ms;
         StateChangeEvent::DeadlineStored(
             DueTask::RemindOwners(group).at(now.after(interval_ms - passed_ms)),
@@ -60,13 +61,9 @@ pub(crate) fn remind<O: ObjectView>(
     group: ObjectId,
 ) -> Result<Vec<StateChangeEvent>, O::Error> {
     let notice = Notice::Review(group);
-    Ok(
-        match view.object(&group)?.as_ref().and_then(Review::for_group) {
-            Some(review) => vec![
-                StateChangeEvent::GroupNoticeStored(notice),
-                review.next_reminder(group, now),
-            ],
-            None => vec![StateChangeEvent::GroupNoticeRemoved(notice)],
-        },
-    )
+    let Some(review) = view.object(&group)?.as_ref().and_then(Review::for_group) else {
+        return Ok(vec![StateChangeEvent::GroupNoticeRemoved(notice)]);
+    };
+    let queued = StateChangeEvent::GroupNoticeStored(notice);
+    Ok(vec![queued, review.next_reminder(group, now)])
 }

@@ -38,6 +38,20 @@ pub struct Change {
 }
 
 impl Change {
+    /// A change of an entry's access that concerns no roles or scopes.
+    fn new(entry: &Entry, direction: Direction, cause: Option<&Cause>) -> Self {
+        Self {
+            holder: entry.holder.clone(),
+            resource: entry.resource.clone(),
+            direction,
+            gained: Vec::new(),
+            lost: Vec::new(),
+            paths: entry.paths.clone(),
+            until: expiry(entry).unwrap_or(Time::NEVER),
+            cause: cause.cloned(),
+        }
+    }
+
     /// Whether the account gets anything.
     pub fn is_gain(&self) -> bool {
         self.direction == Direction::Gained || !self.gained.is_empty()
@@ -86,8 +100,8 @@ impl<V: StateView> Report<'_, V> {
     pub fn changes(&self, account: &ObjectId) -> Result<Vec<Change>, V::Error> {
         let timeline = self.period.first.timeline;
         let entries =
-            |moment| Catalog::new(moment, self.scope, &self.services)?.entries(account, false);
-        let mut previous_entries = self.catalog.entries(account, false)?;
+            |moment| Catalog::new(moment, self.scope, &self.services)?.assigned_entries(account);
+        let mut previous_entries = self.catalog.assigned_entries(account)?;
         let mut changes = Vec::new();
         for revision in self.revisions(account)? {
             let record = timeline
@@ -108,18 +122,15 @@ impl<V: StateView> Report<'_, V> {
                 // Report expiries and other effects of time since the previous record separately,
                 // so that they are not attributed to this record's author.
                 let before_record = entries(before)?;
-                changes.extend(compare(
-                    &previous_entries,
-                    &before_record,
-                    Some(&Cause::Time(stamp.time)),
-                ));
+                let by_time = Cause::Time(stamp.time);
+                changes.extend(compare(&previous_entries, &before_record, Some(&by_time)));
                 let record = record.into_object();
                 let mut stamp = stamp;
                 if let Some(step) = record.as_ref().filter(|record| record.is_rule_step()) {
                     stamp.actor = self.rule_author(step)?.unwrap_or(stamp.actor);
                 }
                 let author = match &stamp.actor {
-                    ChangeAuthor::Account(id) => before.shared(id)?,
+                    ChangeAuthor::Account(id) => before.cached(id)?,
                     ChangeAuthor::Admin(_) | ChangeAuthor::Unauthenticated => None,
                 };
                 let cause = Cause::Record {
@@ -135,11 +146,8 @@ impl<V: StateView> Report<'_, V> {
             previous_entries = after;
         }
         let last = self.period.last;
-        changes.extend(compare(
-            &previous_entries,
-            &entries(last)?,
-            Some(&Cause::Time(last.time)),
-        ));
+        let by_time = Cause::Time(last.time);
+        changes.extend(compare(&previous_entries, &entries(last)?, Some(&by_time)));
         let concerns_role = |change: &Change| change.resource.kind == ResourceKind::Role;
         if self.query.only_privileged
             && !changes.iter().any(concerns_role)
@@ -156,11 +164,8 @@ impl<V: StateView> Report<'_, V> {
         let history = self.period.first.timeline.present;
         let mut next = step.previous;
         for _ in 0..SEARCHED_STEPS_MAX {
-            let Some(record) = next
-                .map(|revision| history.change(revision))
-                .transpose()?
-                .flatten()
-            else {
+            let Some(revision) = next else { break };
+            let Some(record) = history.change(revision)? else {
                 break;
             };
             if record.id == step.id && record.attributes.contains_key(&MEMBER_RULE) {
@@ -175,9 +180,9 @@ impl<V: StateView> Report<'_, V> {
     /// read.
     fn revisions(&self, account: &ObjectId) -> Result<BTreeSet<Revision>, V::Error> {
         let timeline = self.period.first.timeline;
-        let mut revisions: BTreeSet<_> = timeline.raises().collect();
-        for id in timeline.groups_around(account)?.iter().chain([account]) {
-            revisions.extend(timeline.edits(id).chain(timeline.moves(id)));
+        let mut revisions: BTreeSet<_> = timeline.level_raises().collect();
+        for id in timeline.outer_groups(account)?.iter().chain([account]) {
+            revisions.extend(timeline.edits(id).chain(timeline.membership_changes(id)));
         }
         for id in &self.services {
             revisions.extend(timeline.edits(id));
@@ -194,14 +199,9 @@ impl<V: StateView> Report<'_, V> {
 pub(super) fn compare(before: &[Entry], after: &[Entry], cause: Option<&Cause>) -> Vec<Change> {
     let change =
         |entry: &Entry, direction, old: &BTreeSet<String>, new: &BTreeSet<String>| Change {
-            holder: entry.holder.clone(),
-            resource: entry.resource.clone(),
-            direction,
             gained: new.difference(old).cloned().collect(),
             lost: old.difference(new).cloned().collect(),
-            paths: entry.paths.clone(),
-            until: expiry(entry).unwrap_or(Time::NEVER),
-            cause: cause.cloned(),
+            ..Change::new(entry, direction, cause)
         };
     let permissions_in = |entries: &[Entry], resource| {
         entries
@@ -233,16 +233,8 @@ fn renewals(before: &[Entry], after: &[Entry], cause: Option<&Cause>) -> Vec<Cha
     let renewal = |entry: &Entry| {
         let old = before.iter().find(|old| old.resource.is(&entry.resource))?;
         let until = expiry(entry)?;
-        (until > expiry(old)? && permissions(old) == permissions(entry)).then(|| Change {
-            holder: entry.holder.clone(),
-            resource: entry.resource.clone(),
-            direction: Direction::Renewed,
-            gained: Vec::new(),
-            lost: Vec::new(),
-            paths: entry.paths.clone(),
-            until,
-            cause: cause.cloned(),
-        })
+        let is_renewed = until > expiry(old)? && permissions(old) == permissions(entry);
+        is_renewed.then(|| Change::new(entry, Direction::Renewed, cause))
     };
     after.iter().filter_map(renewal).collect()
 }
@@ -255,12 +247,6 @@ fn expiry(entry: &Entry) -> Option<Time> {
 /// The roles and scopes of an entry; `None` if access is denied.
 fn permissions(entry: &Entry) -> Option<BTreeSet<String>> {
     let admission = entry.decision.as_ref().ok()?;
-    Some(
-        admission
-            .roles
-            .iter()
-            .chain(&admission.scopes)
-            .cloned()
-            .collect(),
-    )
+    let names = admission.roles.iter().chain(&admission.scopes);
+    Some(names.cloned().collect())
 }

@@ -42,17 +42,12 @@ pub fn effects<V: StateView>(
     let future = Timeline::new(draft, setup.clone(), revision, Index::default())?;
     let before = Catalog::new(present.at(revision, now), Scope::All, &setup.services)?;
     let after = Catalog::new(future.at(revision, now), Scope::All, &setup.services)?;
-    for account in changed
-        .affected_accounts(before.moment)?
-        .union(&changed.affected_accounts(after.moment)?)
-    {
-        if visit(compare(
-            &before.entries(account, false)?,
-            &after.entries(account, false)?,
-            None,
-        ))
-        .is_break()
-        {
+    let mut accounts = changed.affected_accounts(before.moment)?;
+    accounts.extend(changed.affected_accounts(after.moment)?);
+    for account in &accounts {
+        let old = before.assigned_entries(account)?;
+        let new = after.assigned_entries(account)?;
+        if visit(compare(&old, &new, None)).is_break() {
             break;
         }
     }
@@ -67,21 +62,19 @@ impl ChangedObjects {
         }
         for (id, after) in draft.changed_objects() {
             let before = draft.base().object(id)?;
-            if before
-                .as_ref()
-                .zip(after.as_ref())
-                .is_some_and(|(before, after)| before.attributes == after.attributes)
+            if let (Some(before), Some(after)) = (&before, after)
+                && before.attributes == after.attributes
             {
                 continue;
             }
-            changed.services.extend(
-                assigned_apps(before.as_ref()).symmetric_difference(&assigned_apps(after.as_ref())),
-            );
+            let old = assigned_apps(before.as_ref());
+            let new = assigned_apps(after.as_ref());
+            changed.services.extend(old.symmetric_difference(&new));
             if let Some(object) = before.as_ref().or(after.as_ref()) {
                 changed.add(object.kind, *id);
-                changed
-                    .services
-                    .extend((object.kind == ObjectKind::Service).then_some(id));
+                if object.kind == ObjectKind::Service {
+                    changed.services.insert(*id);
+                }
             }
         }
         Ok(changed)

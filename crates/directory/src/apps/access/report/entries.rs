@@ -97,6 +97,14 @@ impl Resource {
         }
     }
 
+    fn role(name: &str) -> Self {
+        Self {
+            kind: ResourceKind::Role,
+            id: None,
+            name: name.to_owned(),
+        }
+    }
+
     /// Whether both are the same resource, which may have been renamed.
     pub(super) fn is(&self, other: &Self) -> bool {
         self.kind == other.kind
@@ -130,7 +138,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
     ) -> Result<Self, V::Error> {
         let mut services = BTreeMap::new();
         for id in ids {
-            if let Some(service) = moment.shared(id)? {
+            if let Some(service) = moment.cached(id)? {
                 let open_to = open_to(&moment, &service)?;
                 services.insert(*id, (service, open_to));
             }
@@ -142,6 +150,12 @@ impl<'a, V: StateView> Catalog<'a, V> {
         })
     }
 
+    /// The entries of an account, without the services that are not assigned to it.
+    pub(super) fn assigned_entries(&self, account: &ObjectId) -> Result<Vec<Entry>, V::Error> {
+        let with_unassigned = false;
+        self.entries(account, with_unassigned)
+    }
+
     /// The entries of an account. With `with_unassigned`, includes services that are not assigned
     /// to any of its groups.
     pub(super) fn entries(
@@ -151,11 +165,8 @@ impl<'a, V: StateView> Catalog<'a, V> {
     ) -> Result<Vec<Entry>, V::Error> {
         let timeline = self.moment.timeline;
         // `account` may be a group: the record of a changed expiry does not give the member's kind.
-        let Some(account) = self
-            .moment
-            .read(account)?
-            .filter(|object| object.kind.is_account())
-        else {
+        let object = self.moment.read(account)?;
+        let Some(account) = object.filter(|object| object.kind.is_account()) else {
             return Ok(Vec::new());
         };
         let mut applicant = Applicant::read(&self.moment, account, self.moment.time)?;
@@ -166,12 +177,9 @@ impl<'a, V: StateView> Catalog<'a, V> {
             Scope::All => entries.extend(self.role_entries(&applicant)?),
             Scope::Service(id) => entries.retain(|entry| entry.resource.id == Some(id)),
             Scope::Group(id) => {
-                if let Some(group) = self.moment.shared(&id)? {
-                    entries.extend(self.membership_entry(
-                        &applicant,
-                        Resource::new(ResourceKind::Group, &group),
-                        &[id],
-                    )?);
+                if let Some(group) = self.moment.cached(&id)? {
+                    let resource = Resource::new(ResourceKind::Group, &group);
+                    entries.extend(self.membership_entry(&applicant, resource, &[id])?);
                 }
             }
         }
@@ -180,11 +188,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
 
     /// The entry of a privileged account that has no role at this moment.
     pub(super) fn reachable_role(&self, account: &ObjectId) -> Result<Option<Entry>, V::Error> {
-        let resource = Resource {
-            kind: ResourceKind::Role,
-            id: None,
-            name: "(may join or owns a privileged group)".to_owned(),
-        };
+        let resource = Resource::role("(may join or owns a privileged group)");
         let account = self
             .moment
             .read(account)?
@@ -240,25 +244,19 @@ impl<'a, V: StateView> Catalog<'a, V> {
                     source,
                 });
             }
-            entries.push(self.entry(
-                account,
-                Resource::new(ResourceKind::App, service),
-                decision,
-            )?);
+            let resource = Resource::new(ResourceKind::App, service);
+            entries.push(self.entry(account, resource, decision)?);
         }
-        let mut reached = self.api_entries(applicant, calls)?;
+        let mut api_entries = self.api_entries(applicant, calls)?;
         for api in apis {
-            if let Some(entry) = reached.remove(&api.id) {
+            if let Some(entry) = api_entries.remove(&api.id) {
                 entries.push(entry);
             } else if with_unassigned || is_user {
                 let refusal = account
                     .bar(self.moment.time)
                     .map_or(Refusal::NotCalled, Refusal::Barred);
-                entries.push(self.entry(
-                    account,
-                    Resource::new(ResourceKind::Api, api),
-                    Err(refusal),
-                )?);
+                let resource = Resource::new(ResourceKind::Api, api);
+                entries.push(self.entry(account, resource, Err(refusal))?);
             }
         }
         Ok(entries)
@@ -274,12 +272,9 @@ impl<'a, V: StateView> Catalog<'a, V> {
         let login = (applicant.account.kind == ObjectKind::User).then_some(STRONGEST_LOGIN);
         let mut entries = BTreeMap::<ObjectId, Entry>::new();
         let mut seen_tokens = BTreeSet::new();
-        while let Some(Call {
-            client,
-            flow,
-            source,
-        }) = calls.pop()
-        {
+        while let Some(call) = calls.pop() {
+            let Call { client, flow, .. } = call;
+            let source = call.source;
             for (api, _) in called_apis(client).filter_map(|id| self.services.get(&id)) {
                 let scopes = if flow == Flow::TokenExchange {
                     exchangeable_scopes(client, &source.scopes, api)
@@ -310,14 +305,11 @@ impl<'a, V: StateView> Catalog<'a, V> {
                         });
                     }
                 }
-                let mut entry = self.entry(
-                    &applicant.account,
-                    Resource::new(ResourceKind::Api, api),
-                    decision,
-                )?;
-                entry
-                    .clients
-                    .extend(entry.decision.is_ok().then(|| client.name().to_owned()));
+                let resource = Resource::new(ResourceKind::Api, api);
+                let mut entry = self.entry(&applicant.account, resource, decision)?;
+                if entry.decision.is_ok() {
+                    entry.clients.insert(client.name().to_owned());
+                }
                 if let Some(other) = entries.remove(&api.id) {
                     entry.merge(other);
                 }
@@ -328,25 +320,16 @@ impl<'a, V: StateView> Catalog<'a, V> {
     }
 
     fn role_entries(&self, applicant: &Applicant) -> Result<Vec<Entry>, V::Error> {
-        let mut granting = BTreeMap::<Role, Vec<ObjectId>>::new();
+        let mut groups_by_role = BTreeMap::<Role, Vec<ObjectId>>::new();
         for id in applicant.group_ids().collect::<BTreeSet<_>>() {
-            for role in self
-                .moment
-                .shared(&id)?
-                .as_deref()
-                .into_iter()
-                .flat_map(own_roles)
-            {
-                granting.entry(role).or_default().push(id);
+            let group = self.moment.cached(&id)?;
+            for role in group.as_deref().into_iter().flat_map(own_roles) {
+                groups_by_role.entry(role).or_default().push(id);
             }
         }
         let mut entries = Vec::new();
-        for (role, groups) in granting {
-            let resource = Resource {
-                kind: ResourceKind::Role,
-                id: None,
-                name: role.as_str().to_owned(),
-            };
+        for (role, groups) in groups_by_role {
+            let resource = Resource::role(role.as_str());
             entries.extend(self.membership_entry(applicant, resource, &groups)?);
         }
         Ok(entries)
@@ -385,7 +368,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
             (MAY_JOIN, "may join"),
         ] {
             for id in group.referenced_ids(attribute) {
-                if let Some(owner) = self.moment.shared(&id)? {
+                if let Some(owner) = self.moment.cached(&id)? {
                     let name = match (owner.kind, owner.name()) {
                         (ObjectKind::Group, name) if name == purged_name(&id) => name.to_owned(),
                         (ObjectKind::Group, name) => format!("group:{name}"),
@@ -414,7 +397,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
             for path in &admission.paths {
                 let mut names = Vec::new();
                 for id in path {
-                    if let Some(group) = self.moment.shared(id)? {
+                    if let Some(group) = self.moment.cached(id)? {
                         names.push(group.name().to_owned());
                         owners.extend(self.owners(&group)?);
                     }

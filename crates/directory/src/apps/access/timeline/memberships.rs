@@ -60,14 +60,13 @@ impl Events {
         &mut self,
         revision: Revision,
         record: &ChangeRecord,
-        is_wanted: impl Fn(&ObjectId, &ObjectId) -> bool,
+        is_selected: impl Fn(&ObjectId, &ObjectId) -> bool,
     ) {
-        let plain = |is_added| if is_added { Step::Added } else { Step::Removed };
+        let untimed_step = |is_added| if is_added { Step::Added } else { Step::Removed };
         let mut steps = BTreeMap::new();
         for change in &record.members {
-            self.groups
-                .extend((change.kind == ObjectKind::Group).then_some(change.member));
-            steps.insert((change.member, record.id), plain(change.added));
+            self.note_kind(change.member, change.kind);
+            steps.insert((change.member, record.id), untimed_step(change.added));
         }
         for change in &record.ends {
             let timed = Step::Timed(self.ends.len() as u32);
@@ -81,8 +80,7 @@ impl Events {
             ]);
         }
         for change in &record.groups {
-            self.groups
-                .extend((record.kind == ObjectKind::Group).then_some(record.id));
+            self.note_kind(record.id, record.kind);
             let step = match record.done {
                 _ if change.joined_by_rule => Step::Added,
                 ObjectChangeKind::Deleted => Step::Deleted,
@@ -94,7 +92,7 @@ impl Events {
             steps.insert((record.id, change.group), step);
         }
         for ((member, group), step) in steps {
-            if is_wanted(&member, &group) {
+            if is_selected(&member, &group) {
                 self.all.push(Event {
                     member,
                     group,
@@ -123,12 +121,12 @@ impl Events {
                 earlier.insert(revision);
                 next = record.previous_of(id);
             }
-            let is_gone = view.object(id)?.is_none() && view.tombstone(id)?.is_none();
+            let is_unrestorable = view.object(id)?.is_none() && view.tombstone(id)?.is_none();
             let members = deletion.last_members.take();
-            let members = if is_gone { members } else { None };
+            let members = if is_unrestorable { members } else { None };
             deletion.lacks_members = deletion.kind == ObjectKind::Group
                 && next.is_some()
-                && is_gone
+                && is_unrestorable
                 && members.is_none();
             for last in members.into_iter().flatten() {
                 self.add_at_deletion(last.member, last.kind, *id);
@@ -165,10 +163,16 @@ impl Events {
         Ok(())
     }
 
+    /// Remembers a member if it is a group, because events do not store the kind.
+    fn note_kind(&mut self, member: ObjectId, kind: ObjectKind) {
+        if kind == ObjectKind::Group {
+            self.groups.insert(member);
+        }
+    }
+
     /// Adds a membership that existed when its member or its group was deleted.
     fn add_at_deletion(&mut self, member: ObjectId, kind: ObjectKind, group: ObjectId) {
-        self.groups
-            .extend((kind == ObjectKind::Group).then_some(member));
+        self.note_kind(member, kind);
         self.all.push(Event {
             member,
             group,
@@ -187,11 +191,11 @@ impl Events {
         }
     }
 
-    fn of_member(&self, member: &ObjectId) -> &[Event] {
+    fn for_member(&self, member: &ObjectId) -> &[Event] {
         equal_range(&self.all, member, |event| event.member)
     }
 
-    fn of_group(&self, group: &ObjectId) -> impl Iterator<Item = &Event> {
+    fn for_group(&self, group: &ObjectId) -> impl Iterator<Item = &Event> {
         let event = |at: &u32| &self.all[*at as usize];
         equal_range(&self.by_group, group, |at| event(at).group)
             .iter()
@@ -209,7 +213,7 @@ impl<V: StateView> Timeline<'_, V> {
         revision: Revision,
     ) -> Result<Option<Time>, V::Error> {
         let index = &self.index.memberships;
-        let events = equal_range(index.of_member(member), group, |event| event.group);
+        let events = equal_range(index.for_member(member), group, |event| event.group);
         let (earlier, later) =
             events.split_at(events.partition_point(|event| event.revision <= revision));
         let before = |event: &Event| {
@@ -234,13 +238,9 @@ impl<V: StateView> Timeline<'_, V> {
             }
             (Some(last), _) if is_deleted_first => after(last),
             (_, None) => return Ok(None),
-            (
-                _,
-                Some(Event {
-                    step: Step::Restored,
-                    ..
-                }),
-            ) if !is_deleted_first => Some(ABSENT),
+            (_, Some(next)) if !is_deleted_first && matches!(next.step, Step::Restored) => {
+                Some(ABSENT)
+            }
             (_, Some(next)) => before(next),
         };
         let end = match recorded_expiry {
@@ -312,15 +312,13 @@ impl<V: StateView> Timeline<'_, V> {
         id: &ObjectId,
         after: Revision,
     ) -> Result<Vec<(Revision, Option<Time>)>, V::Error> {
-        let deletion = self
-            .deletions()
-            .get(id)
-            .and_then(|deletion| deletion.revisions.last().copied());
-        let mut next = self
-            .present
-            .object(id)?
-            .map(|object| object.version)
-            .or(deletion);
+        let mut next = match self.present.object(id)? {
+            Some(object) => Some(object.version),
+            None => self
+                .deletions()
+                .get(id)
+                .and_then(|deletion| deletion.revisions.last().copied()),
+        };
         let mut versions = Vec::new();
         while let Some(revision) = next.filter(|revision| *revision > after)
             && let Some(record) = self.present.change(revision)?
@@ -336,35 +334,32 @@ impl<V: StateView> Timeline<'_, V> {
     pub(super) fn recorded_groups(&self, member: &ObjectId) -> impl Iterator<Item = ObjectId> {
         self.index
             .memberships
-            .of_member(member)
+            .for_member(member)
             .iter()
             .map(|event| event.group)
     }
 
     /// The revisions at which an object has joined or left groups.
-    pub(in crate::apps::access) fn moves(
+    pub(in crate::apps::access) fn membership_changes(
         &self,
         member: &ObjectId,
     ) -> impl Iterator<Item = Revision> {
         self.index
             .memberships
-            .of_member(member)
+            .for_member(member)
             .iter()
             .map(|event| event.revision)
     }
 
     /// A superset of the groups that have contained an object since the start, at any depth.
-    pub(in crate::apps::access) fn groups_around(
+    pub(in crate::apps::access) fn outer_groups(
         &self,
         member: &ObjectId,
     ) -> Result<Vec<ObjectId>, V::Error> {
         all_groups_of(member, |id| {
-            Ok(self
-                .present_groups(id)?
-                .keys()
-                .copied()
-                .chain(self.recorded_groups(id))
-                .collect())
+            let mut groups: Vec<_> = self.recorded_groups(id).collect();
+            groups.extend(self.present_groups(id)?.keys());
+            Ok(groups)
         })
     }
 
@@ -372,7 +367,7 @@ impl<V: StateView> Timeline<'_, V> {
     pub(super) fn subgroups(&self, group: &ObjectId) -> Result<BTreeSet<ObjectId>, V::Error> {
         let index = &self.index.memberships;
         let recorded = index
-            .of_group(group)
+            .for_group(group)
             .map(|event| event.member)
             .filter(|member| index.groups.contains(member));
         Ok(recorded.chain(self.present.nested_groups(group)?).collect())
@@ -394,10 +389,8 @@ impl<V: StateView> Timeline<'_, V> {
             }
             groups.extend(self.subgroups(&group)?);
             accounts.extend(direct_accounts(self.present, &group)?);
-            for event in index
-                .of_group(&group)
-                .filter(|event| !index.groups.contains(&event.member))
-            {
+            let is_account = |event: &&Event| !index.groups.contains(&event.member);
+            for event in index.for_group(&group).filter(is_account) {
                 if event.revision <= end
                     || self.deletions().contains_key(&group)
                     || self.former_end(&event.member, &group, self.start)? != Some(ABSENT)
@@ -418,11 +411,8 @@ fn direct_accounts<V: StateView>(view: &V, group: &ObjectId) -> Result<Vec<Objec
     }
     for change in view.staged_changes()? {
         if change.group == *group && change.phase == StagedChangePhase::Committed {
-            accounts.extend(
-                view.staged_members(change.id, usize::MAX)?
-                    .iter()
-                    .map(|staged| staged.member),
-            );
+            let staged = view.staged_members(change.id, usize::MAX)?;
+            accounts.extend(staged.iter().map(|staged| staged.member));
         }
     }
     Ok(accounts)

@@ -87,12 +87,8 @@ impl<V: StateView> Timeline<'_, V> {
         self.cache.present_groups.get(*member, || {
             let mut groups = BTreeMap::new();
             for group in self.present.groups_of(member)? {
-                groups.insert(
-                    group,
-                    self.present
-                        .membership_end(&group, member)?
-                        .unwrap_or(Time::NEVER),
-                );
+                let end = self.present.membership_end(&group, member)?;
+                groups.insert(group, end.unwrap_or(Time::NEVER));
             }
             Ok(Rc::new(groups))
         })
@@ -107,20 +103,15 @@ impl<V: StateView> Moment<'_, V> {
     ) -> Result<Option<DirectoryObject>, V::Error> {
         let present = self.timeline.present;
         let mut object = present.object(id)?;
-        for revision in self
-            .timeline
-            .edits(id)
-            .rev()
-            .take_while(|revision| *revision > self.revision)
-        {
+        let edits = self.timeline.edits(id).rev();
+        for revision in edits.take_while(|revision| *revision > self.revision) {
             let record = present
                 .change(revision)?
                 .expect("the index was made from this state");
             object = object_before(id, object, &record);
         }
-        if let Some(group) = object
-            .as_mut()
-            .filter(|object| object.kind == ObjectKind::Group)
+        if let Some(group) = &mut object
+            && group.kind == ObjectKind::Group
         {
             let name = || vec![AttributeValue::Text(purged_name(id))];
             group.attributes.entry(GROUP_NAME).or_insert_with(name);
@@ -128,8 +119,8 @@ impl<V: StateView> Moment<'_, V> {
         Ok(object)
     }
 
-    /// Like [`read`](Self::read), for a group or a service.
-    pub(in crate::apps::access) fn shared(
+    /// Like [`read`](Self::read), for a group or a service, which many accounts share.
+    pub(in crate::apps::access) fn cached(
         &self,
         id: &ObjectId,
     ) -> Result<Option<Rc<DirectoryObject>>, V::Error> {
@@ -150,17 +141,15 @@ impl<V: StateView> Moment<'_, V> {
         timeline.cache.groups.get((*member, self.revision), || {
             let present = timeline.present_groups(member)?;
             let mut groups = BTreeMap::new();
-            for group in timeline
-                .recorded_groups(member)
-                .chain(present.keys().copied())
-                .collect::<BTreeSet<_>>()
-            {
+            let mut candidates: BTreeSet<_> = timeline.recorded_groups(member).collect();
+            candidates.extend(present.keys());
+            for group in candidates {
                 let end = match timeline.former_end(member, &group, self.revision)? {
                     Some(end) => (end != ABSENT).then_some(end),
                     None => present.get(&group).copied(),
                 };
                 if let Some(end) = end
-                    && self.shared(&group)?.is_some()
+                    && self.cached(&group)?.is_some()
                 {
                     groups.insert(group, end);
                 }
@@ -178,7 +167,7 @@ impl<V: StateView> ObjectView for Moment<'_, V> {
     }
 
     fn object(&self, id: &ObjectId) -> Result<Option<DirectoryObject>, V::Error> {
-        Ok(self.shared(id)?.as_deref().cloned())
+        Ok(self.cached(id)?.as_deref().cloned())
     }
 
     fn groups_of(&self, member: &ObjectId) -> Result<Vec<ObjectId>, V::Error> {
@@ -189,7 +178,7 @@ impl<V: StateView> ObjectView for Moment<'_, V> {
         self.timeline.cache.nested.get((*group, self.revision), || {
             let mut nested = Vec::new();
             for member in self.timeline.subgroups(group)? {
-                if self.shared(&member)?.is_some() && self.groups(&member)?.contains_key(group) {
+                if self.cached(&member)?.is_some() && self.groups(&member)?.contains_key(group) {
                     nested.push(member);
                 }
             }
@@ -199,41 +188,31 @@ impl<V: StateView> ObjectView for Moment<'_, V> {
 
     fn indexed(&self, key: &SearchKey) -> Result<Vec<ObjectId>, V::Error> {
         let timeline = self.timeline;
-        timeline
-            .cache
-            .indexed
-            .get((key.clone(), self.revision), || {
-                let mut candidates = timeline
-                    .index
-                    .former_values
-                    .get(key)
-                    .cloned()
-                    .unwrap_or_default();
-                candidates.extend(timeline.present.indexed(key)?);
-                let mut groups = Vec::new();
-                for id in candidates {
-                    if let Some(group) =
-                        self.shared(&id)?.filter(|object| !object.kind.is_account())
-                        && group
-                            .values(key.attribute)
-                            .iter()
-                            .any(|value| SearchKey::new(key.attribute, value) == *key)
-                    {
-                        groups.push(id);
-                    }
+        let cache = &timeline.cache.indexed;
+        let has_key = |value: &AttributeValue| SearchKey::new(key.attribute, value) == *key;
+        cache.get((key.clone(), self.revision), || {
+            let former = timeline.index.former_values.get(key);
+            let mut candidates = former.cloned().unwrap_or_default();
+            candidates.extend(timeline.present.indexed(key)?);
+            let mut groups = Vec::new();
+            for id in candidates {
+                if let Some(group) = self.cached(&id)?
+                    && group.kind == ObjectKind::Group
+                    && group.values(key.attribute).iter().any(has_key)
+                {
+                    groups.push(id);
                 }
-                Ok(groups)
-            })
+            }
+            Ok(groups)
+        })
     }
 
     fn level(&self) -> Result<FeatureLevel, V::Error> {
-        let next = self
-            .timeline
-            .index
-            .levels
-            .iter()
-            .find(|(revision, _)| *revision > self.revision);
-        next.map_or_else(|| self.timeline.present.level(), |(_, before)| Ok(*before))
+        let mut raises = self.timeline.index.levels.iter();
+        match raises.find(|(revision, _)| *revision > self.revision) {
+            Some((_, before)) => Ok(*before),
+            None => self.timeline.present.level(),
+        }
     }
 
     fn stored_setting(&self, setting: DirectorySetting) -> Result<Option<u64>, V::Error> {
@@ -264,15 +243,12 @@ impl<V: StateView> Memberships for Moment<'_, V> {
     }
 
     fn end(&self, group: &ObjectId, member: &ObjectId) -> Result<Option<Time>, V::Error> {
-        Ok(self
-            .groups(member)?
-            .get(group)
-            .copied()
-            .filter(|end| *end != Time::NEVER))
+        let end = self.groups(member)?.get(group).copied();
+        Ok(end.filter(|end| *end != Time::NEVER))
     }
 
     fn claims(&self, group: &ObjectId) -> Result<[Vec<String>; 4], V::Error> {
-        Ok(claimed_texts(self.shared(group)?.as_deref()))
+        Ok(claimed_texts(self.cached(group)?.as_deref()))
     }
 }
 
