@@ -23,7 +23,7 @@ mod rules;
 mod scim;
 pub(crate) mod secret_path;
 
-use std::fmt;
+use strum::{Display, IntoStaticStr};
 
 use crate::{
     engine::command::ObjectSelector,
@@ -46,7 +46,8 @@ pub(crate) use rules::follow_addresses;
 pub use scim::{Plan, ScimUser, Scope, Step, Wanted};
 
 /// The protocol over which an app gets changes.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Display, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum Protocol {
     /// The present state of the users and groups that may open the app (RFC 7644).
     Scim,
@@ -59,11 +60,8 @@ impl Protocol {
     pub const ALL: [Self; 2] = [Self::Scim, Self::Webhook];
 
     /// Name in the API, in metrics and on the command line.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Scim => "scim",
-            Self::Webhook => "webhook",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 
     /// The protocol with this name.
@@ -86,12 +84,6 @@ impl Protocol {
 pub(crate) fn has_provisioning_target(service: &DirectoryObject) -> bool {
     let has_address = |protocol: &Protocol| service.has(protocol.address());
     Protocol::ALL.iter().any(has_address)
-}
-
-impl fmt::Display for Protocol {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
 }
 
 /// Identifies a target.
@@ -195,7 +187,8 @@ impl Progress {
         if self.lost_until <= self.lost_after {
             self.lost_after = self.cursor;
         }
-        (self.lost_until, self.cursor) = (self.lost_until.max(revision), revision);
+        self.lost_until = self.lost_until.max(revision);
+        self.cursor = revision;
     }
 }
 

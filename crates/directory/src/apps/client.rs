@@ -4,11 +4,9 @@ mod rules;
 mod tried;
 mod upgrade;
 
-use std::fmt;
-
 pub use rules::is_plain_http;
 pub(crate) use rules::{check_change, check_removed_flows};
-use strum::IntoStaticStr;
+use strum::{Display, IntoStaticStr};
 pub use tried::{AddressKind, TriedAddress};
 pub use upgrade::{Narrowing, narrowings};
 
@@ -29,7 +27,7 @@ use crate::{
 pub const KEYCLOAK: &str = "keycloak";
 
 /// A way in which a client gets tokens.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Display, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum Flow {
     /// A user logs in with a browser.
@@ -149,12 +147,6 @@ impl Flow {
     }
 }
 
-impl fmt::Display for Flow {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
-}
-
 /// The flows by which a client can get tokens. Only an API has tokens to exchange, and a SAML app
 /// gets none.
 pub fn flows(client: &DirectoryObject, level: FeatureLevel) -> impl Iterator<Item = Flow> {
@@ -169,22 +161,17 @@ pub fn flows(client: &DirectoryObject, level: FeatureLevel) -> impl Iterator<Ite
 /// provider and a client.
 pub fn kinds(service: &DirectoryObject) -> impl Iterator<Item = &'static str> {
     let only_calls = service.has(CALLS_API) && !is_app(service) && !is_api(service);
+    let machine_flow = Flow::ClientCredentials.check(service, FeatureLevel::SUPPORTED);
     let kinds = [
         ("app", is_app(service) || awaits_address(service)),
         ("agent", is_agent(service)),
         ("api", is_api(service)),
-        (
-            "machine",
-            only_calls
-                || Flow::ClientCredentials
-                    .check(service, FeatureLevel::SUPPORTED)
-                    .is_ok(),
-        ),
+        ("machine", only_calls || machine_flow.is_ok()),
         ("provider", is_provider(service)),
     ];
     kinds
         .into_iter()
-        .filter_map(|(name, holds)| holds.then_some(name))
+        .filter_map(|(name, applies)| applies.then_some(name))
 }
 
 /// Whether an app's logins need PKCE (RFC 7636).

@@ -123,19 +123,16 @@ pub const OPTIONS: &[AppOption] = &[
         "A short name such as gitea. This name is used in the app's settings and to give \
              groups access.",
     ),
-    option(CLIENT_ALIAS, ALL, Name, "Additional client IDs")
-        .protocols(Protocols::Oauth)
-        .hint(
-            "Enter the app's built-in client ID or the URL of its metadata document. One per line.",
-        ),
+    oauth_option(CLIENT_ALIAS, ALL, Name, "Additional client IDs").hint(
+        "Enter the app's built-in client ID or the URL of its metadata document. One per line.",
+    ),
     option(APP_ADDRESS, APPS, Login, "Start page")
         .hint("Where users open the app, such as https://git.example.org/."),
     option(REDIRECT_URI, APPS, Login, "Redirect URIs").hint(
         "Where users return after login. The app's documentation may call this a callback \
              URL. One per line.",
     ),
-    option(ALLOWS_PATH_WILDCARDS, APPS, Login, "Redirect URI matching")
-        .protocols(Protocols::Oauth)
+    oauth_option(ALLOWS_PATH_WILDCARDS, APPS, Login, "Redirect URI matching")
         .hint(
             "For deep links in single-page apps. Applies to HTTPS URIs that end with a slash, \
              and requires PKCE. Any page under these URIs can then receive the authorization \
@@ -164,18 +161,15 @@ pub const OPTIONS: &[AppOption] = &[
             heading: None,
             takes_value: true,
         }),
-    option(WEB_ORIGIN, APPS, Login, "Web origins")
-        .protocols(Protocols::Oauth)
-        .hint(
-            "Origins whose scripts may send token requests with credentials, in addition to the \
+    oauth_option(WEB_ORIGIN, APPS, Login, "Web origins").hint(
+        "Origins whose scripts may send token requests with credentials, in addition to the \
              origins of the redirect URIs. One per line.",
-        ),
+    ),
     option(ACR_LEVEL, APPS, Login, "Authentication levels").hint(
         "Level names that the app can request for step-up authentication, such as gold=mfa \
              or gold=phr:300. One per line.",
     ),
-    option(PUBLIC_CLIENT, APPS, Login, "Client type")
-        .protocols(Protocols::Oauth)
+    oauth_option(PUBLIC_CLIENT, APPS, Login, "Client type")
         .choices(
             "confidential: runs on a server, with a client secret",
             "public: browser, mobile or desktop app, without a secret",
@@ -229,34 +223,20 @@ pub const OPTIONS: &[AppOption] = &[
     )
     .protocols(Protocols::IgnoredBySaml)
     .hint("The app is notified at this URL when a session ends."),
-    option(SAML_ENTITY, APPS, Saml, "Entity ID of the app")
-        .protocols(Protocols::Saml)
+    saml_option(SAML_ENTITY, "Entity ID of the app")
         .hint("The redirect URIs serve as its assertion consumer service (ACS) URLs."),
-    option(SAML_ATTRIBUTE, APPS, Saml, "Attributes")
-        .protocols(Protocols::Saml)
-        .hint(
-            "One per line, such as mail={email}. If empty, the app gets the standard claims \
+    saml_option(SAML_ATTRIBUTE, "Attributes").hint(
+        "One per line, such as mail={email}. If empty, the app gets the standard claims \
              under their own names.",
-        ),
-    option(
-        SAML_REQUESTED_ATTRIBUTE,
-        APPS,
-        Saml,
-        "Well-known attributes",
-    )
-    .protocols(Protocols::Saml)
-    .hint("Additional attribute names, such as urn:oid:2.5.4.42. One per line."),
-    option(SAML_SCOPE, APPS, Saml, "Scope")
-        .protocols(Protocols::Saml)
+    ),
+    saml_option(SAML_REQUESTED_ATTRIBUTE, "Well-known attributes")
+        .hint("Additional attribute names, such as urn:oid:2.5.4.42. One per line."),
+    saml_option(SAML_SCOPE, "Scope")
         .hint("Your domain. If set, the app gets eduPersonPrincipalName and subject-id."),
-    option(SAML_CONSUMER_INDEX, APPS, Saml, "ACS indexes")
-        .protocols(Protocols::Saml)
+    saml_option(SAML_CONSUMER_INDEX, "ACS indexes")
         .hint("One per line, such as 1=https://wiki.example.org/acs."),
-    option(SAML_RELAY_STATE, APPS, Saml, "RelayState")
-        .protocols(Protocols::Saml)
-        .hint("For logins that start on the My apps page."),
-    option(SAML_STRICT, APPS, Saml, "Unsupported parts of a request")
-        .protocols(Protocols::Saml)
+    saml_option(SAML_RELAY_STATE, "RelayState").hint("For logins that start on the My apps page."),
+    saml_option(SAML_STRICT, "Unsupported parts of a request")
         .choices("are ignored", "deny the login")
         .flag(Flag {
             key: "saml_strict",
@@ -267,30 +247,21 @@ pub const OPTIONS: &[AppOption] = &[
             heading: Some(heading::SAML),
             takes_value: true,
         }),
-    option(SAML_KEY, APPS, Saml, "Signing key")
-        .protocols(Protocols::Saml)
+    saml_option(SAML_KEY, "Signing key")
         .hint("The key ID to use during key rotation. If empty, the oldest key is used."),
-    option(SAML_LOGOUT_URL, APPS, Saml, "Logout URL")
-        .protocols(Protocols::Saml)
-        .hint(
-            "The app's SingleLogoutService URL. If responses go to a different URL, enter that \
+    saml_option(SAML_LOGOUT_URL, "Logout URL").hint(
+        "The app's SingleLogoutService URL. If responses go to a different URL, enter that \
              URL on a second line.",
-        ),
-    option(SAML_LOGOUT_POST, APPS, Saml, "Logout binding")
-        .protocols(Protocols::Saml)
-        .choices("HTTP-Redirect", "HTTP-POST"),
-    option(SAML_APP_KEY, APPS, Saml, "Public keys of the app")
-        .protocols(Protocols::Saml)
-        .hint(
-            "Used to verify the app's logout requests. Without a key, users confirm each logout.",
-        ),
-    option(API_ADDRESS, APIS, Api, "URL")
-        .protocols(Protocols::Oauth)
+    ),
+    saml_option(SAML_LOGOUT_POST, "Logout binding").choices("HTTP-Redirect", "HTTP-POST"),
+    saml_option(SAML_APP_KEY, "Public keys of the app").hint(
+        "Used to verify the app's logout requests. Without a key, users confirm each logout.",
+    ),
+    oauth_option(API_ADDRESS, APIS, Api, "URL")
         .hint("The audience of the API's tokens, such as https://billing.example.org."),
     option(API_SCOPE, APIS, Api, "Scopes")
         .hint("The scope names that clients request, such as billing:read. One per line."),
-    option(CALLS_API, ALL, Tokens, "Allowed APIs")
-        .protocols(Protocols::Oauth)
+    oauth_option(CALLS_API, ALL, Tokens, "Allowed APIs")
         .hint("Client IDs of the APIs that this app can get tokens for, one per line."),
     option(SUBJECT, AUDIENCES, Tokens, "Subject (sub claim)").hint(
         "Apps identify users by this claim, so they treat a user whose subject changes as a \
@@ -302,13 +273,12 @@ pub const OPTIONS: &[AppOption] = &[
         "CLAIM=ATTRIBUTE, including attributes that only staff can read, such as \
              number=employee_number. The app receives these values.",
     ),
-    option(
+    oauth_option(
         MAPPED_CLAIM,
         AUDIENCES,
         Tokens,
         "Renamed and constant claims",
     )
-    .protocols(Protocols::Oauth)
     .hint("One per line, such as realm_access.roles={roles} or tenant=acme."),
     option(GROUP_FILTER, AUDIENCES, Tokens, "Group filter").hint(
         "Patterns such as git-*, one per line. The groups claim includes only matching \
@@ -316,16 +286,14 @@ pub const OPTIONS: &[AppOption] = &[
     ),
     option(ID_TOKEN_LIFETIME, APPS, Tokens, "ID token lifetime")
         .hint("From 1m to 24h, such as 8h. The default is one hour."),
-    option(ACCESS_TOKEN_LIFETIME, ALL, Tokens, "Access token lifetime")
-        .protocols(Protocols::Oauth)
+    oauth_option(ACCESS_TOKEN_LIFETIME, ALL, Tokens, "Access token lifetime")
         .hint("From 1m to 24h. The default is ten minutes."),
-    option(
+    oauth_option(
         REFRESH_TOKEN_LIFETIME,
         AUDIENCES,
         Tokens,
         "Refresh token lifetime",
     )
-    .protocols(Protocols::Oauth)
     .hint(
         "Counted from the login, such as 8h or 90d. The refresh_token_limit setting, 90 days \
              by default, applies in any case.",
@@ -335,14 +303,11 @@ pub const OPTIONS: &[AppOption] = &[
         .hint(
             "Every app accepts RS256. Some apps accept ES256 only after you configure them for it.",
         ),
-    option(CLIENT_FLOW, ALL, Flows, "Flows")
-        .protocols(Protocols::Oauth)
-        .hint(
-            "If none are selected, an app with a redirect URI has only browser login and refresh \
+    oauth_option(CLIENT_FLOW, ALL, Flows, "Flows").hint(
+        "If none are selected, an app with a redirect URI has only browser login and refresh \
              tokens.",
-        ),
-    option(NEEDS_PKCE, APPS, Flows, "PKCE")
-        .protocols(Protocols::Oauth)
+    ),
+    oauth_option(NEEDS_PKCE, APPS, Flows, "PKCE")
         .choices("required only without a client secret", "required")
         .flag(Flag {
             key: "pkce",
@@ -351,8 +316,7 @@ pub const OPTIONS: &[AppOption] = &[
             heading: None,
             takes_value: false,
         }),
-    option(NEEDS_DPOP, ALL, Flows, "Key-bound tokens (DPoP)")
-        .protocols(Protocols::Oauth)
+    oauth_option(NEEDS_DPOP, ALL, Flows, "Key-bound tokens (DPoP)")
         .choices("possible", "required")
         .flag(Flag {
             key: "dpop",
@@ -361,8 +325,7 @@ pub const OPTIONS: &[AppOption] = &[
             heading: None,
             takes_value: true,
         }),
-    option(NEEDS_PUSHED_REQUESTS, APPS, Flows, "Pushed requests (PAR)")
-        .protocols(Protocols::Oauth)
+    oauth_option(NEEDS_PUSHED_REQUESTS, APPS, Flows, "Pushed requests (PAR)")
         .choices("possible", "required")
         .flag(Flag {
             key: "pushed_requests",
@@ -371,22 +334,18 @@ pub const OPTIONS: &[AppOption] = &[
             heading: None,
             takes_value: true,
         }),
-    option(CLIENT_KEY, ALL, Credentials, "Public keys")
-        .protocols(Protocols::Oauth)
-        .hint(
-            "RSA or P-256 keys for private_key_jwt, which replaces the client secret. Paste PEM \
+    oauth_option(CLIENT_KEY, ALL, Credentials, "Public keys").hint(
+        "RSA or P-256 keys for private_key_jwt, which replaces the client secret. Paste PEM \
              blocks that begin with -----BEGIN PUBLIC KEY-----.",
-        ),
-    option(CLIENT_KEYS_ADDRESS, ALL, Credentials, "JWKS URL")
-        .protocols(Protocols::Oauth)
+    ),
+    oauth_option(CLIENT_KEYS_ADDRESS, ALL, Credentials, "JWKS URL")
         .hint("The client's jwks_uri. The servers fetch its keys and follow key rotation."),
-    option(
+    oauth_option(
         ALLOWS_ENDPOINT_AUDIENCE,
         ALL,
         Credentials,
         "Client assertion audience",
     )
-    .protocols(Protocols::Oauth)
     .choices(
         "the issuer",
         "also the token endpoint: another server that the client uses could impersonate the \
@@ -401,13 +360,11 @@ pub const OPTIONS: &[AppOption] = &[
         heading: Some(heading::APIS),
         takes_value: true,
     }),
-    option(WORKLOAD, ALL, Credentials, "Workloads")
-        .protocols(Protocols::Oauth)
-        .hint(
-            "An identity provider and one exact subject, such as \
+    oauth_option(WORKLOAD, ALL, Credentials, "Workloads").hint(
+        "An identity provider and one exact subject, such as \
              k8s:system:serviceaccount:shop:billing. The client can then authenticate with that \
              subject's tokens instead of a client secret.",
-        ),
+    ),
     option(NEEDS_SECOND_FACTOR, AUDIENCES, Access, "MFA")
         .choices("not required by this app", "required"),
     option(NEEDS_FRESH_LOGIN, APPS, Access, "Re-authentication")
@@ -441,6 +398,21 @@ const fn option(
         choices: None,
         flag: None,
     }
+}
+
+/// An option that a SAML app must not have.
+const fn oauth_option(
+    attribute: AttributeNumber,
+    kinds: &'static [Kind],
+    section: Section,
+    label: &'static str,
+) -> AppOption {
+    option(attribute, kinds, section, label).protocols(Protocols::Oauth)
+}
+
+/// An option that only SAML apps can have.
+const fn saml_option(attribute: AttributeNumber, label: &'static str) -> AppOption {
+    option(attribute, APPS, Saml, label).protocols(Protocols::Saml)
 }
 
 /// Setters for the rows of [`OPTIONS`].

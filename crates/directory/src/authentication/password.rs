@@ -6,7 +6,7 @@ use precis_core::profile::PrecisFastInvocation;
 use precis_profiles::OpaqueString;
 use zeroize::Zeroizing;
 
-use crate::model::profile::{compose_hangul, until_stable};
+use crate::model::profile::{compose_hangul, rejected_character, until_stable};
 
 /// A clear-text password: 1 to 1,024 bytes, normalised by the profile OpaqueString (RFC 8265). Case
 /// and spaces are significant. The `Debug` output does not contain the password, and its memory is
@@ -108,7 +108,8 @@ impl ClearTextPassword {
     /// Rejects a new password that equals the account's username in any case, or contains a
     /// username of at least four characters. Shorter names occur in many good passwords by chance.
     fn check_without_username(&self, username: &str) -> Result<(), WeakPasswordReason> {
-        let (password, name) = (fold_case(&self.normal), fold_case(username));
+        let password = fold_case(&self.normal);
+        let name = fold_case(username);
         let is_long = username.chars().count() >= CONTAINED_NAME_CHARS_MIN;
         if password == name || (is_long && password.contains(name.as_str())) {
             Err(WeakPasswordReason::Username)
@@ -119,7 +120,8 @@ impl ClearTextPassword {
 
     /// Whether the password has no other letters than those of a name, once or repeated.
     fn spells(&self, name: &str) -> bool {
-        let (password, name) = (letters(&self.normal), letters(name));
+        let password = letters(&self.normal);
+        let name = letters(name);
         !name.is_empty() && repeated_unit(&password) == repeated_unit(&name)
     }
 
@@ -133,7 +135,8 @@ impl ClearTextPassword {
         let password = fold_case(&self.normal);
         let letters = letters(&self.normal);
         let is_common = |text: &str| COMMON.binary_search(&text).is_ok();
-        let (unit, word) = (repeated_unit(&password), repeated_unit(&letters));
+        let unit = repeated_unit(&password);
+        let word = repeated_unit(&letters);
         let is_repetition = unit.len() < password.len()
             && (unit.chars().count() < REPEATED_UNIT_CHARS_MIN || is_common(unit));
         let is_predictable = is_repetition
@@ -310,26 +313,16 @@ pub enum MalformedPasswordReason {
 }
 
 fn enforce(text: &str) -> Result<String, MalformedPasswordReason> {
-    use precis_core::{Error, UnexpectedError};
-
     let composed = compose_hangul(text);
-    match OpaqueString::enforce(composed.as_ref()) {
-        Ok(normal) => Ok(normal.into_owned()),
-        Err(
-            Error::BadCodepoint(info)
-            | Error::Unexpected(
-                UnexpectedError::ContextRuleNotApplicable(info)
-                | UnexpectedError::MissingContextRule(info),
-            ),
-        ) => Err(MalformedPasswordReason::Character {
+    let error = match OpaqueString::enforce(composed.as_ref()) {
+        Ok(normal) => return Ok(normal.into_owned()),
+        Err(error) => error,
+    };
+    match rejected_character(&composed, error) {
+        Some(info) => Err(MalformedPasswordReason::Character {
             position: info.position + 1,
         }),
-        Err(Error::Unexpected(
-            UnexpectedError::ProfileRuleNotApplicable | UnexpectedError::Undefined,
-        )) => Err(MalformedPasswordReason::Character {
-            position: crate::model::profile::first_contextual(&composed),
-        }),
-        Err(Error::Invalid) => Err(MalformedPasswordReason::Empty),
+        None => Err(MalformedPasswordReason::Empty),
     }
 }
 

@@ -16,7 +16,7 @@ use std::{fmt, str::FromStr};
 pub(crate) use rules::{
     continues_session, end_tokens, find_tokens, revocation_events, revokes_itself,
 };
-use strum::IntoStaticStr;
+use strum::{Display, IntoStaticStr};
 pub use text::{PresentedToken, TokenSecret};
 
 use crate::{
@@ -139,7 +139,8 @@ impl TokenPurpose {
 }
 
 /// Operations that a token allows. Each scope includes the scopes before it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Display, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum TokenScope {
     /// The token allows reading all data that its account can read. This is enough for an
     /// application that checks users' passwords.
@@ -154,22 +155,13 @@ impl TokenScope {
     pub const ALL: [Self; 2] = [Self::Read, Self::Write];
 
     /// Name of the token scope in the API and on the command line.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Read => "read",
-            Self::Write => "write",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 
     /// Finds a token scope by its name.
     pub fn parse(word: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|scope| scope.as_str() == word)
-    }
-}
-
-impl fmt::Display for TokenScope {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
     }
 }
 

@@ -218,9 +218,9 @@ impl SearchFilter {
                 at_any_depth,
             } => groups(objects, &object.id, *at_any_depth)?.contains(group),
             Self::InAnyGroup => !objects.groups_of(&object.id)?.is_empty(),
-            Self::InAnyOf(wanted) => groups(objects, &object.id, true)?
+            Self::InAnyOf(ids) => groups(objects, &object.id, true)?
                 .iter()
-                .any(|id| wanted.contains(id)),
+                .any(|id| ids.contains(id)),
             Self::HasMember {
                 member,
                 at_any_depth,
@@ -242,32 +242,20 @@ impl SearchFilter {
             Self::Not(filter) => Self::Not(Box::new(filter.resolved(objects)?)),
             Self::Equal {
                 attribute,
-                value,
-                folded,
+                ref value,
+                ..
             } => {
                 let row = objects.schema().by_number(attribute);
-                let is_reference = row.is_some_and(|row| row.syntax == AttributeSyntax::Reference);
-                let id = if is_reference {
-                    referenced_account(objects, &value)?
-                } else {
-                    None
-                };
-                match id {
-                    Some(id) => Self::equal(attribute, id),
-                    None => {
-                        let others = Self::other_spellings(objects, attribute, &value)?;
-                        let exact = Self::Equal {
-                            attribute,
-                            value,
-                            folded,
-                        };
-                        if others.is_empty() {
-                            exact
-                        } else {
-                            Self::Or([exact].into_iter().chain(others).collect())
-                        }
-                    }
+                if row.is_some_and(|row| row.syntax == AttributeSyntax::Reference)
+                    && let Some(id) = referenced_account(objects, value)?
+                {
+                    return Ok(Self::equal(attribute, id));
                 }
+                let others = Self::other_spellings(objects, attribute, value)?;
+                if others.is_empty() {
+                    return Ok(self);
+                }
+                Self::Or([self].into_iter().chain(others).collect())
             }
             Self::HasMember {
                 member,

@@ -1,13 +1,13 @@
 //! Errors for texts that are not valid usernames or full names.
 
-use std::fmt;
-
 /// Whether a name is a username or a full name. The kind determines the maximum length.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
 pub enum NameKind {
     /// The name is a [`Username`](crate::Username).
+    #[strum(to_string = "username")]
     Login,
     /// The name is a [`FullName`](crate::FullName).
+    #[strum(to_string = "full name")]
     Real,
 }
 
@@ -32,44 +32,28 @@ impl NameKind {
     }
 }
 
-impl fmt::Display for NameKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Login => "username",
-            Self::Real => "full name",
-        })
-    }
-}
-
 /// Reason why a character is not allowed in a name.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, strum::Display)]
 pub enum CharacterError {
     /// The character is a space, which usernames cannot contain.
+    #[strum(to_string = "a space")]
     Space,
     /// The character is a control character, such as a line break or a tab.
+    #[strum(to_string = "a control character")]
     Control,
     /// Addresses, files or searches with usernames use the character as a separator.
+    #[strum(to_string = "reserved: it has a special meaning in addresses, files or searches")]
     Reserved,
     /// The character is allowed only next to certain letters, and the name has it elsewhere.
+    #[strum(to_string = "allowed only next to certain letters")]
     Context,
     /// The Unicode version of the PRECIS tables does not contain the character.
+    #[strum(to_string = "not assigned in the Unicode version of the PRECIS tables")]
     Unknown,
     /// The character is a symbol, an invisible character, or a compatibility form of an ordinary
     /// character.
+    #[strum(to_string = "a symbol, an invisible character or a compatibility form")]
     Class,
-}
-
-impl fmt::Display for CharacterError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Space => "a space",
-            Self::Control => "a control character",
-            Self::Reserved => "reserved: it has a special meaning in addresses, files or searches",
-            Self::Context => "allowed only next to certain letters",
-            Self::Unknown => "not assigned in the Unicode version of the PRECIS tables",
-            Self::Class => "a symbol, an invisible character or a compatibility form",
-        })
-    }
 }
 
 /// Reason why a text is not a valid name. The error messages never contain the text.

@@ -24,13 +24,16 @@ use crate::{
 };
 
 /// Kind of an object: the account of a user, a service account, or a group.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, strum::Display)]
 pub enum ObjectKind {
     /// An account of a user.
+    #[strum(to_string = "account")]
     User,
     /// A group of accounts and other groups.
+    #[strum(to_string = "group")]
     Group,
     /// A service account, used by an application.
+    #[strum(to_string = "service account")]
     Service,
 }
 
@@ -64,16 +67,6 @@ impl ObjectKind {
     /// The object kind that has this code.
     pub fn of_byte(byte: u8) -> Option<Self> {
         Self::ALL.iter().copied().find(|kind| kind.byte() == byte)
-    }
-}
-
-impl fmt::Display for ObjectKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::User => "account",
-            Self::Group => "group",
-            Self::Service => "service account",
-        })
     }
 }
 

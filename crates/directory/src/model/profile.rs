@@ -263,28 +263,37 @@ fn is_nonspacing_mark(profile: &UsernameCaseMapped, character: char) -> bool {
 
 /// Converts an error of the crate `precis-core` to the reason why a name is invalid.
 fn to_name_error(kind: NameKind, text: &str, error: Error) -> InvalidNameReason {
-    let info = match error {
-        Error::BadCodepoint(info)
-        | Error::Unexpected(
-            UnexpectedError::ContextRuleNotApplicable(info)
-            | UnexpectedError::MissingContextRule(info),
-        ) => info,
-        // The crate `precis-core` reports no position for a contextual character at the start or
-        // the end of the text.
-        Error::Unexpected(
-            UnexpectedError::Undefined | UnexpectedError::ProfileRuleNotApplicable,
-        ) => {
-            let position = first_contextual(text) - 1;
-            let code_point = text.chars().nth(position).map_or(0, u32::from);
-            CodepointInfo::new(code_point, position, DerivedPropertyValue::ContextJ)
-        }
-        Error::Invalid => return InvalidNameReason::Unstable { kind },
+    let Some(info) = rejected_character(text, error) else {
+        return InvalidNameReason::Unstable { kind };
     };
     InvalidNameReason::Character {
         kind,
         code_point: info.cp,
         position: info.position + 1,
         fault: fault(&info),
+    }
+}
+
+/// The character of `text` that caused an error of the crate `precis-core`. `None` if the error
+/// concerns the text as a whole.
+pub(crate) fn rejected_character(text: &str, error: Error) -> Option<CodepointInfo> {
+    match error {
+        Error::BadCodepoint(info)
+        | Error::Unexpected(
+            UnexpectedError::ContextRuleNotApplicable(info)
+            | UnexpectedError::MissingContextRule(info),
+        ) => Some(info),
+        // The crate reports no position for a contextual character at the start or the end of the
+        // text.
+        Error::Unexpected(
+            UnexpectedError::Undefined | UnexpectedError::ProfileRuleNotApplicable,
+        ) => {
+            let index = text.chars().position(is_contextual).unwrap_or(0);
+            let code_point = text.chars().nth(index).map_or(0, u32::from);
+            let property = DerivedPropertyValue::ContextJ;
+            Some(CodepointInfo::new(code_point, index, property))
+        }
+        Error::Invalid => None,
     }
 }
 
@@ -306,19 +315,12 @@ fn fault(info: &CodepointInfo) -> CharacterError {
     }
 }
 
-/// Position of the first character that PRECIS allows only in some contexts, counted from 1.
-/// Returns 1 if there is none.
-pub(crate) fn first_contextual(text: &str) -> usize {
-    let class = FreeformClass::default();
-    let contextual = |character: char| {
-        matches!(
-            class.get_value_from_char(character),
-            DerivedPropertyValue::ContextJ | DerivedPropertyValue::ContextO
-        )
-    };
-    text.chars()
-        .position(contextual)
-        .map_or(1, |index| index + 1)
+/// Whether PRECIS allows a character only in some contexts.
+fn is_contextual(character: char) -> bool {
+    matches!(
+        FreeformClass::default().get_value_from_char(character),
+        DerivedPropertyValue::ContextJ | DerivedPropertyValue::ContextO
+    )
 }
 
 #[cfg(test)]

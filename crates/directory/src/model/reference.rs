@@ -6,13 +6,15 @@ use std::borrow::Cow;
 
 use crate::{
     engine::{
-        command::ObjectSelector, execute::ExecutionError, rejection::Rejection, view::StateView,
+        command::ObjectSelector,
+        execute::{ExecutionError, reject, reject_violation},
+        rejection::Rejection,
+        view::StateView,
     },
     model::{
         edit::{AttributeEdit, EditAction},
         name::{GroupName, Username},
         object::{DirectoryObject, SchemaViolation},
-        schema::{AttributeNumber, Schema, SchemaAttribute},
         syntax::{AttributeSyntax, referenced},
         value::AttributeValue,
     },
@@ -26,61 +28,49 @@ pub(crate) fn resolve<'e, V: StateView>(
     object: &DirectoryObject,
     edits: &'e [AttributeEdit],
 ) -> Result<Cow<'e, [AttributeEdit]>, ExecutionError<V::Error>> {
-    let schema = view.schema();
-    if !edits
-        .iter()
-        .any(|edit| row(schema, edit.attribute).is_some())
-    {
-        return Ok(Cow::Borrowed(edits));
-    }
-    let resolved = edits.iter().map(|edit| {
-        let values = |values: &[AttributeValue], must_exist| {
-            let Some(row) = row(schema, edit.attribute) else {
-                return Ok(values.to_vec());
+    let mut resolved = Cow::Borrowed(edits);
+    for (index, edit) in edits.iter().enumerate() {
+        let row = view.schema().by_number(edit.attribute);
+        let Some(row) = row.filter(|row| row.syntax.is_reference()) else {
+            continue;
+        };
+        let is_removal = matches!(edit.action, EditAction::Remove(_));
+        let (EditAction::Add(values) | EditAction::Remove(values) | EditAction::Replace(values)) =
+            &mut resolved.to_mut()[index].action
+        else {
+            continue;
+        };
+        for value in values {
+            if object.values(row.number).contains(value) {
+                continue;
+            }
+            let id = if row.syntax == AttributeSyntax::GroupReference {
+                referenced_group(view, value)?
+            } else {
+                referenced_account(view, value)?
             };
-            let stored = object.values(edit.attribute);
-            let values = values.iter().map(|value| {
-                let found = if stored.contains(value) {
-                    Some(value.clone())
-                } else if row.syntax == AttributeSyntax::GroupReference {
-                    referenced_group(view, value)?
-                } else {
-                    referenced_account(view, value)?
-                };
-                match found {
-                    Some(id) => Ok(id),
-                    None if must_exist && row.syntax == AttributeSyntax::GroupReference => {
-                        Err(ExecutionError::Rejected(Rejection::SchemaViolation {
-                            attribute: schema.name(row.number),
-                            violation: SchemaViolation::NoSuchGroup,
-                        }))
-                    }
-                    // Report a missing account only for a well-formed reference. The schema check
-                    // rejects values of the wrong type or length later.
-                    None if must_exist && row.syntax.accepts(value) => {
-                        Err(ExecutionError::Rejected(Rejection::ReferenceInvalid {
-                            attribute: schema.name(row.number),
-                            value: value.clone(),
-                        }))
-                    }
-                    None => Ok(value.clone()),
+            match id {
+                Some(id) => *value = id,
+                None if is_removal => {}
+                None if row.syntax == AttributeSyntax::GroupReference => {
+                    return reject_violation(
+                        view.schema(),
+                        row.number,
+                        SchemaViolation::NoSuchGroup,
+                    );
                 }
-            });
-            values.collect::<Result<Vec<_>, _>>()
-        };
-        let action = match &edit.action {
-            EditAction::Add(added) => EditAction::Add(values(added, true)?),
-            EditAction::Remove(removed) => EditAction::Remove(values(removed, false)?),
-            EditAction::Replace(replacing) => EditAction::Replace(values(replacing, true)?),
-            EditAction::Clear => EditAction::Clear,
-            EditAction::Assign => EditAction::Assign,
-        };
-        Ok(AttributeEdit {
-            attribute: edit.attribute,
-            action,
-        })
-    });
-    resolved.collect::<Result<_, _>>().map(Cow::Owned)
+                None if row.syntax.accepts(value) => {
+                    return reject(Rejection::ReferenceInvalid {
+                        attribute: view.schema().name(row.number),
+                        value: value.clone(),
+                    });
+                }
+                // The schema check rejects a value of the wrong type or length later.
+                None => {}
+            }
+        }
+    }
+    Ok(resolved)
 }
 
 /// Finds the account that a reference names, and returns its id as an attribute value; `None` if no
@@ -99,34 +89,28 @@ pub fn referenced_account<O: StateView>(
             Err(_) => return Ok(None),
         },
     };
-    let found = selector.find_in(objects, |id| objects.object(id))?;
-    Ok(found
-        .ok()
-        .map(|found| AttributeValue::Text(found.id.to_string())))
+    find_id(objects, &selector)
 }
 
 fn referenced_group<V: StateView>(
     view: &V,
     value: &AttributeValue,
 ) -> Result<Option<AttributeValue>, V::Error> {
-    let by_name = || {
-        GroupName::from_stored(value.to_string())
-            .ok()
-            .map(ObjectSelector::GroupName)
+    let selector = match referenced(value) {
+        Some(id) => ObjectSelector::GroupId(id),
+        None => match GroupName::from_stored(value.to_string()) {
+            Ok(name) => ObjectSelector::GroupName(name),
+            Err(_) => return Ok(None),
+        },
     };
-    let Some(selector) = referenced(value)
-        .map(ObjectSelector::GroupId)
-        .or_else(by_name)
-    else {
-        return Ok(None);
-    };
-    let found = selector.find_in(view, |id| view.object(id))?;
-    Ok(found
-        .ok()
-        .map(|object| AttributeValue::Text(object.id.to_string())))
+    find_id(view, &selector)
 }
 
-fn row(schema: &Schema, number: AttributeNumber) -> Option<&SchemaAttribute> {
-    let row = schema.by_number(number);
-    row.filter(|row| row.syntax.is_reference())
+/// The id of the selected object as an attribute value; `None` if it does not exist.
+fn find_id<V: StateView>(
+    view: &V,
+    selector: &ObjectSelector,
+) -> Result<Option<AttributeValue>, V::Error> {
+    let object = selector.find_in(view, |id| view.object(id))?.ok();
+    Ok(object.map(|object| AttributeValue::Text(object.id.to_string())))
 }

@@ -159,11 +159,7 @@ impl Schema {
     #[must_use]
     pub fn with(&self, row: SchemaAttribute) -> Self {
         assert!(row.number.is_site_attribute());
-        assert!(
-            self.rows
-                .iter()
-                .all(|existing| existing.number < row.number)
-        );
+        assert!(self.rows.iter().all(|other| other.number < row.number));
         let mut rows: Vec<_> = self.rows.iter().cloned().chain([row]).collect();
         let (builtin, custom) = rows.split_at_mut(self.rows.len() - self.site_attributes().len());
         let is_taken = |name: &str| custom.iter().any(|row| row.name.eq_ignore_ascii_case(name));
@@ -171,11 +167,8 @@ impl Schema {
             while is_taken(&row.name) {
                 row.name = format!("quorid_{}", row.name).into();
             }
-            if row
-                .ldap
-                .iter()
-                .any(|ldap_name| is_taken(&ldap_name.replace('-', "_")))
-            {
+            let mut ldap_names = row.ldap.iter();
+            if ldap_names.any(|name| is_taken(&name.replace('-', "_"))) {
                 row.ldap = &[];
             }
         }
@@ -345,11 +338,8 @@ impl ReadAccess {
     pub const ALL: [Self; 2] = [Self::Everyone, Self::Staff];
 
     /// Name of the `read_by` value in the API, in files and on the command line.
-    pub const fn as_str(self) -> &'static str {
-        match self {
-            Self::Everyone => "everyone",
-            Self::Staff => "staff",
-        }
+    pub fn as_str(self) -> &'static str {
+        self.into()
     }
 
     /// Parses a `read_by` value from the name that [`as_str`](Self::as_str) returns.
@@ -360,7 +350,8 @@ impl ReadAccess {
 
 /// The clients that can read an attribute if the servers have `access = "closed"`. With
 /// `access = "open"`, every client can read every attribute.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, IntoStaticStr)]
+#[strum(serialize_all = "snake_case")]
 pub enum ReadAccess {
     /// Every client that can read the directory can read the attribute.
     Everyone,

@@ -229,7 +229,7 @@ impl AttributeSyntax {
             Self::RealName => FullName::parse(invisible::trim(text))?.as_str().to_owned(),
             Self::GroupName => invisible::check_visible(group_name(text)?)?,
             Self::Line { .. } => line()?,
-            Self::Text { bytes_max } => plain(text, bytes_max, TEXT, |c| {
+            Self::Text { bytes_max } => normalize(text, bytes_max, TEXT, |c| {
                 !c.is_control() || matches!(c, '\n' | '\t')
             })?,
             Self::Mail => email(&line()?)?,
@@ -258,7 +258,7 @@ impl AttributeSyntax {
 
     /// Normalises a value that has one line.
     fn line(self, text: &str) -> Result<String, ValueError> {
-        plain(text, self.bytes_max(), LINE, |c| !c.is_control())
+        normalize(text, self.bytes_max(), LINE, |c| !c.is_control())
     }
 
     /// Maximum length in bytes of a value with this syntax.
@@ -269,16 +269,14 @@ impl AttributeSyntax {
             Self::GroupName | Self::GroupReference => 128,
             Self::Line { bytes_max } | Self::Text { bytes_max } => bytes_max,
             Self::Mail => 254,
-            Self::Phone => 64,
+            Self::Phone | Self::Zone => 64,
             Self::PosixNumber => 8,
             Self::Flag => 5,
-            Self::Role => 32,
-            Self::Time => 32,
+            Self::Role | Self::Time => 32,
             Self::Path | Self::RedirectUri | Self::WebAddress => 1024,
             Self::TokenLifetime | Self::SigningAlgorithm => 16,
             Self::Gecos => 255,
             Self::Language => 35,
-            Self::Zone => 64,
             Self::SshKey => 8192,
             Self::Oauth(syntax) => syntax.bytes_max(),
         }
@@ -324,9 +322,16 @@ impl AttributeSyntax {
 
     /// Whether the [key](Self::key) of a value is its text with all ASCII letters in lower case.
     pub(crate) fn has_lower_case_keys(self) -> bool {
+        // Usernames are stored in lower case.
+        self == Self::LoginName || self.ignores_case()
+    }
+
+    /// Whether values that differ only in the case of ASCII letters are equal. Stored keys depend
+    /// on this list.
+    fn ignores_case(self) -> bool {
         matches!(
             self,
-            Self::LoginName | Self::GroupName | Self::Line { .. } | Self::Text { .. } | Self::Mail
+            Self::GroupName | Self::Line { .. } | Self::Text { .. } | Self::Mail
         )
     }
 
@@ -334,38 +339,19 @@ impl AttributeSyntax {
     /// the case of ASCII letters only, because all servers need the same keys, whatever their
     /// Unicode tables.
     pub fn key(self, value: &AttributeValue) -> Vec<u8> {
-        match value {
-            AttributeValue::Text(text) => match self {
-                Self::GroupName | Self::Line { .. } | Self::Text { .. } | Self::Mail => {
-                    text.to_ascii_lowercase().into_bytes()
-                }
-                Self::LoginName
-                | Self::RealName
-                | Self::Phone
-                | Self::Language
-                | Self::Zone
-                | Self::PosixNumber
-                | Self::Flag
-                | Self::Role
-                | Self::Time
-                | Self::Path
-                | Self::Gecos
-                | Self::SshKey
-                | Self::Reference
-                | Self::GroupReference
-                | Self::RedirectUri
-                | Self::WebAddress
-                | Self::TokenLifetime
-                | Self::SigningAlgorithm => text.clone().into_bytes(),
-                Self::Oauth(syntax) => syntax.key(text),
-            },
-            AttributeValue::Number(number) => number.to_be_bytes().to_vec(),
+        match (self, value) {
+            (_, AttributeValue::Number(number)) => number.to_be_bytes().to_vec(),
+            (Self::Oauth(syntax), AttributeValue::Text(text)) => syntax.key(text),
+            (_, AttributeValue::Text(text)) if self.ignores_case() => {
+                text.to_ascii_lowercase().into_bytes()
+            }
+            (_, AttributeValue::Text(text)) => text.clone().into_bytes(),
         }
     }
 }
 
 /// Trims an attribute value, converts it to Unicode form C, and checks its length and characters.
-fn plain(
+fn normalize(
     text: &str,
     bytes_max: usize,
     expected: &'static str,

@@ -19,7 +19,7 @@ use crate::model::{
 
 /// Attributes that managers set, but that can also change through an identity provider, a rename,
 /// wrong passwords, a counter, or inactivity.
-const INFLUENCED: [AttributeNumber; 7] = [
+const EXCLUDED_ATTRIBUTES: [AttributeNumber; 7] = [
     DISABLED,
     GIVEN_NAME,
     FAMILY_NAME,
@@ -81,7 +81,7 @@ impl MemberRule {
         matches!(row.changed_by, WriteAccess::Manager | WriteAccess::Operator)
             && row.kinds.contains(&ObjectKind::User)
             && !row.number.yields_name()
-            && !INFLUENCED.contains(&row.number)
+            && !EXCLUDED_ATTRIBUTES.contains(&row.number)
     }
 
     /// Whether a user with these attributes is a member.
@@ -116,7 +116,7 @@ impl MemberRule {
                 .map(|filter| Self::from_filter(schema, filter))
                 .collect()
         };
-        let usable = |number| {
+        let allowed_row = |number| {
             let row = schema.by_number(number).filter(|row| Self::may_name(row));
             row.ok_or_else(|| InvalidRule::Attribute(schema.name(number).name.into_owned()))
         };
@@ -125,21 +125,19 @@ impl MemberRule {
             SearchFilter::Or(filters) => Self::Or(all(filters)?),
             SearchFilter::Not(filter) => Self::Not(Box::new(Self::from_filter(schema, *filter)?)),
             SearchFilter::Present { attribute } => {
-                Self::Begins(usable(attribute)?.number, String::new())
+                Self::Begins(allowed_row(attribute)?.number, String::new())
             }
             SearchFilter::Like { attribute, like } => {
-                Self::Begins(usable(attribute)?.number, like.begins)
+                Self::Begins(allowed_row(attribute)?.number, like.begins)
             }
             SearchFilter::Equal {
                 attribute, value, ..
             } => {
-                let syntax = usable(attribute)?.syntax;
+                let syntax = allowed_row(attribute)?.syntax;
                 let text = value.to_string();
                 if syntax == AttributeSyntax::Flag && !["true", "false"].contains(&text.as_str()) {
-                    return Err(InvalidRule::Value(
-                        schema.name(attribute),
-                        "`true` or `false`",
-                    ));
+                    let expected = "`true` or `false`";
+                    return Err(InvalidRule::Value(schema.name(attribute), expected));
                 }
                 if syntax.is_reference() && referenced(&value).is_none() {
                     return Err(InvalidRule::Value(schema.name(attribute), "an account ID"));

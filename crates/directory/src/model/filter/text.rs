@@ -37,10 +37,10 @@ impl SearchFilter {
         if text.len() > Self::BYTES_MAX {
             return Err(InvalidSearchFilter::TooLong { bytes: text.len() });
         }
-        let mut parser = SearchFilterParser {
+        let mut parser = Parser {
             schema,
             text,
-            at: 0,
+            cursor: 0,
             terms: 0,
             is_verbatim,
         };
@@ -103,23 +103,23 @@ pub enum InvalidSearchFilter {
     },
 }
 
-struct SearchFilterParser<'t> {
+struct Parser<'t> {
     schema: &'t Schema,
     text: &'t str,
     /// Byte offset of the parser in the filter text.
-    at: usize,
+    cursor: usize,
     terms: usize,
     is_verbatim: bool,
 }
 
 /// The right side of a filter condition `attribute=value`.
-enum SearchFilterOperand {
+enum Operand {
     Any,
     Prefix(String),
     Equal(String),
 }
 
-impl<'t> SearchFilterParser<'t> {
+impl<'t> Parser<'t> {
     fn parse_or(&mut self, depth: usize) -> Result<SearchFilter, InvalidSearchFilter> {
         let mut filters = vec![self.parse_and(depth)?];
         while self.word("or") {
@@ -138,7 +138,7 @@ impl<'t> SearchFilterParser<'t> {
 
     fn parse_unary(&mut self, depth: usize) -> Result<SearchFilter, InvalidSearchFilter> {
         if depth > SearchFilter::DEPTH_MAX {
-            let position = self.at + 1;
+            let position = self.cursor + 1;
             return Err(InvalidSearchFilter::TooDeep { position });
         }
         if self.word("not") {
@@ -147,11 +147,11 @@ impl<'t> SearchFilterParser<'t> {
         if self.peek() != Some('(') {
             return self.condition();
         }
-        self.at += 1;
+        self.cursor += 1;
         let filter = self.parse_or(depth + 1)?;
         match self.peek() {
             Some(')') => {
-                self.at += 1;
+                self.cursor += 1;
                 Ok(filter)
             }
             _ => Err(self.unexpected("`)`, `and` or `or`")),
@@ -172,14 +172,14 @@ impl<'t> SearchFilterParser<'t> {
         if name.is_empty() {
             return Err(self.unexpected("an attribute name"));
         }
-        self.at += length;
+        self.cursor += length;
         if name == "last_login" && self.peek() == Some('>') {
             return self.logged_in_since();
         }
         if self.peek() != Some('=') {
             return Err(self.unexpected("`=` and a value"));
         }
-        self.at += 1;
+        self.cursor += 1;
         // Verbatim filters are stored, so they must use exact attribute names.
         let attribute = if self.is_verbatim {
             self.schema.by_name(name)?
@@ -189,25 +189,21 @@ impl<'t> SearchFilterParser<'t> {
         let pattern = self.pattern()?;
         let number = attribute.number;
         Ok(match pattern {
-            SearchFilterOperand::Any => SearchFilter::Present { attribute: number },
-            SearchFilterOperand::Prefix(begins) if self.is_verbatim => SearchFilter::Like {
-                attribute: number,
-                like: WildcardTextPattern {
-                    begins,
-                    ..WildcardTextPattern::new("", &[], "")
-                },
-            },
-            SearchFilterOperand::Equal(text) if self.is_verbatim => {
+            Operand::Any => SearchFilter::Present { attribute: number },
+            Operand::Prefix(prefix) => {
+                let mut like = WildcardTextPattern::new(&prefix, &[], "");
+                if self.is_verbatim {
+                    like.begins = prefix;
+                }
+                SearchFilter::Like {
+                    attribute: number,
+                    like,
+                }
+            }
+            Operand::Equal(text) if self.is_verbatim => {
                 SearchFilter::equal(number, AttributeValue::Text(text))
             }
-            SearchFilterOperand::Prefix(prefix) => SearchFilter::Like {
-                attribute: number,
-                like: WildcardTextPattern::new(&prefix, &[], ""),
-            },
-            SearchFilterOperand::Equal(text) => {
-                let value = value(attribute, &text)?;
-                SearchFilter::equal(number, value)
-            }
+            Operand::Equal(text) => SearchFilter::equal(number, value(attribute, &text)?),
         })
     }
 
@@ -220,11 +216,11 @@ impl<'t> SearchFilterParser<'t> {
         });
         let (day, rest) =
             parsed.ok_or_else(|| self.unexpected("`>=` and a date such as 2026-10-01"))?;
-        self.at = self.text.len() - rest.len();
+        self.cursor = self.text.len() - rest.len();
         Ok(SearchFilter::LoggedInSince(Time(day)))
     }
 
-    fn pattern(&mut self) -> Result<SearchFilterOperand, InvalidSearchFilter> {
+    fn pattern(&mut self) -> Result<Operand, InvalidSearchFilter> {
         if self.peek() == Some('"') {
             return self.quoted().map(SearchFilterOperand::Equal);
         }
@@ -233,14 +229,14 @@ impl<'t> SearchFilterParser<'t> {
         let word = &rest[..rest.find(is_delimiter).unwrap_or(rest.len())];
         let pattern = match word.strip_suffix('*') {
             _ if word.is_empty() => return Err(self.unexpected("a value, `*` or a quoted string")),
-            Some("") => SearchFilterOperand::Any,
-            Some(prefix) if !prefix.contains('*') => SearchFilterOperand::Prefix(prefix.to_owned()),
-            None if !word.contains('*') => SearchFilterOperand::Equal(word.to_owned()),
+            Some("") => Operand::Any,
+            Some(prefix) if !prefix.contains('*') => Operand::Prefix(prefix.to_owned()),
+            None if !word.contains('*') => Operand::Equal(word.to_owned()),
             Some(_) | None => {
                 return Err(self.unexpected("a quoted value, or a value with `*` only at the end"));
             }
         };
-        self.at += word.len();
+        self.cursor += word.len();
         Ok(pattern)
     }
 
@@ -256,14 +252,14 @@ impl<'t> SearchFilterParser<'t> {
                 '\\' => match characters.next() {
                     Some((_, c @ ('"' | '\\'))) => text.push(c),
                     _ => {
-                        self.at += offset;
+                        self.cursor += offset;
                         return Err(self.unexpected("`\\\"` or `\\\\`"));
                     }
                 },
                 c => text.push(c),
             }
         }
-        self.at = self.text.len();
+        self.cursor = self.text.len();
         Err(self.unexpected("`\"`"))
     }
 
@@ -279,7 +275,7 @@ impl<'t> SearchFilterParser<'t> {
             after.starts_with(|c: char| c.is_whitespace() || c == '(') || after.is_empty()
         });
         if matches && is_whole_word {
-            self.at += word.len();
+            self.cursor += word.len();
         }
         matches && is_whole_word
     }
@@ -288,16 +284,16 @@ impl<'t> SearchFilterParser<'t> {
     fn peek(&mut self) -> Option<char> {
         let rest = self.rest();
         let trimmed = rest.trim_start();
-        self.at += rest.len() - trimmed.len();
+        self.cursor += rest.len() - trimmed.len();
         trimmed.chars().next()
     }
 
     fn rest(&self) -> &'t str {
-        &self.text[self.at..]
+        &self.text[self.cursor..]
     }
 
     fn unexpected(&self, expected: &'static str) -> InvalidSearchFilter {
-        let position = self.at + 1;
+        let position = self.cursor + 1;
         InvalidSearchFilter::Syntax { position, expected }
     }
 }

@@ -168,10 +168,9 @@ impl OauthSyntax {
 
     pub(super) fn normal(self, text: &str) -> Result<String, ValueError> {
         let text = super::invisible::trim(text);
-        check_shape(
-            self != Self::PublicKey || !text.contains("PRIVATE KEY"),
-            NOT_PRIVATE,
-        )?;
+        if self == Self::PublicKey {
+            check_shape(!text.contains("PRIVATE KEY"), NOT_PRIVATE)?;
+        }
         check_length(text, self.bytes_max())?;
         let accept_if = |is_valid: bool, expected: &'static str| {
             check_shape(is_valid, expected).map(|()| text.to_owned())
@@ -180,24 +179,20 @@ impl OauthSyntax {
             Self::ApiAddress => uri::absolute(text, API_ADDRESS),
             Self::Scope => {
                 check_chars(text, SCOPE, is_scope_character)?;
-                check_shape(!IDENTITY_SCOPES.contains(&text), OWN_SCOPE)?;
-                Ok(text.to_owned())
+                accept_if(!IDENTITY_SCOPES.contains(&text), OWN_SCOPE)
             }
             Self::Grant => {
                 let (service, name) = text.split_once(':').unwrap_or_default();
                 let has_valid_length = (1..=Self::Scope.bytes_max()).contains(&name.len());
-                check_shape(
-                    has_valid_length && name.chars().all(is_scope_character),
-                    GRANT,
-                )?;
+                check_shape(has_valid_length, GRANT)?;
+                check_shape(name.chars().all(is_scope_character), GRANT)?;
                 Ok(format!("{}:{name}", Username::parse(service)?.as_str()))
             }
             Self::Claim => {
                 check_chars(text, CLAIM, |c| c.is_ascii_graphic())?;
                 let (name, attribute) = text.split_once('=').unwrap_or_default();
                 check_shape(!name.is_empty() && !attribute.is_empty(), CLAIM)?;
-                check_shape(!is_registered(name), OWN_CLAIM)?;
-                Ok(text.to_owned())
+                accept_if(!is_registered(name), OWN_CLAIM)
             }
             Self::Subject => accept_if(
                 Subject::parse(text).is_some(),
@@ -215,10 +210,8 @@ impl OauthSyntax {
                 let (index, address) = text.split_once('=').unwrap_or_default();
                 let expected = "an index and an ACS URL, such as 1=https://wiki.example.org/acs";
                 let index: u16 = index.parse().or(Err(ValueError::Shape { expected }))?;
-                Ok(format!(
-                    "{index}={}",
-                    AttributeSyntax::RedirectUri.normal(address)?
-                ))
+                let address = AttributeSyntax::RedirectUri.normal(address)?;
+                Ok(format!("{index}={address}"))
             }
             Self::SamlScope => {
                 let is_domain = text.starts_with(|c: char| c.is_ascii_alphanumeric())
@@ -238,11 +231,8 @@ impl OauthSyntax {
                     && path.len() <= PATH_MAX
                     && !path.contains(&String::new());
                 check_shape(is_path && is_template(claim), MAPPED_CLAIM)?;
-                check_shape(
-                    !is_registered(&path[0]) || REPLACEABLE_CLAIMS.contains(&name),
-                    FREE_CLAIM,
-                )?;
-                Ok(text.to_owned())
+                let is_free = !is_registered(&path[0]) || REPLACEABLE_CLAIMS.contains(&name);
+                accept_if(is_free, FREE_CLAIM)
             }
             Self::TokenFormat => accept_if(text == KEYCLOAK, KEYCLOAK),
             Self::AcrLevel => accept_if(Level::parse(text).is_some(), ACR_LEVEL),
@@ -252,10 +242,8 @@ impl OauthSyntax {
             }
             Self::SecureAddress => {
                 let address = AttributeSyntax::WebAddress.normal(text)?;
-                check_shape(
-                    address.starts_with("https://"),
-                    "a URL that begins with https://",
-                )?;
+                let expected = "a URL that begins with https://";
+                check_shape(address.starts_with("https://"), expected)?;
                 Ok(address)
             }
             Self::PublicKey => public_key(text),
@@ -268,8 +256,7 @@ impl OauthSyntax {
             Self::Link => provider::link(text),
             Self::SamlAttribute => {
                 check_chars(text, SAML_ATTRIBUTE, |c| c == ' ' || c.is_ascii_graphic())?;
-                check_shape(is_template(text), SAML_ATTRIBUTE)?;
-                Ok(text.to_owned())
+                accept_if(is_template(text), SAML_ATTRIBUTE)
             }
         }
     }

@@ -169,18 +169,14 @@ pub(super) fn zone(text: String) -> Result<String, ValueError> {
 /// must match the key type before the data.
 pub(super) fn ssh_key(text: String) -> Result<String, ValueError> {
     let mut fields = text.split_ascii_whitespace();
-    let (name, key) = (
-        fields.next().unwrap_or_default(),
-        fields.next().unwrap_or_default(),
-    );
+    let name = fields.next().unwrap_or_default();
+    let key = fields.next().unwrap_or_default();
     let blob = STANDARD.decode(key).unwrap_or_default();
     let embedded_type = blob
         .split_first_chunk::<4>()
         .and_then(|(length, rest)| rest.get(..usize::try_from(u32::from_be_bytes(*length)).ok()?));
-    check_shape(
-        !name.is_empty() && embedded_type == Some(name.as_bytes()),
-        SSH_KEY,
-    )?;
+    let has_same_type = embedded_type == Some(name.as_bytes());
+    check_shape(!name.is_empty() && has_same_type, SSH_KEY)?;
     Ok(text)
 }
 

@@ -49,11 +49,11 @@ pub(super) fn quirk(text: &str) -> Result<String, ValueError> {
 }
 
 pub(super) fn claim_value(text: &str) -> Result<String, ValueError> {
-    pair(text, CLAIM_VALUE)
+    claim_pair(text, CLAIM_VALUE)
 }
 
 pub(super) fn linking_claim(text: &str) -> Result<String, ValueError> {
-    let text = pair(text, LINKING_CLAIM)?;
+    let text = claim_pair(text, LINKING_CLAIM)?;
     let claim = text.split('=').next().unwrap_or_default();
     let is_changeable = CHANGEABLE_CLAIMS
         .iter()
@@ -63,12 +63,12 @@ pub(super) fn linking_claim(text: &str) -> Result<String, ValueError> {
 }
 
 pub(super) fn provider_claim(text: &str) -> Result<String, ValueError> {
-    let (provider, claim) = of_provider(text, PROVIDER_CLAIM)?;
-    Ok(format!("{provider}:{}", pair(claim, PROVIDER_CLAIM)?))
+    let (provider, claim) = split_provider(text, PROVIDER_CLAIM)?;
+    Ok(format!("{provider}:{}", claim_pair(claim, PROVIDER_CLAIM)?))
 }
 
 pub(super) fn workload(text: &str) -> Result<String, ValueError> {
-    let (provider, subject) = of_provider(text, WORKLOAD)?;
+    let (provider, subject) = split_provider(text, WORKLOAD)?;
     check_shape(!subject.contains('*'), EXACT_SUBJECT)?;
     Ok(format!("{provider}:{subject}"))
 }
@@ -82,7 +82,7 @@ pub(super) fn link(text: &str) -> Result<String, ValueError> {
 }
 
 /// Splits the name of a provider from the text after its colon.
-fn of_provider<'a>(
+fn split_provider<'a>(
     text: &'a str,
     expected: &'static str,
 ) -> Result<(Username, &'a str), ValueError> {
@@ -92,7 +92,7 @@ fn of_provider<'a>(
     Ok((Username::parse(provider)?, rest))
 }
 
-fn pair(text: &str, expected: &'static str) -> Result<String, ValueError> {
+fn claim_pair(text: &str, expected: &'static str) -> Result<String, ValueError> {
     check_chars(text, expected, |c| !c.is_control())?;
     let (claim, value) = text.split_once('=').unwrap_or_default();
     let (claim, value) = (claim.trim(), value.trim());
