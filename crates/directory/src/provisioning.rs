@@ -2,16 +2,16 @@
 //!
 //! An app with a `scim_address` or a `webhook_address` has a [`ProvisioningTarget`] for each. There
 //! is no queue: the leader reads the history after the target's cursor. For SCIM, it compares the
-//! directory with the [`RemoteCopy`] of each object.
+//! directory with the [`RemoteCopy`] of each object: the record of what the target has of it.
 //!
 //! **Invariant:** a copy is stored as [`CopyState::Unknown`] before a request can change it at the
-//! target. So whatever a leader had begun, the next one finds it, and a copy in another state is
-//! what the target has confirmed.
+//! target. So a new leader finds all interrupted requests, and a copy in any other state has been
+//! confirmed by the target.
 //!
 //! A leader that finds an unknown copy sends the object at once and again after a minute, because
-//! no sender can keep a deposed leader's request from arriving late.
+//! a request of the previous leader may still arrive and overwrite the first one.
 //!
-//! **Invariant:** a user counts as deprovisioned only if their copy was `checked` after their
+//! **Invariant:** a user counts as deprovisioned only if the target has confirmed that after their
 //! departure and after the last restore. [`Deprovisioning`] has the conditions. The status follows
 //! from the copies and the user's checklist alone, so every server can compute it.
 
@@ -49,7 +49,7 @@ pub use scim::{Plan, ScimUser, Scope, Step, Wanted};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Display, IntoStaticStr)]
 #[strum(serialize_all = "snake_case")]
 pub enum Protocol {
-    /// The present state of the users and groups that may open the app (RFC 7644).
+    /// The present state of the users and groups with access to the app (RFC 7644).
     Scim,
     /// Every change of the directory, in order (Standard Webhooks).
     Webhook,
@@ -59,7 +59,7 @@ impl Protocol {
     /// Both protocols.
     pub const ALL: [Self; 2] = [Self::Scim, Self::Webhook];
 
-    /// Name in the API, in metrics and on the command line.
+    /// Name in stored keys, in the API, in metrics and on the command line.
     pub fn as_str(self) -> &'static str {
         self.into()
     }
@@ -114,7 +114,7 @@ pub struct ProvisioningTarget {
     pub secrets: Vec<Vec<u8>>,
     /// Time at which the first secret was set.
     pub secret_set: Time,
-    /// The part that the leader reports.
+    /// The progress that the leader has reported.
     pub progress: Progress,
     /// Number of users whose copy is active.
     pub accounts: u64,
@@ -124,7 +124,7 @@ pub struct ProvisioningTarget {
     pub namesakes: u64,
     /// A header of each webhook, as `name: value` and encrypted like the secrets; empty for none.
     pub header: Vec<u8>,
-    /// Revision of the last [`Question`]. It wakes the leader's sender.
+    /// Revision of the last request to recheck a user. A change of it wakes the leader's sender.
     pub asked: Revision,
 }
 
@@ -145,17 +145,17 @@ pub struct Progress {
     /// Last change that the target has confirmed. For SCIM, objects of earlier changes may still
     /// have failed copies.
     pub cursor: Revision,
-    /// All changes that were not sent as webhooks are after this revision.
+    /// Start (exclusive) of the range of revisions in which webhooks were skipped.
     pub lost_after: Revision,
-    /// The last change that was not sent as a webhook.
+    /// End (inclusive) of that range. Nothing was skipped unless it is above `lost_after`.
     pub lost_until: Revision,
     /// Whether all objects have to be compared with their copies.
     pub is_comparing: bool,
-    /// Time at which the target's own lists were last read; `None` if that is due.
+    /// Time at which all users and groups were last listed at the target; `None` if that is due.
     pub read: Option<Time>,
-    /// Number of deactivations that wait for an admin.
+    /// Number of deactivations that exceed the threshold and wait for an admin's approval.
     pub held: u64,
-    /// Number of deactivations that an admin has allowed to the next comparison.
+    /// Number of deactivations that an admin has approved for the next comparison.
     pub allowed: u64,
     /// Time of the first request that has failed since the last success.
     pub failing_since: Option<Time>,
@@ -167,9 +167,9 @@ pub struct Progress {
     pub lacks: Features,
     /// Whether a comparison has completed. Until then, the threshold does not apply to creations.
     pub is_synchronized: bool,
-    /// Number of creations that wait for an admin.
+    /// Number of creations that exceed the threshold and wait for an admin's approval.
     pub held_creations: u64,
-    /// Number of creations that an admin has allowed to the next comparison.
+    /// Number of creations that an admin has approved for the next comparison.
     pub allowed_creations: u64,
     /// Revision of the backup from which the cluster was restored. The former cluster may have sent
     /// more afterwards.
@@ -219,7 +219,7 @@ pub struct RemoteCopy {
     pub id: String,
     /// The target's id of a membership's group.
     pub group: String,
-    /// The content that the target has confirmed.
+    /// Whether the target has confirmed the item, and with which content.
     pub state: CopyState,
     /// Time at which the item is sent again, even without a change.
     pub due: Option<Time>,
@@ -243,9 +243,9 @@ pub struct RemoteCopy {
     pub unowned: u32,
     /// The target's ids of all other accounts that were ever found for the user.
     pub others: Vec<String>,
-    /// The names of the creations behind `has_conflict`.
+    /// The names in the creations that the target has rejected with 409.
     pub conflicts: Vec<SentNames>,
-    /// A digest of the last value that was sent for each attribute, in the order of `unowned`.
+    /// A digest of the last value that was sent for each attribute, in the order of their bits.
     pub sent: Vec<u64>,
 }
 
@@ -268,7 +268,7 @@ impl RemoteCopy {
 /// The content of a [`RemoteCopy`].
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum CopyState {
-    /// A request may be on its way, or has failed.
+    /// A request may be in flight, or has failed.
     #[default]
     Unknown,
     /// The target has the item, with the content of this digest.
@@ -291,8 +291,8 @@ pub enum Control {
     Resume,
     /// Reads a SCIM target's lists now, and repairs the differences.
     Compare,
-    /// Allows the deactivations and creations that the threshold holds, if they are no more than
-    /// this number.
+    /// Approves the deactivations and creations that exceed the threshold, if there are at most
+    /// this many.
     Approve(u64),
     /// Sets the cursor of webhooks. Changes after it are sent again, or those before it skipped.
     Rewind(Revision),

@@ -203,12 +203,12 @@ pub(crate) fn is_own_hold<O: ObjectView>(
 /// If an account is disabled without a stored hold, prepends an edit that stores the hold of the
 /// writer that disabled it, according to the history. This migrates accounts disabled below feature
 /// level 15. `edits` must already be authorized.
-pub(crate) fn assign_owner<'a, V: StateView>(
+pub(crate) fn migrate_hold<'a, V: StateView>(
     view: &V,
     account: &DirectoryObject,
     edits: &'a [AttributeEdit],
 ) -> Result<Cow<'a, [AttributeEdit]>, V::Error> {
-    let needs_owner = |edit: &AttributeEdit| {
+    let touches_holds = |edit: &AttributeEdit| {
         let mut texts = edit
             .action
             .values()
@@ -216,7 +216,7 @@ pub(crate) fn assign_owner<'a, V: StateView>(
             .filter_map(AttributeValue::as_text);
         edit.attribute == HOLDS || (edit.attribute == DISABLED && texts.any(is_true))
     };
-    if !edits.iter().any(needs_owner)
+    if !edits.iter().any(touches_holds)
         || account.holds() != [Hold::Manual]
         || view.level()? < FeatureLevel::HOLDS
     {
@@ -226,23 +226,23 @@ pub(crate) fn assign_owner<'a, V: StateView>(
     let concerns_flag = |record: &ChangeRecord| {
         record.attributes.contains_key(&DISABLED) || record.attributes.contains_key(&HOLDS)
     };
-    let owner = match last_change_where(view, Revision(0), account, concerns_flag)? {
+    let hold = match last_change_where(view, Revision(0), account, concerns_flag)? {
         Some((_, record)) if !record.attributes.contains_key(&HOLDS) => {
-            writer_of(view, account, &record)?
+            disabling_writer(view, account, &record)?
         }
         Some(_) | None => None,
     };
-    Ok(match owner {
-        Some(owner) => {
-            let set_owner = AttributeEdit::set(HOLDS, owner.value());
-            Cow::Owned([&[set_owner], edits].concat())
+    Ok(match hold {
+        Some(hold) => {
+            let store_hold = AttributeEdit::set(HOLDS, hold.value());
+            Cow::Owned([&[store_hold], edits].concat())
         }
         None => Cow::Borrowed(edits),
     })
 }
 
 /// The automatic writer that disabled an account in this change, if the record proves one.
-fn writer_of<O: ObjectView>(
+fn disabling_writer<O: ObjectView>(
     objects: &O,
     account: &DirectoryObject,
     record: &ChangeRecord,

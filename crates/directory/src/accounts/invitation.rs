@@ -30,7 +30,7 @@ pub fn is_unused_invitation<V: StateView>(
     let Some(password_version) = account.password_version else {
         return Ok(false);
     };
-    if !has_invited_names(account) {
+    if !has_placeholder_names(account) {
         return Ok(false);
     }
     let tokens = view.tokens_of(&account.id)?;
@@ -53,7 +53,7 @@ pub fn is_unused_invitation<V: StateView>(
 }
 
 /// Whether an account still has the names with which it was created for a new admin.
-pub(crate) fn has_invited_names(account: &DirectoryObject) -> bool {
+pub(crate) fn has_placeholder_names(account: &DirectoryObject) -> bool {
     let digits = account.username().strip_prefix(INVITED_USERNAME_PREFIX);
     account.text(REAL_NAME) == INVITED_FULL_NAME
         && digits.is_some_and(|suffix| {

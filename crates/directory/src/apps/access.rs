@@ -331,7 +331,7 @@ impl Admission {
         applicant: &Applicant,
         groups: &[ObjectId],
     ) -> Result<(), Refusal> {
-        let memberships = applicant.among(groups);
+        let memberships = applicant.memberships_in(groups);
         let latest_expiry = memberships.clone().map(|reach| reach.until).max();
         self.end_by(latest_expiry.ok_or(Refusal::NotInGroup)?);
         self.paths = memberships.map(|reach| applicant.path(reach)).collect();

@@ -136,6 +136,7 @@ impl<'a> Level<'a> {
         })
     }
 
+    /// Orders levels from the least demanding: by strength, and then by a shorter maximum age.
     fn rank(&self) -> (Strength, u64) {
         (self.strength, u64::MAX - self.max_age_s.unwrap_or(u64::MAX))
     }

@@ -14,7 +14,7 @@ mod requirements;
 pub(crate) use enrolment::check_own_change;
 pub use enrolment::{check_factor_change, has_confirmed_factor};
 pub use first_passkey::{has_credential, is_newcomer};
-pub(crate) use first_passkey::{has_passkey, replaces_password};
+pub(crate) use first_passkey::{has_passkey, is_passwordless_session};
 pub use import::{Import, ImportedAccount, ImportedCredentials};
 pub use requirements::{LoginRequirement, has_second_factor};
 use strum::IntoStaticStr;

@@ -32,6 +32,7 @@ use crate::{
 
 /// Maximum number of rows that one command ends, reads or removes.
 const STEP_ROWS: usize = 256;
+/// The attributes that limit the period in which an account can log in.
 const VALIDITY: [AttributeNumber; 2] = [VALID_FROM, EXPIRES];
 
 /// A task, and the time from which it is due.
@@ -154,7 +155,7 @@ pub(crate) fn upgrade_tokens<V: StateView>(
     let mut events: Vec<_> = deadlines.collect();
     if level >= FeatureLevel::SAFE_DEFAULTS {
         for token in &tokens {
-            if token.outlasted_its_user(view, now)? {
+            if token.belongs_to_leaver(view, now)? {
                 events.push(token.removal());
                 continue;
             }

@@ -218,7 +218,7 @@ impl<V: StateView> ObjectView for Draft<'_, V> {
     forward! { |draft| draft.base;
         has_sso() -> bool;
         tombstone(id: &ObjectId) -> Option<Tombstone>;
-        former_memberships(gone: &ObjectId) -> Vec<GroupMembership>;
+        former_memberships(deleted: &ObjectId) -> Vec<GroupMembership>;
         token(id: &TokenId) -> Option<AccountToken>;
         login_epoch() -> Revision;
         checklist_line(account: &ObjectId, app: &ObjectId) -> Option<Line>;
@@ -324,8 +324,8 @@ impl<V: StateView> StateView for Draft<'_, V> {
         staged_members(change: StagedChangeId, limit: usize) -> Vec<GroupMemberChange>;
         membership_requests(id: &ObjectId) -> Vec<delegation::Request>;
         provisioning_target(id: &TargetId) -> Option<ProvisioningTarget>;
-        copies_of(since: Revision, object: &ObjectId) -> BTreeMap<Item, RemoteCopy>;
-        first_copies(since: Revision, limit: usize) -> Vec<Item>;
+        copies_of(target_revision: Revision, object: &ObjectId) -> BTreeMap<Item, RemoteCopy>;
+        first_copies(target_revision: Revision, limit: usize) -> Vec<Item>;
         checklist(account: &ObjectId) -> Option<Checklist>;
         verifier(id: &ObjectId) -> Option<StoredHash>;
         tokens_of(account: &ObjectId) -> Vec<AccountToken>;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{
     accounts::{
-        holds::{assign_owner, check_last_admin},
+        holds::{check_last_admin, migrate_hold},
         login_alias::check_username,
         name_confirmation::{check_ssh_keys, confirm_rename},
     },
@@ -32,7 +32,8 @@ use crate::{
     groups::{
         delegation::{self, Term},
         members::{
-            DirectoryLimit, GroupMemberChanges, change_members, check_limit, check_nested_groups,
+            DirectoryLimit, GroupMemberChanges, GroupMembership, change_members, check_limit,
+            check_nested_groups,
         },
         origins::Origin,
         staged::prepare_deletion,
@@ -42,7 +43,6 @@ use crate::{
         change_record::ChangeRecord,
         deleted::{
             Ownership, end_own_reservation, find_owner, free_or_reserve, free_unique_values,
-            tombstone,
         },
         recorded::{DirectoryWideChange, DirectoryWideHistoryRecord, HistoryRecord, SettingDiff},
         retention::Retention,
@@ -223,7 +223,7 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
                 check_last_admin(view, self.stamp.time, self.principal, &before, edits)?;
                 let edits = confirm_rename(view, self.principal, &before, edits)?;
-                let edits = assign_owner(view, &before, &edits)?;
+                let edits = migrate_hold(view, &before, &edits)?;
                 let changes = ObjectEdits {
                     edits: &edits,
                     verifier,
@@ -409,15 +409,13 @@ impl<V: StateView> OperationExecution<'_, V> {
         let tokens = view.tokens_of(&id)?;
         events.extend(backchannel_logouts(view, stamp.time, &id, &tokens)?);
         events.extend(tokens.iter().map(AccountToken::removal));
-        let mut record = ChangeRecord::of_deletion(self.stamp, &object, ended.groups);
+        let mut record = ChangeRecord::for_deletion(self.stamp, &object, ended.groups);
         if object.kind == ObjectKind::Group
             && !is_large
             && view.level()? >= FeatureLevel::LASTING_REPORTS
         {
             memberships.retain(|membership| membership.group == id);
-            let removals = memberships
-                .iter()
-                .map(|membership| membership.change(false));
+            let removals = memberships.into_iter().map(GroupMembership::removal);
             record.last_members = Some(removals.collect());
         }
         Ok(Execution::object(object, record, events))
@@ -466,7 +464,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             DirectoryLimit::SiteAttributes,
             schema.site_attributes().len() + 1,
         )?;
-        let row = definition.clone().numbered(schema.next_of_site());
+        let row = definition.clone().numbered(schema.next_custom_number());
         let change = DirectoryWideChange::AttributeDefined(AttributeLabel {
             number: row.number,
             name: row.name.clone(),
@@ -649,7 +647,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         check_ssh_keys(view, &stamp.actor, Some(&before), &after)?;
         check_username(view, &stamp.actor, Some(&before), &after)?;
         let verifier = hash_for_link(Some(&before), &after, revision).or(verifier);
-        if let Some(home) = before.home_to_keep(&after, edits)
+        if let Some(home) = before.preserve_home(&after, edits)
             && view.level()? >= FeatureLevel::RENAME_KEEPS_HOME
         {
             edit(view, &mut after, &[home], None)?;
@@ -665,8 +663,8 @@ impl<V: StateView> OperationExecution<'_, V> {
             }
             None => GroupMemberChanges::default(),
         };
-        // A new hash of the same password changes nothing for the account: sessions that were opened
-        // with it stay valid, and the history has no record.
+        // A new hash of the same password changes nothing for the account: sessions that were
+        // opened with it stay valid, and the history has no record.
         let keeps_password = matches!(hash_change, HashChange::Rehash(_))
             && old_verifier.is_some()
             && view.level()? >= FeatureLevel::REHASH_KEEPS_VERSION;

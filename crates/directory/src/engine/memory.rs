@@ -72,9 +72,9 @@ pub struct MemoryState {
     staged_members: BTreeMap<(StagedChangeId, ObjectKind, ObjectId), GroupMemberChange>,
     deferred_redactions: BTreeMap<ObjectId, Revision>,
     tombstones: BTreeMap<ObjectId, Tombstone>,
-    former: BTreeSet<(ObjectId, GroupMembership)>,
+    former_memberships: BTreeSet<(ObjectId, GroupMembership)>,
     reserved: BTreeMap<UsernameReservation, Time>,
-    due: BTreeSet<Expiry>,
+    expiries: BTreeSet<Expiry>,
     outcomes: BTreeMap<RequestId, CommandOutcome>,
     timed_requests_floor: Time,
     changes: BTreeMap<Revision, HistoryRecord>,
@@ -205,11 +205,11 @@ impl MemoryState {
                 self.remove_expiry(tombstone.until, ExpiringItem::Tombstone(*id));
             }
             StateChangeEvent::FormerMembershipStored { gone, membership } => {
-                let is_new = self.former.insert((*gone, *membership));
+                let is_new = self.former_memberships.insert((*gone, *membership));
                 assert!(is_new, "{membership:?} ended before");
             }
             StateChangeEvent::FormerMembershipRemoved { gone, membership } => {
-                let existed = self.former.remove(&(*gone, *membership));
+                let existed = self.former_memberships.remove(&(*gone, *membership));
                 assert!(existed, "no {membership:?} that ended with {gone}");
             }
             StateChangeEvent::MembershipsSuspended { group } => {
@@ -320,12 +320,12 @@ impl MemoryState {
     }
 
     fn add_expiry(&mut self, time: Time, item: ExpiringItem) {
-        self.due.insert(Expiry { time, item });
+        self.expiries.insert(Expiry { time, item });
     }
 
     fn remove_expiry(&mut self, time: Time, item: ExpiringItem) {
         let expiry = Expiry { time, item };
-        assert!(self.due.remove(&expiry), "it would have ended");
+        assert!(self.expiries.remove(&expiry), "it would have ended");
     }
 
     fn record(&mut self, revision: Revision, record: &HistoryRecord) {
@@ -460,7 +460,7 @@ impl MemoryState {
     /// Group memberships that ended with the deletion of an object, each with the id of that
     /// object.
     pub fn all_former(&self) -> &BTreeSet<(ObjectId, GroupMembership)> {
-        &self.former
+        &self.former_memberships
     }
 
     /// Reserved former usernames, each with the time at which its reservation ends.
@@ -470,7 +470,7 @@ impl MemoryState {
 
     /// Tombstones and username reservations, in the order in which they expire.
     pub fn all_due(&self) -> &BTreeSet<Expiry> {
-        &self.due
+        &self.expiries
     }
 
     /// Stored outcomes of requests, by request id.
@@ -526,8 +526,11 @@ impl ObjectView for MemoryState {
         Ok(self.tombstones.get(id).cloned())
     }
 
-    fn former_memberships(&self, gone: &ObjectId) -> Result<Vec<GroupMembership>, Infallible> {
-        let matching = self.former.iter().filter(|(deleted, _)| deleted == gone);
+    fn former_memberships(&self, id: &ObjectId) -> Result<Vec<GroupMembership>, Infallible> {
+        let matching = self
+            .former_memberships
+            .iter()
+            .filter(|(deleted, _)| deleted == id);
         Ok(matching.map(|(_, membership)| *membership).collect())
     }
 
@@ -775,7 +778,7 @@ impl StateView for MemoryState {
     }
 
     fn next_expirations(&self, limit: usize) -> Result<Vec<Expiry>, Infallible> {
-        Ok(self.due.iter().take(limit).cloned().collect())
+        Ok(self.expiries.iter().take(limit).cloned().collect())
     }
 
     fn revoked_until(&self, holder: &HolderName) -> Result<Option<Time>, Infallible> {

@@ -62,7 +62,7 @@ pub trait ObjectView {
 
     /// Group memberships that ended when this object was deleted and that a restore of it would add
     /// again, in ascending order.
-    fn former_memberships(&self, gone: &ObjectId) -> Result<Vec<GroupMembership>, Self::Error>;
+    fn former_memberships(&self, deleted: &ObjectId) -> Result<Vec<GroupMembership>, Self::Error>;
 
     /// Ids of the groups that are direct members of this group, in ascending order.
     fn nested_groups(&self, group: &ObjectId) -> Result<Vec<ObjectId>, Self::Error>;
@@ -200,16 +200,20 @@ pub trait StateView: DirectoryHistoryReader {
     fn provisioning_target(&self, id: &TargetId)
     -> Result<Option<ProvisioningTarget>, Self::Error>;
 
-    /// The copies of an object and of its memberships at the SCIM target that was added at the
-    /// revision `since`.
+    /// The copies of an object and of its memberships at the SCIM target that was added at
+    /// `target_revision`.
     fn copies_of(
         &self,
-        since: Revision,
+        target_revision: Revision,
         object: &ObjectId,
     ) -> Result<BTreeMap<Item, RemoteCopy>, Self::Error>;
 
     /// The first items that have a copy at that target, in ascending order, at most `limit`.
-    fn first_copies(&self, since: Revision, limit: usize) -> Result<Vec<Item>, Self::Error>;
+    fn first_copies(
+        &self,
+        target_revision: Revision,
+        limit: usize,
+    ) -> Result<Vec<Item>, Self::Error>;
 
     /// The apps in which a user may have an account; `None` if none is recorded.
     fn checklist(&self, account: &ObjectId) -> Result<Option<Checklist>, Self::Error>;

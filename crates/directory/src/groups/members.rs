@@ -18,7 +18,7 @@ use crate::{
     groups::{
         origins::{Origin, Origins},
         ruled_groups::check_rule,
-        staged::CurrentMembers,
+        staged::CurrentGroupMembers,
         suspended::suspended_memberships,
         timed_members::EndChange,
     },
@@ -50,6 +50,11 @@ impl GroupMembership {
             member: self.member,
             added,
         }
+    }
+
+    /// The history entry that says that this member was removed.
+    pub(crate) fn removal(self) -> GroupMemberChange {
+        self.change(false)
     }
 
     /// The event that removes the stored expiry of this membership.
@@ -230,9 +235,9 @@ pub(crate) fn change_members<V: StateView>(
         return Ok(changed);
     }
     check_is_group(group)?;
-    let current = CurrentMembers::read(view, &group.id)?;
+    let current = CurrentGroupMembers::read(view, &group.id)?;
     let mut validator = MemberValidator::new(view, group.id);
-    let rule = MemberRule::of_group(view.schema(), group);
+    let rule = MemberRule::for_group(view.schema(), group);
     for (membership, added) in requested_memberships(view, group.id, add, remove)? {
         let member = membership.member;
         let is_member = current.contains(&membership)?;

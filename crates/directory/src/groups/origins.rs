@@ -114,8 +114,8 @@ pub fn origins_of<V: StateView>(
     let has_rule = kind == ObjectKind::User && group.has(MEMBER_RULE);
     let stored = view.stored_origins(&group.id, member)?;
     // Clearing a rule keeps the members that it added, which then count as manual.
-    let is_kept = stored.contains(&Origin::Rule) && !has_rule;
-    let is_manual = stored.is_empty() || stored.contains(&Origin::Manual) || is_kept;
+    let has_cleared_rule = stored.contains(&Origin::Rule) && !has_rule;
+    let is_manual = stored.is_empty() || stored.contains(&Origin::Manual) || has_cleared_rule;
     let named = stored
         .into_iter()
         .filter(|origin| !matches!(origin, Origin::Manual | Origin::Rule));
@@ -160,13 +160,20 @@ impl Origins {
     /// decides on this member, and a request only does what the rule would do.
     pub(crate) fn follow(&mut self, writer: &Origin, is_added: bool, rule_applies: bool) {
         let is_source = matches!(writer, Origin::Source(_));
-        match (is_added, rule_applies) {
-            (true, true) if self.is_member() => {}
-            (true, true) => self.add(&Origin::Rule),
-            (true, false) => self.add(writer),
-            (false, _) if !is_source => self.current.clear(),
-            (false, true) if self.current == [writer.clone()] => self.current = vec![Origin::Rule],
-            (false, _) => self.remove(writer),
+        if is_added {
+            if !rule_applies {
+                self.add(writer);
+            } else if !self.is_member() {
+                self.add(&Origin::Rule);
+            }
+        } else if !is_source {
+            // Only a source is limited to removing its own origin.
+            self.current.clear();
+        } else if rule_applies && self.current == [writer.clone()] {
+            // The rule takes over from the last source.
+            self.current = vec![Origin::Rule];
+        } else {
+            self.remove(writer);
         }
     }
 

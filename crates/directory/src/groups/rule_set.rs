@@ -60,7 +60,7 @@ impl RuleSet {
         let mut rules = Rules::default();
         for id in view.indexed(&MemberRule::index_key())? {
             if let Some(group) = view.object(&id)?
-                && let Some(rule) = MemberRule::of_group(view.schema(), &group)
+                && let Some(rule) = MemberRule::for_group(view.schema(), &group)
             {
                 rules.push(Entry {
                     group: id,

@@ -25,7 +25,7 @@ use crate::{
             touch_group,
         },
         origins::{Origin, Origins},
-        staged::CurrentMembers,
+        staged::CurrentGroupMembers,
         timed_members::EndChange,
     },
     history::{change_record::ChangeRecord, recorded::HistoryRecord},
@@ -181,7 +181,7 @@ fn follow_user<V: StateView>(
             return reject_for_rule(view, SchemaViolation::RulePromotes);
         }
         if record.done != ObjectChangeKind::Created {
-            let current = CurrentMembers::read(view, &id)?;
+            let current = CurrentGroupMembers::read(view, &id)?;
             if matches == current.contains(&membership)? {
                 continue;
             }
@@ -255,7 +255,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         let Some(before) = view.object(&pass.group)? else {
             return Ok(self.without_record(events));
         };
-        let rule = MemberRule::of_group(view.schema(), &before);
+        let rule = MemberRule::for_group(view.schema(), &before);
         if rule.is_none() && pass.kind != RulePassKind::Withdrawing {
             return Ok(self.without_record(events));
         }
@@ -277,7 +277,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             ..ChangeRecord::between(Some(&before), &group)
         };
         let may_add = pass.kind == RulePassKind::Promoting || !is_privileged(view, &group.id)?;
-        let current = CurrentMembers::read(view, &group.id)?;
+        let current = CurrentGroupMembers::read(view, &group.id)?;
         let mut validator = MemberValidator::new(view, group.id);
         for user in objects
             .iter()

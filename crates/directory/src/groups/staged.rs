@@ -161,11 +161,11 @@ impl<V: StateView> OperationExecution<'_, V> {
                 steps: step.earlier_steps.saturating_add(1),
             },
         })];
-        let current = CurrentMembers::read(view, &group)?;
+        let current = CurrentGroupMembers::read(view, &group)?;
         let mut validator = MemberValidator::new(view, group);
         let rule = view
             .object(&group)?
-            .and_then(|group| MemberRule::of_group(view.schema(), &group));
+            .and_then(|group| MemberRule::for_group(view.schema(), &group));
         for (membership, added) in
             requested_memberships(view, group, &members.add, &members.remove)?
         {
@@ -185,7 +185,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 }
                 continue;
             }
-            check_rule(view, rule.as_ref(), &membership, added, false)?;
+            let gets_expiry = false;
+            check_rule(view, rule.as_ref(), &membership, added, gets_expiry)?;
             if added {
                 validator.check_member(&membership)?;
             }
@@ -205,7 +206,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         }
         .execute(&commit.operation())?;
         check_open(&view.staged_changes()?, &commit.step)?;
-        CurrentMembers::read(view, &group)?.check_settled()?;
+        CurrentGroupMembers::read(view, &group)?.check_settled()?;
         let committed = StagedChange {
             id: change,
             group,
@@ -356,7 +357,7 @@ pub(crate) fn prepare_deletion<V: StateView>(
 ) -> Result<Vec<ObjectId>, ExecutionError<V::Error>> {
     let mut groups_left = Vec::new();
     if !object.kind.is_account() {
-        CurrentMembers::read(view, &object.id)?.check_settled()?;
+        CurrentGroupMembers::read(view, &object.id)?.check_settled()?;
         return Ok(groups_left);
     }
     for change in view.staged_changes()? {
@@ -387,12 +388,12 @@ pub(crate) fn is_unsettled_member<V: StateView>(
 
 /// The direct members of one group as readers see them: the stored memberships, overridden by a
 /// committed change.
-pub(crate) struct CurrentMembers<'v, V> {
+pub(crate) struct CurrentGroupMembers<'v, V> {
     view: &'v V,
     committed: Option<StagedChange>,
 }
 
-impl<'v, V: StateView> CurrentMembers<'v, V> {
+impl<'v, V: StateView> CurrentGroupMembers<'v, V> {
     pub(crate) fn read(view: &'v V, group: &ObjectId) -> Result<Self, V::Error> {
         let mut staged_changes = view.staged_changes()?.into_iter();
         let committed = staged_changes

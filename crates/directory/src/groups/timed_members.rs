@@ -95,7 +95,7 @@ pub fn parse_reason(text: &str) -> Result<String, ValueError> {
 
 /// A group that contains an object, by the path that lasts longest.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Reach {
+pub(crate) struct ReachedGroup {
     pub(crate) group: ObjectId,
     /// The direct member of the group on that path: the object, or another group.
     pub(crate) member: ObjectId,
@@ -108,7 +108,7 @@ pub(crate) fn reached_groups<V: Memberships>(
     view: &V,
     object: &ObjectId,
     now: Time,
-) -> Result<Vec<Reach>, V::Error> {
+) -> Result<Vec<ReachedGroup>, V::Error> {
     let has_ends = view.has_ends()?;
     let mut memberships = Vec::new();
     let order = all_groups_of(object, |&member| {
@@ -122,7 +122,7 @@ pub(crate) fn reached_groups<V: Memberships>(
             let until = end.unwrap_or(Time::NEVER);
             if now < until || view.level()? < FeatureLevel::STATED_ACCESS {
                 groups.push(group);
-                memberships.push(Reach {
+                memberships.push(ReachedGroup {
                     group,
                     member,
                     until,
@@ -132,9 +132,10 @@ pub(crate) fn reached_groups<V: Memberships>(
         Ok(groups)
     })?;
     // A member comes before its groups, but a longer-lasting path to it may be found later.
-    let mut best = BTreeMap::<ObjectId, Reach>::new();
+    let mut best = BTreeMap::<ObjectId, ReachedGroup>::new();
     let mut is_improved = true;
-    while std::mem::take(&mut is_improved) {
+    while is_improved {
+        is_improved = false;
         for mut reach in memberships.iter().copied() {
             if let Some(inner) = best.get(&reach.member) {
                 reach.until = reach.until.min(inner.until);

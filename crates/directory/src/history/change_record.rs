@@ -200,7 +200,7 @@ impl ChangeRecord {
     }
 
     /// Record of the deletion of an object.
-    pub(crate) fn of_deletion(
+    pub(crate) fn for_deletion(
         stamp: ChangeMetadata,
         object: &DirectoryObject,
         groups: Vec<GroupWithChangedMembers>,
@@ -224,7 +224,7 @@ impl ChangeRecord {
     }
 
     /// Record of the purge of a deleted object. It contains no names or values.
-    pub(crate) fn of_purge(
+    pub(crate) fn for_purge(
         stamp: ChangeMetadata,
         object: &DirectoryObject,
         deletion: Revision,

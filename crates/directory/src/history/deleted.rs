@@ -149,18 +149,18 @@ pub(crate) fn free_unique_values<V: StateView>(
     Ok(events)
 }
 
-/// Time until which a unique value stays reserved after an object gave it up at `since`; `None` if
-/// the value is free at once.
+/// Time until which a unique value stays reserved after an object gave it up at `released_at`;
+/// `None` if the value is free at once.
 fn reserved_until<V: StateView>(
     view: &V,
     key: &UniqueValueKey,
-    since: Time,
+    released_at: Time,
 ) -> Result<Option<Time>, V::Error> {
     if key.attribute != LOGIN_NAME {
         return Ok(None);
     }
     let ms = view.setting(DirectorySetting::ReservedNames)?;
-    Ok((ms > 0).then(|| since.after(ms)))
+    Ok((ms > 0).then(|| released_at.after(ms)))
 }
 
 /// The event that frees or reserves a unique value that an existing object gives up. `reclaimed` is
@@ -247,7 +247,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             events.extend(end_reservation(UsernameReservation { owner: id, key }));
         }
         events.extend(begin_redaction(self.retention, view, id, deletion)?);
-        let record = ChangeRecord::of_purge(self.stamp, &object, deletion);
+        let record = ChangeRecord::for_purge(self.stamp, &object, deletion);
         let erased = placeholder_object(id, object.kind, object.version);
         Ok(Execution::object(erased, record, events))
     }
@@ -416,7 +416,7 @@ pub(crate) fn remove_expired<V: StateView>(
                 events.retain(|event| !stores_former_membership(event, &id));
                 events.push(StateChangeEvent::TombstoneRemoved { id });
                 // The command itself may have marked a checklist item as done.
-                events.retain(|event| !matches!(event, StateChangeEvent::ChecklistSet { account, .. } if *account == id));
+                events.retain(|event| !sets_checklist(event, &id));
                 events.extend(crate::provisioning::forget_checklist(view, id)?);
                 // The command itself may already have removed expired memberships.
                 events.retain(|event| !removes_former_membership(event, &id));
@@ -451,6 +451,10 @@ fn adds_membership(event: &StateChangeEvent, item: &ExpiringItem) -> bool {
     };
     stores_former_membership(event, id)
         || matches!(event, StateChangeEvent::MemberAdded(membership) if membership.group == *id)
+}
+
+fn sets_checklist(event: &StateChangeEvent, id: &ObjectId) -> bool {
+    matches!(event, StateChangeEvent::ChecklistSet { account, .. } if account == id)
 }
 
 fn stores_former_membership(event: &StateChangeEvent, id: &ObjectId) -> bool {

@@ -13,7 +13,7 @@ use crate::{
         rejection::Rejection,
         view::StateView,
     },
-    groups::staged::{CurrentMembers, is_unsettled_member},
+    groups::staged::{CurrentGroupMembers, is_unsettled_member},
     history::{
         change_record::{ChangeRecord, GroupMemberChange, PasswordEffect},
         recorded::HistoryRecord,
@@ -280,7 +280,7 @@ fn check_members<V: StateView>(
     record: &ChangeRecord,
     members: &[GroupMemberChange],
 ) -> Result<(), ExecutionError<V::Error>> {
-    let current = CurrentMembers::read(view, &group.id)?;
+    let current = CurrentGroupMembers::read(view, &group.id)?;
     for change in members {
         let membership = change.membership_in(group.id);
         let exists = view.object(&change.member)?.is_some();

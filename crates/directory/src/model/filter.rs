@@ -188,7 +188,7 @@ impl SearchFilter {
             Self::Like { attribute, like } => {
                 // Try other spellings only without a prefix: a prefix search may use an index,
                 // which has only the stored spelling.
-                let row = if like.begins.is_empty() {
+                let row = if like.prefix.is_empty() {
                     objects.schema().by_number(*attribute)
                 } else {
                     None
@@ -218,7 +218,7 @@ impl SearchFilter {
                 at_any_depth,
             } => groups(objects, &object.id, *at_any_depth)?.contains(group),
             Self::InAnyGroup => !objects.groups_of(&object.id)?.is_empty(),
-            Self::InAnyOf(ids) => groups(objects, &object.id, true)?
+            Self::InAnyOf(ids) => all_groups_of(&object.id, |id| objects.groups_of(id))?
                 .iter()
                 .any(|id| ids.contains(id)),
             Self::HasMember {
@@ -304,8 +304,8 @@ impl SearchFilter {
         }
         let key = row.syntax.key(value);
         let aliases = aliases(objects, &UniqueValueKey { attribute, key })?;
-        let of_owner = |(text, owner)| Self::And(vec![Self::Ids([owner].into()), equal(text)]);
-        Ok(aliases.into_iter().map(of_owner).collect())
+        let owner_filter = |(text, owner)| Self::And(vec![Self::Ids([owner].into()), equal(text)]);
+        Ok(aliases.into_iter().map(owner_filter).collect())
     }
 
     /// A unique value that every object must have to match this filter. At most one object has it,
@@ -343,10 +343,10 @@ impl SearchFilter {
                     && like.comparison == Comparison::Ldap
                     && like.derivation == DerivedAttributeTextRule::Unchanged;
                 let has_key =
-                    like.begins.is_ascii() && schema.by_number(*attribute)?.has_index_rows();
+                    like.prefix.is_ascii() && schema.by_number(*attribute)?.has_index_rows();
                 return (is_equality && has_key).then(|| SearchKey {
                     attribute: *attribute,
-                    key: like.begins.clone().into_bytes(),
+                    key: like.prefix.clone().into_bytes(),
                 });
             }
             let Self::Equal {
@@ -385,7 +385,7 @@ impl SearchFilter {
         let row = schema.by_number(*attribute)?;
         // Keys have only their ASCII letters in lower case. The lower case of `İ` begins with an
         // `i`, so a final `i` is dropped from the prefix.
-        let ascii = ascii_prefix(like.indexed(&like.begins));
+        let ascii = ascii_prefix(like.indexed(&like.prefix));
         let prefix = ascii.strip_suffix('i').unwrap_or(ascii);
         let is_stored = like.derivation == DerivedAttributeTextRule::Unchanged;
         (has_text_keys(row) && is_stored && !prefix.is_empty()).then_some((*attribute, prefix))

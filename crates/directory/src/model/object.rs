@@ -450,7 +450,7 @@ impl DirectoryObject {
     /// The edit that stores the default home directory of this account, if `edits` rename it to
     /// `after`. The default follows the username, but the files stay where they are. `None` if the
     /// edits set the home directory themselves, as the revert of a rename does.
-    pub(crate) fn home_to_keep(
+    pub(crate) fn preserve_home(
         &self,
         after: &Self,
         edits: &[AttributeEdit],

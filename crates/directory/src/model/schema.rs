@@ -176,7 +176,7 @@ impl Schema {
     }
 
     /// Number for the next custom attribute. No attribute had it before.
-    pub(crate) fn next_of_site(&self) -> AttributeNumber {
+    pub(crate) fn next_custom_number(&self) -> AttributeNumber {
         let last = self.site_attributes().last();
         last.map_or(AttributeNumber::FIRST_SITE_NUMBER, |last| {
             AttributeNumber(last.number.0 + 1)

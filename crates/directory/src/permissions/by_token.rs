@@ -4,7 +4,7 @@
 use super::{Action, PasswordAction, Role, is_privileged, roles_of};
 use crate::{
     authentication::{
-        factor::{LoginRequirement, replaces_password},
+        factor::{LoginRequirement, is_passwordless_session},
         token::{AccountToken, TokenId, TokenPurpose, TokenScope},
     },
     engine::{
@@ -43,7 +43,7 @@ pub(super) fn check_token<O: ObjectView>(
                 Action::Change(target, _, PasswordAction::Set) if target.id == *account
             );
             let needs_password = creates_secret || sets_own_password;
-            if needs_password && replaces_password(objects, &token, now)? {
+            if needs_password && is_passwordless_session(objects, &token, now)? {
                 return Ok(());
             }
             check_scope(&token, action)
@@ -90,7 +90,10 @@ fn check_link<O: ObjectView>(
     token: &AccountToken,
     action: Action<'_>,
 ) -> Result<(), ExecutionError<O::Error>> {
-    let sets_own_password = matches!(action, Action::Change(target, _, PasswordAction::Set) if target.id == token.account);
+    let sets_own_password = matches!(
+        action,
+        Action::Change(target, _, PasswordAction::Set) if target.id == token.account
+    );
     if !sets_own_password {
         return reject(Rejection::OutOfScope { needed: None });
     }

@@ -24,9 +24,9 @@ pub(crate) fn vouched_after<V: StateView>(
     account: &DirectoryObject,
 ) -> Result<Option<bool>, V::Error> {
     let is_stranger = *principal == Principal::Unauthenticated;
-    let is_in_doubt =
+    let is_unvouched =
         account.is_vouched == Some(false) || account.created.actor == ChangeAuthor::Unauthenticated;
-    let is_affected = is_stranger || is_in_doubt;
+    let is_affected = is_stranger || is_unvouched;
     if !is_affected || view.level()? < FeatureLevel::VOUCHING {
         return Ok(account.is_vouched);
     }

@@ -23,7 +23,7 @@ use crate::{
     permissions::Action,
 };
 
-/// Maximum number of lines. The oldest line gives way to a new one.
+/// Maximum number of lines. Beyond it, a new line replaces the oldest.
 const LINES_MAX: usize = 1_000;
 
 /// The stored list of one user.
@@ -167,7 +167,7 @@ pub(crate) fn forget<V: StateView>(
     Ok(view.checklist(&account)?.map(|_| removal))
 }
 
-/// The event that completes the list of a user who leaves, or reopens the lines of one who returns.
+/// The event that records a user's departure and apps, or reopens the lines of one who returns.
 /// `events` are those of the change.
 pub(crate) fn follow_departure<V: StateView>(
     view: &V,
@@ -180,7 +180,10 @@ pub(crate) fn follow_departure<V: StateView>(
         return Ok(None);
     }
     let time = record.stamp.time;
-    let stores_tombstone = |event: &StateChangeEvent| matches!(event, StateChangeEvent::TombstoneStored(stored) if stored.object.id == account.id);
+    let stores_tombstone = |event: &StateChangeEvent| {
+        matches!(event, StateChangeEvent::TombstoneStored(stored)
+        if stored.object.id == account.id)
+    };
     let has_departed = match record.done {
         ObjectChangeKind::Deleted if events.iter().any(stores_tombstone) => true,
         ObjectChangeKind::Deleted | ObjectChangeKind::Purged => return forget(view, account.id),

@@ -1,5 +1,5 @@
 //! Finds the objects that a change affects at a SCIM target, and those that are exempt from the
-//! threshold.
+//! deletion threshold, which makes mass changes wait for an admin's approval.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ use crate::{
     },
 };
 
-/// Number of deactivations or creations that never wait for an admin.
+/// Up to this many deactivations or creations never need an admin's approval.
 const SMALL_CHANGE_MAX: usize = 10;
 
 /// The work that one change causes for a target.
@@ -32,9 +32,9 @@ pub struct Consequences {
     /// Groups whose membership has ended. The users in them, at any depth, bypass the threshold
     /// too.
     pub ended_groups: Vec<ObjectId>,
-    /// Whether any number of other objects may differ.
+    /// Whether other objects may differ too, so that all must be compared with their copies.
     pub needs_comparison: bool,
-    /// Whether members have changed, so that the threshold may hold other users now.
+    /// Whether members have changed, and with them the users who wait for an approval.
     pub has_members: bool,
 }
 

@@ -118,7 +118,8 @@ impl RemoteCopy {
         ids
     }
 
-    /// Stops counting the namesake as an existing account, and keeps it as evidence.
+    /// Moves the [namesake](Self::namesake) to the other known accounts, so that it no longer
+    /// counts as active.
     pub fn dismiss_namesake(&mut self) {
         let id = std::mem::take(&mut self.namesake);
         self.remember(&id);

@@ -47,7 +47,7 @@ pub(crate) fn follow_addresses<V: StateView>(
         let new = ProvisioningTarget::new(id, revision);
         let target = match (protocol, stored) {
             (_, None) => new,
-            // The chain of webhooks continues at the new address.
+            // Webhooks continue at the new URL, from the same cursor.
             (Protocol::Webhook, Some(stored)) => ProvisioningTarget {
                 version: revision,
                 revision,
@@ -200,7 +200,7 @@ impl<V: StateView> OperationExecution<'_, V> {
         Ok(self.without_record(events))
     }
 
-    /// Makes the copies of a user who must be deprovisioned due now, and discards their evidence.
+    /// Schedules a new check of a user who must be deprovisioned, and discards the last result.
     /// The targets keep their `revision`, so their senders keep working.
     pub(crate) fn ask_targets(self, question: &Question) -> RuleResult<V> {
         let now = self.stamp.time;
@@ -223,7 +223,8 @@ impl<V: StateView> OperationExecution<'_, V> {
                 continue;
             };
             let mut copy = step.copy.clone().unwrap_or_else(RemoteCopy::absent);
-            // A due copy would bypass the threshold.
+            // Leave an active user to the comparison: making the copy due would deactivate the user
+            // without the check of the deletion threshold.
             if matches!(copy.state, CopyState::Active(_)) {
                 continue;
             }

@@ -87,8 +87,8 @@ pub struct Step {
 pub struct Plan {
     /// The items, whether they differ or not.
     pub steps: Vec<Step>,
-    /// Whether the object is a user who can log in, but not to this app. A single mistake can cause
-    /// this for many users.
+    /// Whether the object is a user who can log in, but has no access to this app. One wrong
+    /// change can cause this for many users, so the deletion threshold applies.
     pub is_outside: bool,
     /// Whether the object is a user who has left, and who was never sent to the target. Only the
     /// deprovisioning status needs the step.
@@ -164,7 +164,7 @@ impl Step {
             || due.map_or(self.wanted == Wanted::Gone, |due| due <= now)
     }
 
-    /// Whether the step takes an access away that the target may still give.
+    /// Whether the step revokes access that may still be active at the target.
     pub fn revokes(&self) -> bool {
         self.wanted.state() == CopyState::Inactive && self.copy.is_some() && !self.is_confirmed()
     }

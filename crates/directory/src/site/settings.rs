@@ -8,8 +8,8 @@ use crate::{
     engine::level::FeatureLevel, model::truncate, permissions::privacy::VisibleAttributes,
 };
 
-/// Defines [`DirectorySetting`], with one row for each setting: its name in the API, the description that users see,
-/// its values, and the feature level from which it can be changed.
+/// Defines [`DirectorySetting`], with one row for each setting: its name in the API, the
+/// description that users see, its values, and the feature level from which it can be changed.
 macro_rules! settings {
     ($($(#[$doc:meta])* $Setting:ident: $name:literal, $description:literal,
         unit: $unit:ident, default: $default:expr, range: $range:expr, level: $level:ident;)*) => {
@@ -37,8 +37,8 @@ macro_rules! settings {
 }
 
 settings! {
-    /// Maximum age of history records, in ms. It is at least an hour, because servers reconstruct the answers to
-    /// retried requests from the history.
+    /// Maximum age of history records, in ms. It is at least an hour, because servers reconstruct
+    /// the answers to retried requests from the history.
     History: "history", "how long changes are kept",
         unit: Milliseconds, default: 400 * DAY_MS, range: HOUR_MS..=36_500 * DAY_MS, level: SETTINGS;
     /// Maximum total size of the history records, in bytes.
@@ -47,11 +47,12 @@ settings! {
     /// Time for which deleted objects can be restored, in ms; 0 disables restoring.
     Tombstones: "tombstones", "how long deleted accounts and groups can be restored",
         unit: Milliseconds, default: 30 * DAY_MS, range: 0..=36_500 * DAY_MS, level: SETTINGS;
-    /// Time for which a former username stays reserved for its account, in ms; 0 disables reservations.
+    /// Time for which a former username stays reserved for its account, in ms; 0 disables
+    /// reservations.
     ReservedNames: "reserved_names", "how long a former username stays reserved for its account",
         unit: Milliseconds, default: 90 * DAY_MS, range: 0..=36_500 * DAY_MS, level: SETTINGS;
-    /// Time for which an account stays locked after too many wrong passwords, in ms. The count of wrong passwords is
-    /// also reset after this time.
+    /// Time for which an account stays locked after too many wrong passwords, in ms. The count of
+    /// wrong passwords is also reset after this time.
     Lockout: "lockout", "how long an account stays locked after too many wrong passwords",
         unit: Milliseconds, default: 15 * MINUTE_MS, range: MINUTE_MS..=DAY_MS, level: LOCKS;
     /// Number of wrong passwords after which an account is locked; 0 disables locks.
@@ -107,7 +108,8 @@ settings! {
         unit: Count, default: 1, range: 0..=1, level: LOG_ARCHIVE;
 }
 
-/// Properties of a setting. [`DEFINITIONS`] has them in the order of the variants of [`DirectorySetting`].
+/// Properties of a setting. [`DEFINITIONS`] has them in the order of the variants of
+/// [`DirectorySetting`].
 struct SettingDefinition {
     name: &'static str,
     stored_name: &'static str,
@@ -177,7 +179,8 @@ impl DirectorySetting {
         DEFINITIONS[self as usize].default
     }
 
-    /// The default in a directory of this feature level. Level 12 has another one for `confirmations`.
+    /// The default in a directory of this feature level. Level 12 has another one for
+    /// `confirmations`.
     pub fn default_at(self, level: FeatureLevel) -> u64 {
         if level < FeatureLevel::SAFE_DEFAULTS && Self::ON_SINCE_SAFE_DEFAULTS.contains(&self) {
             return 0;
@@ -191,7 +194,8 @@ impl DirectorySetting {
         }
     }
 
-    /// Value of the setting in a directory of this feature level, if `stored` is its value in the state.
+    /// Value of the setting in a directory of this feature level, if `stored` is its value in the
+    /// state.
     pub fn value_at(self, level: FeatureLevel, stored: Option<u64>) -> u64 {
         let mut kept = SettingChange::behavior_preserving(level, FeatureLevel::SUPPORTED);
         kept.find(|change| change.setting == self)
@@ -235,7 +239,8 @@ pub struct SettingChange {
 }
 
 impl SettingChange {
-    /// Creates a change of a setting if the value is in range. `None` resets the setting to its default.
+    /// Creates a change of a setting if the value is in range. `None` resets the setting to its
+    /// default.
     pub fn new(
         setting: DirectorySetting,
         value: Option<u64>,
@@ -281,7 +286,8 @@ impl SettingChange {
         })
     }
 
-    /// The defaults of the feature level `from` that `to` no longer has. A directory that uses them keeps them.
+    /// The defaults of the feature level `from` that `to` no longer has. A directory that uses them
+    /// keeps them.
     pub(crate) fn former_defaults(
         from: FeatureLevel,
         to: FeatureLevel,

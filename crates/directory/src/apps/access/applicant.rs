@@ -4,7 +4,7 @@ use std::iter::successors;
 
 use crate::{
     engine::view::{ObjectView, StateView},
-    groups::timed_members::{Reach, reached_groups},
+    groups::timed_members::{ReachedGroup, reached_groups},
     model::{Time, id::ObjectId, object::DirectoryObject},
 };
 
@@ -42,7 +42,7 @@ pub struct Applicant {
     /// Whether an unauthenticated client may control the account. In an open directory, the server
     /// also sets this for accounts that are not marked as such.
     pub is_stranger: bool,
-    groups: Vec<Reach>,
+    groups: Vec<ReachedGroup>,
     /// Names of the groups, each with the expiry of the membership.
     names: Vec<(String, Time)>,
     /// Values of `grants` of the groups, each with the expiry of the membership.
@@ -117,15 +117,19 @@ impl Applicant {
     }
 
     /// The account's memberships in `groups`, which must be sorted.
-    pub(crate) fn among(&self, groups: &[ObjectId]) -> impl Iterator<Item = &Reach> + Clone {
+    pub(crate) fn memberships_in(
+        &self,
+        groups: &[ObjectId],
+    ) -> impl Iterator<Item = &ReachedGroup> + Clone {
         self.groups
             .iter()
             .filter(|reach| groups.binary_search(&reach.group).is_ok())
     }
 
     /// The groups from a direct one to `last`.
-    pub(super) fn path(&self, last: &Reach) -> Vec<ObjectId> {
-        let inner = |outer: &&Reach| self.groups.iter().find(|reach| reach.group == outer.member);
+    pub(super) fn path(&self, last: &ReachedGroup) -> Vec<ObjectId> {
+        let inner =
+            |outer: &&ReachedGroup| self.groups.iter().find(|reach| reach.group == outer.member);
         let mut path: Vec<_> = successors(Some(last), inner)
             .map(|reach| reach.group)
             .collect();

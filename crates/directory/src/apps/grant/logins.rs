@@ -283,7 +283,8 @@ impl<'a, V: StateView> Logins<'a, V> {
             return Ok(access::decide(self.view, user, target, self.now)?.is_err());
         }
         let groups = access::assigned_groups(self.view, app)?;
-        Ok(user.is_stranger || (!groups.is_empty() && user.among(&groups).next().is_none()))
+        Ok(user.is_stranger
+            || (!groups.is_empty() && user.memberships_in(&groups).next().is_none()))
     }
 
     /// The back-channel logouts, and the events that store the changes.

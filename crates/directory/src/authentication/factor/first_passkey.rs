@@ -5,7 +5,7 @@ use super::{
     has_second_factor,
 };
 use crate::{
-    accounts::invitation::has_invited_names,
+    accounts::invitation::has_placeholder_names,
     authentication::token::{AccountToken, TokenEffect, TokenPurpose},
     engine::{
         command::{HashChange, Principal},
@@ -46,12 +46,12 @@ pub fn is_newcomer<O: ObjectView>(
         && !has_second_factor(account)
         && !has_link(account)
         && (account.password_version.is_none()
-            || (has_invited_names(account) && objects.last_login(&account.id)?.is_none())))
+            || (has_placeholder_names(account) && objects.last_login(&account.id)?.is_none())))
 }
 
 /// Whether a session can replace a password confirmation: its account has no password, and it began
 /// recently with a passkey or via an identity provider.
-pub(crate) fn replaces_password<O: ObjectView>(
+pub(crate) fn is_passwordless_session<O: ObjectView>(
     objects: &O,
     session: &AccountToken,
     now: Time,

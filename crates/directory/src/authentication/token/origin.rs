@@ -44,7 +44,7 @@ impl AccountToken {
     }
 
     /// Whether this is an API token that a disabled or expired user kept below feature level 16.
-    pub(crate) fn outlasted_its_user<O: ObjectView>(
+    pub(crate) fn belongs_to_leaver<O: ObjectView>(
         &self,
         objects: &O,
         now: Time,

@@ -53,7 +53,7 @@ impl MemoryState {
         for reserved in self.reserved.keys() {
             assert_eq!(unique.insert(reserved.key.clone(), reserved.owner), None);
         }
-        for (gone, membership) in &self.former {
+        for (gone, membership) in &self.former_memberships {
             assert!(self.tombstones.contains_key(gone), "{gone} is not deleted");
             assert!([membership.group, membership.member].contains(gone));
         }
@@ -66,7 +66,7 @@ impl MemoryState {
             item: ExpiringItem::Reservation(reserved.clone()),
         });
         let expiries: BTreeSet<_> = tombstone_expiries.chain(name_expiries).collect();
-        assert_eq!(expiries, self.due);
+        assert_eq!(expiries, self.expiries);
         let is_permanent = |key: &UniqueValueKey| key.is_never_reused(&self.schema);
         for (key, id) in self.unique.iter().filter(|(key, _)| is_permanent(key)) {
             unique.entry(key.clone()).or_insert(*id);
@@ -105,7 +105,10 @@ impl MemoryState {
         for group in &self.suspended {
             assert!(!self.objects.contains_key(group), "{group} is not deleted");
         }
-        let former = self.former.iter().map(|(_, membership)| membership);
+        let former = self
+            .former_memberships
+            .iter()
+            .map(|(_, membership)| membership);
         let known = self.memberships.iter().chain(former);
         let known: BTreeSet<_> = known.map(|known| (known.group, known.member)).collect();
         for key in self.origins.keys() {

@@ -10,7 +10,7 @@ use crate::{
         rejection::Rejection,
         view::{ObjectView, StateView},
     },
-    groups::{members::all_groups_of, staged::CurrentMembers},
+    groups::{members::all_groups_of, staged::CurrentGroupMembers},
     model::{
         Time,
         edit::AttributeEdit,
@@ -219,7 +219,7 @@ impl<V: StateView> OperationExecution<'_, V> {
             found => found?,
         };
         let membership = member.membership_in(group.id);
-        let is_member = CurrentMembers::read(self.view, &group.id)?.contains(&membership)?;
+        let is_member = CurrentGroupMembers::read(self.view, &group.id)?.contains(&membership)?;
         if is_group && !is_member {
             return refuse(Refusal::OtherGroup);
         }

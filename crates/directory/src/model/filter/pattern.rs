@@ -10,9 +10,9 @@ const WORDS_MAX: usize = 8;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WildcardTextPattern {
     pub(super) derivation: DerivedAttributeTextRule,
-    pub(super) begins: String,
-    pub(super) then: Vec<String>,
-    pub(super) ends: String,
+    pub(super) prefix: String,
+    pub(super) middle: Vec<String>,
+    pub(super) suffix: String,
     /// Whether the pattern has no wildcards, so that no other text may follow its prefix.
     pub(super) is_whole: bool,
     pub(super) comparison: Comparison,
@@ -32,15 +32,15 @@ pub(super) enum Comparison {
 }
 
 impl WildcardTextPattern {
-    /// A pattern for texts that begin with `begins`, then contain the parts of `then` in order, and
-    /// end with `ends`. An empty string matches any text. It ignores only case.
-    pub fn new(begins: &str, then: &[&str], ends: &str) -> Self {
+    /// A pattern for texts that begin with `prefix`, contain the parts of `middle` in order, and
+    /// end with `suffix`. An empty string matches any text. It ignores only case.
+    pub fn new(prefix: &str, middle: &[&str], suffix: &str) -> Self {
         let folded = |text: &str| lower(text).collect();
         Self {
             derivation: DerivedAttributeTextRule::Unchanged,
-            begins: folded(begins),
-            then: then.iter().map(|text| folded(text)).collect(),
-            ends: folded(ends),
+            prefix: folded(prefix),
+            middle: middle.iter().map(|text| folded(text)).collect(),
+            suffix: folded(suffix),
             is_whole: false,
             comparison: Comparison::Case,
         }
@@ -57,22 +57,22 @@ impl WildcardTextPattern {
     /// LDAP's `caseIgnoreMatch`, which compares texts after preparing them by RFC 4518.
     pub fn ldap_equality(text: &str) -> Self {
         Self {
-            begins: matching::prepare(text),
+            prefix: matching::prepare(text),
             comparison: Comparison::Ldap,
             ..Self::exactly("")
         }
     }
 
     /// LDAP's `caseIgnoreSubstringsMatch`, with the arguments of [`new`](Self::new).
-    pub fn ldap_substrings(begins: &str, then: &[&str], ends: &str) -> Self {
+    pub fn ldap_substrings(prefix: &str, middle: &[&str], suffix: &str) -> Self {
         let mut pattern = Self::new("", &[], "");
         pattern.comparison = Comparison::Ldap;
-        if !begins.is_empty() {
-            pattern.begins = matching::prepare_part(&format!(" {begins}"));
+        if !prefix.is_empty() {
+            pattern.prefix = matching::prepare_part(&format!(" {prefix}"));
         }
-        pattern.then = then.iter().copied().map(matching::prepare_part).collect();
-        if !ends.is_empty() {
-            pattern.ends = matching::prepare_part(&format!("{ends} "));
+        pattern.middle = middle.iter().copied().map(matching::prepare_part).collect();
+        if !suffix.is_empty() {
+            pattern.suffix = matching::prepare_part(&format!("{suffix} "));
         }
         pattern
     }
@@ -87,7 +87,7 @@ impl WildcardTextPattern {
             .filter(|word| !word.is_empty())
             .take(WORDS_MAX)
             .map(|word| Self {
-                then: vec![word],
+                middle: vec![word],
                 comparison: Comparison::Loose,
                 ..Self::new("", &[], "")
             })
@@ -106,12 +106,12 @@ impl WildcardTextPattern {
 
     /// Lets both lower-case forms of `Σ` match each other. `None` if that changes nothing.
     pub(super) fn merging_sigmas(&self) -> Option<Self> {
-        let mut parts = self.then.iter().chain([&self.begins, &self.ends]);
+        let mut parts = self.middle.iter().chain([&self.prefix, &self.suffix]);
         let has_sigma = parts.any(|part| part.contains(['σ', 'ς']));
         (has_sigma && self.comparison == Comparison::Case).then(|| Self {
-            begins: merge_sigmas(&self.begins),
-            then: self.then.iter().map(|part| merge_sigmas(part)).collect(),
-            ends: merge_sigmas(&self.ends),
+            prefix: merge_sigmas(&self.prefix),
+            middle: self.middle.iter().map(|part| merge_sigmas(part)).collect(),
+            suffix: merge_sigmas(&self.suffix),
             comparison: Comparison::CaseAndSigma,
             ..*self
         })
@@ -124,7 +124,7 @@ impl WildcardTextPattern {
         match self.comparison {
             Comparison::Case => self.matches_form(&lower_case()),
             Comparison::CaseAndSigma => self.matches_form(&merge_sigmas(&lower_case())),
-            Comparison::Ldap if self.is_whole => matching::prepares_to(&text, &self.begins),
+            Comparison::Ldap if self.is_whole => matching::prepares_to(&text, &self.prefix),
             Comparison::Ldap => self.matches_form(&matching::padded(&text)),
             Comparison::Loose => matching::loose_spellings(&text)
                 .any(|spelling| self.matches_form(&matching::without_punctuation(&spelling))),
@@ -134,19 +134,19 @@ impl WildcardTextPattern {
     /// Matches a text that is in the same form as the pattern's parts.
     fn matches_form(&self, text: &str) -> bool {
         if self.is_whole {
-            return text == self.begins;
+            return text == self.prefix;
         }
-        if !text.starts_with(&self.begins) {
+        if !text.starts_with(&self.prefix) {
             return false;
         }
-        let mut rest = &text[self.consumed_by(&self.begins)..];
-        for part in &self.then {
+        let mut rest = &text[self.consumed_by(&self.prefix)..];
+        for part in &self.middle {
             let Some(start) = rest.find(part.as_str()) else {
                 return false;
             };
             rest = &rest[start + self.consumed_by(part)..];
         }
-        rest.ends_with(&self.ends)
+        rest.ends_with(&self.suffix)
     }
 
     /// Number of bytes that a part takes from the text. In LDAP, one space can both end a part and

@@ -71,7 +71,7 @@ impl MemberRule {
     }
 
     /// The stored rule of a group.
-    pub(crate) fn of_group(schema: &Schema, group: &DirectoryObject) -> Option<Self> {
+    pub(crate) fn for_group(schema: &Schema, group: &DirectoryObject) -> Option<Self> {
         Self::parse(schema, group.texts(MEMBER_RULE).next()?).ok()
     }
 
@@ -128,7 +128,7 @@ impl MemberRule {
                 Self::Begins(allowed_row(attribute)?.number, String::new())
             }
             SearchFilter::Like { attribute, like } => {
-                Self::Begins(allowed_row(attribute)?.number, like.begins)
+                Self::Begins(allowed_row(attribute)?.number, like.prefix)
             }
             SearchFilter::Equal {
                 attribute, value, ..

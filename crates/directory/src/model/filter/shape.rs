@@ -23,10 +23,14 @@ impl SearchFilter {
                 let middle = if like.is_whole {
                     String::new()
                 } else {
-                    format!("*{}", "?*".repeat(like.then.len()))
+                    format!("*{}", "?*".repeat(like.middle.len()))
                 };
                 let name = schema.name(*attribute);
-                format!("{name}={}{middle}{}", part(&like.begins), part(&like.ends))
+                format!(
+                    "{name}={}{middle}{}",
+                    part(&like.prefix),
+                    part(&like.suffix)
+                )
             }
             Self::Between { attribute, .. } => format!("{} in range", schema.name(*attribute)),
             Self::Present { attribute } => format!("{}=*", schema.name(*attribute)),

@@ -67,7 +67,7 @@ impl SearchFilter {
         {
             return vec![KeyTerm {
                 attribute: *attribute,
-                text: like.indexed(&like.begins).to_owned(),
+                text: like.indexed(&like.prefix).to_owned(),
                 is_whole: like.is_whole,
             }];
         }
@@ -92,8 +92,8 @@ impl SearchFilter {
                 DerivedAttributeTextRule::LastWord => TermPosition::Anywhere,
                 DerivedAttributeTextRule::WithPrefix(_) => return None,
             };
-            let mut terms = vec![term(like.indexed(&like.begins), position)];
-            for part in like.then.iter().chain([&like.ends]) {
+            let mut terms = vec![term(like.indexed(&like.prefix), position)];
+            for part in like.middle.iter().chain([&like.suffix]) {
                 if like.comparison == Comparison::Loose {
                     // Split at spaces, because they stand for punctuation that the index still
                     // contains.

@@ -193,7 +193,7 @@ impl<'t> Parser<'t> {
             Operand::Prefix(prefix) => {
                 let mut like = WildcardTextPattern::new(&prefix, &[], "");
                 if self.is_verbatim {
-                    like.begins = prefix;
+                    like.prefix = prefix;
                 }
                 SearchFilter::Like {
                     attribute: number,
@@ -222,7 +222,7 @@ impl<'t> Parser<'t> {
 
     fn pattern(&mut self) -> Result<Operand, InvalidSearchFilter> {
         if self.peek() == Some('"') {
-            return self.quoted().map(SearchFilterOperand::Equal);
+            return self.quoted().map(Operand::Equal);
         }
         let rest = self.rest();
         let is_delimiter = |c: char| c.is_whitespace() || "()\"".contains(c);
@@ -246,7 +246,7 @@ impl<'t> Parser<'t> {
         while let Some((offset, c)) = characters.next() {
             match c {
                 '"' => {
-                    self.at += offset + 1;
+                    self.cursor += offset + 1;
                     return Ok(text);
                 }
                 '\\' => match characters.next() {

@@ -26,7 +26,8 @@ use crate::{
     permissions::Role,
 };
 
-/// The built-in attributes, in the order of their numbers.
+/// The built-in attributes, in the order of their numbers. Each row starts from one of the
+/// constructors below. `owners`, `managers` and `admins` say who may change the attribute.
 pub(super) fn rows() -> Vec<SchemaAttribute> {
     vec![
         owners(1, "login_name", AttributeSyntax::LoginName)
@@ -126,22 +127,22 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             .kinds(ObjectKind::ACCOUNTS)
             .level(FeatureLevel::LOCKS),
         // Redirect URIs are indexed, so that listing the apps does not read all accounts.
-        of_apps(26, "redirect_uri", RedirectUri)
+        app_row(26, "redirect_uri", RedirectUri)
             .values_max(32)
             .indexed(),
-        of_apps(27, "logout_uri", RedirectUri).values_max(32),
-        of_apps(28, "logout_notice_address", WebAddress),
-        of_apps(29, "app_address", WebAddress),
-        of_apps(30, "public_client", Flag),
-        of_apps(31, "asks_consent", Flag),
+        app_row(27, "logout_uri", RedirectUri).values_max(32),
+        app_row(28, "logout_notice_address", WebAddress),
+        app_row(29, "app_address", WebAddress),
+        app_row(30, "public_client", Flag),
+        app_row(31, "asks_consent", Flag),
         managers(32, "opens_app", Reference)
             .kinds(ObjectKind::GROUPS)
             .values_max(256)
             .indexed()
             .level(FeatureLevel::SSO),
-        of_apps(33, "app_name", line(64)),
-        of_apps(34, "id_token_lifetime", TokenLifetime).level(FeatureLevel::APP_TOKEN_OPTIONS),
-        of_apps(35, "signing_algorithm", AttributeSyntax::SigningAlgorithm)
+        app_row(33, "app_name", line(64)),
+        app_row(34, "id_token_lifetime", TokenLifetime).level(FeatureLevel::APP_TOKEN_OPTIONS),
+        app_row(35, "signing_algorithm", AttributeSyntax::SigningAlgorithm)
             .level(FeatureLevel::APP_TOKEN_OPTIONS),
         owners(36, "second_factors", line(16))
             .values_max(2)
@@ -151,57 +152,57 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
             .staff_only(),
         login_requirement(37, "needs_second_factor"),
         login_requirement(38, "needs_fresh_login"),
-        of_clients(39, "api_address", Oauth(OauthSyntax::ApiAddress)).unique(),
-        of_clients(40, "api_scope", Oauth(OauthSyntax::Scope)).values_max(ApiAccess::SCOPES_MAX),
-        of_clients(41, "calls_api", Reference)
+        client_row(39, "api_address", Oauth(OauthSyntax::ApiAddress)).unique(),
+        client_row(40, "api_scope", Oauth(OauthSyntax::Scope)).values_max(ApiAccess::SCOPES_MAX),
+        client_row(41, "calls_api", Reference)
             .values_max(64)
             .indexed(),
-        of_clients(42, "grants", Oauth(OauthSyntax::Grant))
+        client_row(42, "grants", Oauth(OauthSyntax::Grant))
             .values_max(256)
             .kinds(ObjectKind::GROUPS)
             .indexed(),
-        of_clients(43, "claim", Oauth(OauthSyntax::Claim)).values_max(32),
-        of_clients(44, "staff_claim", Oauth(OauthSyntax::Claim)).values_max(32),
-        of_clients(45, "group_filter", line(128)).values_max(32),
-        of_clients(46, "subject", Oauth(OauthSyntax::Subject)),
-        of_clients(47, "client_alias", Oauth(OauthSyntax::ClientId))
+        client_row(43, "claim", Oauth(OauthSyntax::Claim)).values_max(32),
+        client_row(44, "staff_claim", Oauth(OauthSyntax::Claim)).values_max(32),
+        client_row(45, "group_filter", line(128)).values_max(32),
+        client_row(46, "subject", Oauth(OauthSyntax::Subject)),
+        client_row(47, "client_alias", Oauth(OauthSyntax::ClientId))
             .values_max(8)
             .unique(),
-        of_clients(48, "client_key", Oauth(OauthSyntax::PublicKey)).values_max(8),
-        of_clients(49, "allows_registration", Flag).indexed(),
-        of_targets(50, "scim_address", WebAddress),
-        of_targets(51, "scim_adopts", Flag),
-        of_targets(52, "scim_deletes", Flag),
-        of_targets(53, "webhook_address", WebAddress),
-        of_joinable_groups(54, "may_join", AttributeSyntax::GroupReference)
+        client_row(48, "client_key", Oauth(OauthSyntax::PublicKey)).values_max(8),
+        client_row(49, "allows_registration", Flag).indexed(),
+        target_row(50, "scim_address", WebAddress),
+        target_row(51, "scim_adopts", Flag),
+        target_row(52, "scim_deletes", Flag),
+        target_row(53, "webhook_address", WebAddress),
+        join_row(54, "may_join", AttributeSyntax::GroupReference)
             .values_max(16)
             .indexed(),
-        of_joinable_groups(55, "longest_membership", TokenLifetime),
-        of_clients(56, "saml_entity", Oauth(OauthSyntax::ClientId)).unique(),
-        of_clients(57, "saml_attribute", Oauth(OauthSyntax::SamlAttribute)).values_max(32),
-        of_clients(58, "saml_key", line(16)),
-        of_providers(59, "provider_issuer", WebAddress).indexed(),
-        of_providers(60, "provider_preset", Oauth(OauthSyntax::ProviderPreset)),
-        of_providers(61, "provider_client_id", Oauth(OauthSyntax::ClientId)),
-        of_providers(62, "provider_scope", Oauth(OauthSyntax::ClientId)).values_max(16),
-        of_providers(63, "provider_admits", Oauth(OauthSyntax::ClaimValue)).values_max(64),
-        of_providers(64, "provider_creates", Flag),
-        of_providers(65, "provider_links_by", Oauth(OauthSyntax::LinkingClaim)),
-        of_providers(66, "provider_trusted_amr", line(128)).values_max(8),
-        of_providers(67, "provider_keys", text(16_384)),
-        of_providers(68, "provider_link", Oauth(OauthSyntax::Link))
+        join_row(55, "longest_membership", TokenLifetime),
+        client_row(56, "saml_entity", Oauth(OauthSyntax::ClientId)).unique(),
+        client_row(57, "saml_attribute", Oauth(OauthSyntax::SamlAttribute)).values_max(32),
+        client_row(58, "saml_key", line(16)),
+        provider_row(59, "provider_issuer", WebAddress).indexed(),
+        provider_row(60, "provider_preset", Oauth(OauthSyntax::ProviderPreset)),
+        provider_row(61, "provider_client_id", Oauth(OauthSyntax::ClientId)),
+        provider_row(62, "provider_scope", Oauth(OauthSyntax::ClientId)).values_max(16),
+        provider_row(63, "provider_admits", Oauth(OauthSyntax::ClaimValue)).values_max(64),
+        provider_row(64, "provider_creates", Flag),
+        provider_row(65, "provider_links_by", Oauth(OauthSyntax::LinkingClaim)),
+        provider_row(66, "provider_trusted_amr", line(128)).values_max(8),
+        provider_row(67, "provider_keys", text(16_384)),
+        provider_row(68, "provider_link", Oauth(OauthSyntax::Link))
             .values_max(16)
             .kinds(ObjectKind::USERS)
             .unique()
             .changed_by(WriteAccess::Server),
-        of_providers(69, "follows_claim", Oauth(OauthSyntax::ProviderClaim))
+        provider_row(69, "follows_claim", Oauth(OauthSyntax::ProviderClaim))
             .values_max(16)
             .kinds(ObjectKind::GROUPS)
             .indexed(),
-        of_providers(70, "workload", Oauth(OauthSyntax::Workload)).values_max(16),
-        of_imports(71, "former_subject", 255).unique(),
-        of_imports(72, "managed_by", 128).kinds(ObjectKind::ALL),
-        of_imports(73, "migrated_state", 64),
+        provider_row(70, "workload", Oauth(OauthSyntax::Workload)).values_max(16),
+        import_row(71, "former_subject", 255).unique(),
+        import_row(72, "managed_by", 128).kinds(ObjectKind::ALL),
+        import_row(73, "migrated_state", 64),
         restriction(74, "open_to", Oauth(OauthSyntax::OpenTo)),
         restriction(75, "client_flow", Oauth(OauthSyntax::Flow)).values_max(Flow::ALL.len()),
         restriction(76, "needs_pkce", Flag),
@@ -223,7 +224,7 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
         app_option(90, "saml_requested_attribute", Oauth(OauthSyntax::ClientId)).values_max(64),
         app_option(91, "saml_scope", Oauth(OauthSyntax::SamlScope)),
         app_option(92, "saml_relay_state", line(2048)),
-        of_providers(93, "provider_quirk", Oauth(OauthSyntax::ProviderQuirk))
+        provider_row(93, "provider_quirk", Oauth(OauthSyntax::ProviderQuirk))
             .values_max(8)
             .level(FeatureLevel::APP_OPTIONS),
         app_option(94, "access_token_lifetime", TokenLifetime),
@@ -258,15 +259,15 @@ pub(super) fn rows() -> Vec<SchemaAttribute> {
         migrated(115, "group_path", Oauth(OauthSyntax::Verbatim)).kinds(ObjectKind::GROUPS),
         migration_state(116, "source_id", Oauth(OauthSyntax::Verbatim)),
         migration_state(117, "migrated_values", text(16_384)),
-        of_delegated_groups(118, "owned_by", Reference)
+        delegation_row(118, "owned_by", Reference)
             .values_max(16)
             .indexed(),
-        of_delegated_groups(119, "owned_by_group", AttributeSyntax::GroupReference)
+        delegation_row(119, "owned_by_group", AttributeSyntax::GroupReference)
             .values_max(16)
             .indexed()
             .staff_only(),
-        of_delegated_groups(120, "takes_requests", Flag).indexed(),
-        of_delegated_groups(121, "review_period", Oauth(OauthSyntax::RefreshLifetime)),
+        delegation_row(120, "takes_requests", Flag).indexed(),
+        delegation_row(121, "review_period", Oauth(OauthSyntax::RefreshLifetime)),
         managers(122, "member_rule", line(1024))
             .kinds(ObjectKind::GROUPS)
             .level(FeatureLevel::LIFECYCLE)
@@ -324,7 +325,7 @@ fn step_up_option(number: u32, name: &'static str, syntax: AttributeSyntax) -> S
 
 /// An attribute by which a service behaves as it did at another identity server.
 fn migrated(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    of_apps(number, name, syntax).level(FeatureLevel::MIGRATIONS)
+    app_row(number, name, syntax).level(FeatureLevel::MIGRATIONS)
 }
 
 /// A list of URLs from unauthenticated requests. Only staff read it.
@@ -343,21 +344,21 @@ fn migration_state(number: u32, name: &'static str, syntax: AttributeSyntax) -> 
 
 /// An option of apps, APIs and M2M apps that needs feature level 14.
 fn app_option(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    of_apps(number, name, syntax).level(FeatureLevel::APP_OPTIONS)
+    app_row(number, name, syntax).level(FeatureLevel::APP_OPTIONS)
 }
 
 /// An option of a SCIM target that needs feature level 14.
 fn scim_option(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    of_targets(number, name, syntax).level(FeatureLevel::EVIDENCE)
+    target_row(number, name, syntax).level(FeatureLevel::EVIDENCE)
 }
 
 /// An attribute that restricts an app, an API or an M2M app.
 fn restriction(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    of_apps(number, name, syntax).level(FeatureLevel::STATED_ACCESS)
+    app_row(number, name, syntax).level(FeatureLevel::STATED_ACCESS)
 }
 
 /// An attribute that says where an object comes from. Only staff read it.
-fn of_imports(number: u32, name: &'static str, bytes_max: usize) -> SchemaAttribute {
+fn import_row(number: u32, name: &'static str, bytes_max: usize) -> SchemaAttribute {
     admins(number, name, line(bytes_max))
         .kinds(ObjectKind::USERS)
         .level(FeatureLevel::IMPORTS)
@@ -365,38 +366,34 @@ fn of_imports(number: u32, name: &'static str, bytes_max: usize) -> SchemaAttrib
 }
 
 /// An attribute that decides who can log in via an identity provider. Only staff read it.
-fn of_providers(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    of_apps(number, name, syntax)
+fn provider_row(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    app_row(number, name, syntax)
         .level(FeatureLevel::PROVIDERS)
         .staff_only()
 }
 
 /// A flag that lifts a restriction of a provider.
 fn provider_permission(number: u32, name: &'static str) -> SchemaAttribute {
-    of_providers(number, name, Flag).level(FeatureLevel::BOUND_ACCOUNTS)
+    provider_row(number, name, Flag).level(FeatureLevel::BOUND_ACCOUNTS)
 }
 
 /// An attribute of SCIM targets and webhook endpoints. Only staff read it, because some URLs
 /// contain a key.
-fn of_targets(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    of_apps(number, name, syntax)
+fn target_row(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    app_row(number, name, syntax)
         .level(FeatureLevel::DELIVERIES)
         .staff_only()
 }
 
 /// An attribute for the owners, requests and reviews of a group.
-fn of_delegated_groups(
-    number: u32,
-    name: &'static str,
-    syntax: AttributeSyntax,
-) -> SchemaAttribute {
+fn delegation_row(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     managers(number, name, syntax)
         .kinds(ObjectKind::GROUPS)
         .level(FeatureLevel::DELEGATION)
 }
 
 /// An attribute of groups that users may join. Only staff read it, because it names other groups.
-fn of_joinable_groups(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+fn join_row(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     admins(number, name, syntax)
         .kinds(ObjectKind::GROUPS)
         .level(FeatureLevel::DEADLINES)
@@ -404,8 +401,8 @@ fn of_joinable_groups(number: u32, name: &'static str, syntax: AttributeSyntax) 
 }
 
 /// An attribute of apps, APIs and M2M apps that decides which tokens they get.
-fn of_clients(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
-    of_apps(number, name, syntax).level(FeatureLevel::APIS)
+fn client_row(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+    app_row(number, name, syntax).level(FeatureLevel::APIS)
 }
 
 /// A flag by which an app or a group sets a requirement for logins.
@@ -449,7 +446,7 @@ fn admins(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAtt
 
 /// A single-valued attribute of apps, that is, of service accounts that use single sign-on. Only
 /// admins can change it, because it decides where users' logins are sent.
-fn of_apps(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
+fn app_row(number: u32, name: &'static str, syntax: AttributeSyntax) -> SchemaAttribute {
     admins(number, name, syntax)
         .kinds(ObjectKind::SERVICES)
         .level(FeatureLevel::SSO)

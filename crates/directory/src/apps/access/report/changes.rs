@@ -103,6 +103,7 @@ impl<V: StateView> Report<'_, V> {
             |moment| Catalog::new(moment, self.scope, &self.services)?.assigned_entries(account);
         let mut previous_entries = self.catalog.assigned_entries(account)?;
         let mut changes = Vec::new();
+        // Compute the access after each relevant record, and compare it with the access before.
         for revision in self.revisions(account)? {
             let record = timeline
                 .present

@@ -215,7 +215,7 @@ impl<'a, V: StateView> Catalog<'a, V> {
         for (service, open_to) in self.services.values() {
             if !with_unassigned
                 && *open_to != OpenTo::Everybody
-                && applicant.among(open_to.groups()).next().is_none()
+                && applicant.memberships_in(open_to.groups()).next().is_none()
             {
                 continue;
             }

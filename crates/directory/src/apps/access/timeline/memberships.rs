@@ -227,6 +227,8 @@ impl<V: StateView> Timeline<'_, V> {
             .get(group)
             .into_iter()
             .flat_map(|deletion| &deletion.revisions);
+        // Whether the group was deleted after `revision` and before the next event. Such a deletion
+        // has removed the membership without a record, so only earlier events give its state.
         let is_deleted_first = deletions.any(|deleted| {
             revision < *deleted && later.first().is_none_or(|next| *deleted < next.revision)
         });

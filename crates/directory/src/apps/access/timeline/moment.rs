@@ -228,7 +228,7 @@ impl<V: StateView> ObjectView for Moment<'_, V> {
     forward! { |moment| moment.timeline.present;
         unique_value_owner(key: &UniqueValueKey) -> Option<ObjectId>;
         tombstone(id: &ObjectId) -> Option<Tombstone>;
-        former_memberships(gone: &ObjectId) -> Vec<GroupMembership>;
+        former_memberships(deleted: &ObjectId) -> Vec<GroupMembership>;
         token(id: &TokenId) -> Option<AccountToken>;
         checklist_line(account: &ObjectId, app: &ObjectId) -> Option<Line>;
         login_epoch() -> Revision;
