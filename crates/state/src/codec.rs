@@ -33,6 +33,14 @@ pub(super) fn load<T: ProtobufFieldCodec<F>, F>(field: F) -> Result<T, Fault> {
     T::load(field)
 }
 
+/// Like [`load`], for a message that must be present. The fault for a missing one has this name.
+pub(super) fn load_required<T: ProtobufFieldCodec<F>, F>(
+    field: Option<F>,
+    name: &'static str,
+) -> Result<T, Fault> {
+    T::load(field.ok_or_else(|| missing(name))?)
+}
+
 /// Encodes a value as the message `M`.
 pub(super) fn encode_as<M: prost::Message>(value: &impl ProtobufFieldCodec<M>) -> Vec<u8> {
     value.store().encode_to_vec()
@@ -190,11 +198,9 @@ stored! {
 
     CommonName as String: |name| name.as_str().to_owned(), |field| Ok(Self::of_certificate(&field));
     Username as String:
-        |name| name.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored \
-            username");
+        |name| name.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored username");
     GroupName as String:
-        |name| name.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored \
-            group name");
+        |name| name.as_str().to_owned(), |field| Self::from_stored(field).or_fault("reading a stored group name");
     ClientAddress as String:
         |address| address.as_str().to_owned(), |field| Self::parse(&field).or_fault("reading a stored client address");
     StoredHash as String:

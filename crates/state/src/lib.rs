@@ -23,6 +23,7 @@ mod site;
 mod sources;
 #[cfg(test)]
 mod tests;
+mod typed_table;
 
 use std::{
     ops::Deref,
@@ -73,47 +74,47 @@ pub use self::{
 const TABLES: StateTableDefinitions = &[
     &single_values::TABLE,
     &schema::TABLE,
-    &object::TABLE,
-    &unique::TABLE,
+    &object::TABLE.raw,
+    &unique::TABLE.raw,
     &index::TABLE,
-    &verifier::TABLE,
-    &member::TABLE,
+    &verifier::TABLE.raw,
+    &member::TABLE.raw,
     &member::GROUPS_OF,
-    &tombstone::TABLE,
-    &tombstone::FORMER,
-    &expirations::RESERVED,
-    &expirations::TABLE,
-    &change::TABLE,
+    &tombstone::TABLE.raw,
+    &tombstone::FORMER.raw,
+    &expirations::RESERVED.raw,
+    &expirations::TABLE.raw,
+    &change::TABLE.raw,
     &change::MENTIONS,
-    &outcome::TABLE,
-    &revocation::TABLE,
-    &token::TABLE,
+    &outcome::TABLE.raw,
+    &revocation::TABLE.raw,
+    &token::TABLE.raw,
     &token::OF_ACCOUNT,
     &sso::TABLE,
     &sso::NOTICES,
-    &member::SUSPENDED,
-    &redaction::TABLE,
-    &last_login::TABLE,
-    &staged::TABLE,
+    &member::SUSPENDED.raw,
+    &redaction::TABLE.raw,
+    &last_login::TABLE.raw,
+    &staged::TABLE.raw,
     &staged::MEMBERS,
     &assertion::TABLE,
-    &account_invitation::TABLE,
+    &account_invitation::TABLE.raw,
     &account_invitation::WAITING,
     &account_invitation::DEFERRED,
     &account_invitation::SENT,
     &account_invitation::FAILED,
-    &deadline::ENDS,
-    &deadline::TABLE,
-    &provisioning::TABLE,
+    &deadline::ENDS.raw,
+    &deadline::TABLE.raw,
+    &provisioning::TABLE.raw,
     &provisioning::COPIES,
     &provisioning::DUE,
     &tokens_by_app::TABLE,
-    &checklist::TABLE,
+    &checklist::TABLE.raw,
     &delegation::REQUESTS,
-    &delegation::NOTICES,
+    &delegation::NOTICES.raw,
     &site::CERTIFICATES,
     &groups::origins::TABLE,
-    &sources::TABLE,
+    &sources::TABLE.raw,
 ];
 
 /// Memory limit of the search index, as a multiple of the cache size. The default fits a million
@@ -196,18 +197,19 @@ impl DirectoryStore {
     pub fn read(&self) -> Result<ReadView, Fault> {
         let view = self.store.view()?;
         let schema = schema::as_of(&*view, self.schema())?;
-        let mut last = self.group_cache.lock();
-        if last.0.as_ptr() != Arc::as_ptr(&view) {
-            *last = (Arc::downgrade(&view), Arc::default());
+        let (cached_view, group_cache) = &mut *self.group_cache.lock();
+        if cached_view.as_ptr() != Arc::as_ptr(&view) {
+            *cached_view = Arc::downgrade(&view);
+            *group_cache = Arc::default();
         }
-        Ok(ReadView::new(
-            view,
+        Ok(ReadView {
+            rows: view,
             schema,
-            self.rule_cache.clone(),
-            Arc::clone(&last.1),
-            Arc::clone(&self.search_index),
-            Arc::clone(&self.touched),
-        ))
+            rule_cache: self.rule_cache.clone(),
+            group_cache: Arc::clone(group_cache),
+            search_index: Arc::clone(&self.search_index),
+            touched: Arc::clone(&self.touched),
+        })
     }
 
     /// Memory of the search index in bytes. It is 0 until a search needs it, and if it has outgrown
@@ -219,8 +221,7 @@ impl DirectoryStore {
 
     /// The current schema: built-in attributes and the attributes that admins have added.
     pub fn schema(&self) -> Schema {
-        let schema = self.schema.read();
-        schema.clone()
+        self.schema.read().clone()
     }
 
     /// Registers a list of revoked certificates for the TLS listeners. Each later revocation
@@ -245,15 +246,8 @@ impl DirectoryStore {
     }
 
     fn set_current_secret(&self, fingerprint: Option<[u8; 16]>) {
-        self.current_secret.send_if_modified(|known| {
-            let is_new = *known != fingerprint;
-            *known = fingerprint;
-            is_new
-        });
-    }
-
-    fn set_schema(&self, schema: Schema) {
-        *self.schema.write() = schema;
+        self.current_secret
+            .send_if_modified(|current| std::mem::replace(current, fingerprint) != fingerprint);
     }
 
     /// Replaces the directory's state by a loaded snapshot. Open read transactions continue to read
@@ -269,7 +263,7 @@ impl DirectoryStore {
         let revision = Revision(view.applied()?.map_or(0, |at| at.index));
         self.search_index.reset(Some(revision));
         self.touched.reset(revision);
-        self.set_schema(schema::read(&*view)?);
+        *self.schema.write() = schema::read(&*view)?;
         self.set_current_secret(current_secret(&*view)?);
         if let Some(revoked) = self.revoked.get() {
             revoked.set(revocation::all(&*view)?);
@@ -306,17 +300,11 @@ impl DirectoryStore {
         current_secret(snapshot.rows())
     }
 
-    /// Whether the rows of the table with this number name a cluster secret.
-    #[must_use]
-    fn names_secret(table: u32) -> bool {
-        table == sso::TABLE.number
-    }
-
     /// The configuration of single sign-on, if it is among these rows of a snapshot.
     pub fn sso_in(
         chunk: &quorid_storage::SnapshotChunk,
     ) -> Result<Option<quorid_directory::SsoConfiguration>, Fault> {
-        if !Self::names_secret(chunk.table) {
+        if chunk.table != sso::TABLE.number {
             return Ok(None);
         }
         chunk.values.first().map(|row| sso::decode(row)).transpose()
@@ -342,7 +330,7 @@ impl DirectoryStore {
             Ok((result, changes.finish(&self.search_index, &self.touched)?))
         })?;
         if let Some(schema) = updates.schema {
-            self.set_schema(schema);
+            *self.schema.write() = schema;
         }
         if updates.current_secret.is_some() {
             self.set_current_secret(updates.current_secret);

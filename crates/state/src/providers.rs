@@ -8,7 +8,7 @@ use quorid_directory::{
 use quorid_storage::Fault;
 
 use super::{
-    codec::{ProtobufFieldCodec, load, stored, stored_oneof},
+    codec::{ProtobufFieldCodec, load, load_required, stored, stored_oneof},
     field::missing,
     proto,
 };
@@ -36,7 +36,7 @@ stored_oneof! {
         Stored::LogIn(stored) => Self::LogIn {
             link: load(stored.link)?,
             account: load(stored.account)?,
-            session: load(stored.session.ok_or_else(|| missing("provider.session"))?)?,
+            session: load_required(stored.session, "provider.session")?,
             login: ProviderLogin { is_fresh: stored.is_fresh, is_trusted: stored.is_trusted },
         },
     }

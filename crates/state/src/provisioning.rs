@@ -1,4 +1,7 @@
-//! Tables of the provisioning targets, and of their copies.
+//! Tables of the provisioning targets, and of their copies: what is known about each object that
+//! was sent to a SCIM target.
+//!
+//! The key of a copy names its target by the revision `ProvisioningTarget::since`.
 
 pub(crate) mod checklist;
 pub(crate) mod touched;
@@ -25,21 +28,14 @@ use super::{
     field::{inconsistent, invalid_row, missing, object_id},
     model::object,
     proto,
-    scan::{first_rows, rows_with_prefix},
+    scan::{first_rows, first_with_prefix, rows_with_prefix},
     table,
+    typed_table::{Table, row_bytes},
 };
 
 /// Targets. Key: id of the app (16 bytes) and name of the protocol. Value: `Receiver`.
-pub(super) const TABLE: StateTable = table(37, "receivers", |batch, key, value| {
-    let id = decode_target(value)?.id;
-    if key != target_key(&id) || !object::exists(batch, &id.app)? {
-        return invalid_row(
-            "a SCIM target or webhook belongs to no app, or is stored under another \
-            id",
-        );
-    }
-    Ok(())
-});
+pub(super) const TABLE: Table<TargetId, ProvisioningTarget> =
+    Table::new(37, "receivers", decode_target, check_target);
 
 /// Copies at SCIM targets. Key: the target's `since` (8 bytes, big-endian) and the item. An item is
 /// the id of the object, and the id of the group or zeros (16 bytes each). Value: `RemoteCopy`.
@@ -58,23 +54,18 @@ pub(super) const DUE: StateTable = StateTable {
 impl ReadView {
     /// All targets, in the order of their ids.
     pub fn provisioning_targets(&self) -> Result<Vec<ProvisioningTarget>, Fault> {
-        first_rows(self.rows(), &TABLE, None, usize::MAX, |_, value| {
-            decode_target(value)
-        })
+        TABLE.all(self.rows())
     }
 
     /// Up to `limit` items that are due to be sent to a target again, the earliest first, each with
     /// its due time.
     pub fn due_copies(&self, since: Revision, limit: usize) -> Result<Vec<(Time, Item)>, Fault> {
-        let (prefix, mut found) = (since.0.to_be_bytes(), Vec::new());
-        self.rows().scan(&DUE, Some(&prefix), |key, _| {
-            let due = key.strip_prefix(&prefix).and_then(<[u8]>::first_chunk);
-            if let Some(due) = due {
-                found.push((Time(u64::from_be_bytes(*due)), item_in(key, 16)?));
-            }
-            Ok(due.is_some() && found.len() < limit)
-        })?;
-        Ok(found)
+        let prefix = since.0.to_be_bytes();
+        first_with_prefix(self.rows(), &DUE, &prefix, None, limit, |key, _| {
+            let item = item_in(key, 16)?;
+            let due = key[8..16].try_into().or_fault("reading a stored time")?;
+            Ok((Time(u64::from_be_bytes(due)), item))
+        })
     }
 
     /// The next ids after `after` of objects that have copies at a target. With `with_others`, also
@@ -94,7 +85,7 @@ impl ReadView {
         let mut ids: Vec<_> = copied.iter().map(|item| item.object).collect();
         if with_others {
             let after = after.as_ref().map(|id| id.as_bytes().as_slice());
-            let others = first_rows(self.rows(), &object::TABLE, after, limit, |key, _| {
+            let others = first_rows(self.rows(), &object::TABLE.raw, after, limit, |key, _| {
                 object_id(key)
             })?;
             // A list that hit the limit may be incomplete, so stop where the first such list ends.
@@ -109,25 +100,7 @@ impl ReadView {
     }
 }
 
-pub(super) fn target(
-    rows: &impl StateTableReader,
-    id: &TargetId,
-) -> Result<Option<ProvisioningTarget>, Fault> {
-    rows.get(&TABLE, &target_key(id), decode_target)
-}
-
-pub(super) fn put(
-    batch: &mut TableWriteBatch<'_>,
-    target: &ProvisioningTarget,
-) -> Result<(), Fault> {
-    batch.insert(
-        &TABLE,
-        &target_key(&target.id),
-        &encode_as::<proto::Receiver>(target),
-    )
-}
-
-pub(super) fn target_key(id: &TargetId) -> Vec<u8> {
+fn target_key(id: &TargetId) -> Vec<u8> {
     [id.app.as_bytes(), id.protocol.as_str().as_bytes()].concat()
 }
 
@@ -149,16 +122,10 @@ pub(super) fn items(
     after: Option<Item>,
     limit: usize,
 ) -> Result<Vec<Item>, Fault> {
-    let (prefix, mut found) = (since.0.to_be_bytes(), Vec::new());
-    let start = after.map_or(prefix.to_vec(), |item| copy_key(since, None, &item));
-    rows.scan(&COPIES, Some(&start), |key, _| {
-        let is_own = key.starts_with(&prefix);
-        if is_own {
-            found.push(item_in(key, 8)?);
-        }
-        Ok(is_own && found.len() < limit)
-    })?;
-    Ok(found)
+    let prefix = since.0.to_be_bytes();
+    let after = after.map(|item| copy_key(since, None, &item));
+    let item = |key: &[u8], _: &[u8]| item_in(key, 8);
+    first_with_prefix(rows, &COPIES, &prefix, after.as_deref(), limit, item)
 }
 
 pub(super) fn set_copy(
@@ -168,10 +135,8 @@ pub(super) fn set_copy(
     copy: Option<&RemoteCopy>,
 ) -> Result<(), Fault> {
     let key = copy_key(since, None, item);
-    if let Some(due) = batch
-        .get(&COPIES, &key, decode_copy)?
-        .and_then(|copy| copy.due)
-    {
+    let old = batch.get(&COPIES, &key, decode_copy)?;
+    if let Some(due) = old.and_then(|copy| copy.due) {
         batch.remove(&DUE, &copy_key(since, Some(due), item))?;
     }
     let Some(copy) = copy else {
@@ -192,6 +157,7 @@ fn copy_key(since: Revision, due: Option<Time>, item: &Item) -> Vec<u8> {
     key
 }
 
+/// Decodes the item with which a key ends, from the byte `start` on.
 fn item_in(key: &[u8], start: usize) -> Result<Item, Fault> {
     let (object, group) = key
         .get(start..)
@@ -203,14 +169,20 @@ fn item_in(key: &[u8], start: usize) -> Result<Item, Fault> {
     })
 }
 
+fn check_target(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
+    let id = decode_target(value)?.id;
+    if key != target_key(&id) || !object::TABLE.contains(batch, &id.app)? {
+        let why = "a SCIM target or webhook belongs to no app, or is stored under another id";
+        return invalid_row(why);
+    }
+    Ok(())
+}
+
 fn check_due(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     item_in(key, 16)?;
     let copy = batch.get(&COPIES, &[&key[..8], &key[16..]].concat(), decode_copy)?;
-    if copy
-        .and_then(|copy| copy.due)
-        .is_none_or(|due| due.0.to_be_bytes() != key[8..16])
-        || !value.is_empty()
-    {
+    let due = copy.and_then(|copy| copy.due);
+    if due.is_none_or(|due| due.0.to_be_bytes() != key[8..16]) || !value.is_empty() {
         return invalid_row("a provisioned object is indexed under the wrong retry time");
     }
     Ok(())
@@ -218,14 +190,15 @@ fn check_due(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 
 /// Checks that every copy with a time is listed. `check_due` has checked the other direction.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
-    let (mut due, listed) = (0, view.count(&DUE)?);
+    let indexed = view.count(&DUE)?;
+    let mut due = 0;
     view.scan(&COPIES, None, |_, value| {
         due += u64::from(decode_copy(value)?.due.is_some());
         Ok(true)
     })?;
-    if due != listed {
+    if due != indexed {
         return inconsistent(format!(
-            "{due} provisioned objects are due to be sent again, but {listed} are indexed"
+            "{due} provisioned objects are due to be sent again, but {indexed} are indexed"
         ));
     }
     Ok(())
@@ -237,6 +210,11 @@ fn decode_target(bytes: &[u8]) -> Result<ProvisioningTarget, Fault> {
 
 fn decode_copy(bytes: &[u8]) -> Result<RemoteCopy, Fault> {
     load(proto::RemoteCopy::decode(bytes).or_fault("reading a stored copy")?)
+}
+
+row_bytes! {
+    TargetId: |id| target_key(id);
+    ProvisioningTarget: |target| encode_as::<proto::Receiver>(target);
 }
 
 stored_enum! {

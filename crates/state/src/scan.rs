@@ -10,15 +10,7 @@ pub(super) fn rows_with_prefix<T>(
     prefix: &[u8],
     decode: impl Fn(&[u8], &[u8]) -> Result<T, Fault>,
 ) -> Result<Vec<T>, Fault> {
-    let mut found = Vec::new();
-    rows.scan(table, Some(prefix), |key, value| {
-        if !key.starts_with(prefix) {
-            return Ok(false);
-        }
-        found.push(decode(key, value)?);
-        Ok(true)
-    })?;
-    Ok(found)
+    first_with_prefix(rows, table, prefix, None, usize::MAX, decode)
 }
 
 /// Decodes at most `limit` rows, from the row after the key `after` or from the start of the table.
@@ -29,12 +21,34 @@ pub(super) fn first_rows<T>(
     limit: usize,
     decode: impl Fn(&[u8], &[u8]) -> Result<T, Fault>,
 ) -> Result<Vec<T>, Fault> {
-    let mut found = Vec::new();
+    let mut records = Vec::new();
     if limit > 0 {
         rows.scan(table, after, |key, value| {
-            found.push(decode(key, value)?);
-            Ok(found.len() < limit)
+            records.push(decode(key, value)?);
+            Ok(records.len() < limit)
         })?;
     }
-    Ok(found)
+    Ok(records)
+}
+
+/// Like [`rows_with_prefix`], for at most `limit` rows. Begins after the key `after`, if it is set.
+pub(super) fn first_with_prefix<T>(
+    rows: &impl StateTableReader,
+    table: &StateTable,
+    prefix: &[u8],
+    after: Option<&[u8]>,
+    limit: usize,
+    decode: impl Fn(&[u8], &[u8]) -> Result<T, Fault>,
+) -> Result<Vec<T>, Fault> {
+    let mut records = Vec::new();
+    if limit > 0 {
+        rows.scan(table, Some(after.unwrap_or(prefix)), |key, value| {
+            if !key.starts_with(prefix) {
+                return Ok(false);
+            }
+            records.push(decode(key, value)?);
+            Ok(records.len() < limit)
+        })?;
+    }
+    Ok(records)
 }

@@ -4,46 +4,29 @@ use prost::Message as _;
 use quorid_directory::{
     LdapSource, SourceRun, SourceSettings, SourceStep, SyncRequest, SyncSource,
 };
-use quorid_storage::{Fault, IntoStorageFault as _, StateTable, StateTableReader, TableWriteBatch};
+use quorid_storage::{Fault, IntoStorageFault as _};
 
 use crate::{
     codec::{ProtobufFieldCodec, encode_as, load, stored, stored_oneof, stored_struct},
     field::invalid_row,
     proto,
-    scan::first_rows,
-    table,
+    typed_table::{Table, row_bytes},
 };
 
 /// Key: name of the source. Value: `SyncSource`.
-pub(crate) const TABLE: StateTable = table(46, "sources", |_, key, value| {
-    if decode(value)?.settings.name.as_bytes() != key {
-        return invalid_row("a source is stored under another name");
-    }
-    Ok(())
-});
-
-pub(crate) fn find(rows: &impl StateTableReader, name: &str) -> Result<Option<SyncSource>, Fault> {
-    rows.get(&TABLE, name.as_bytes(), decode)
-}
-
-pub(crate) fn all(rows: &impl StateTableReader) -> Result<Vec<SyncSource>, Fault> {
-    first_rows(rows, &TABLE, None, usize::MAX, |_, value| decode(value))
-}
-
-pub(crate) fn set(
-    batch: &mut TableWriteBatch<'_>,
-    name: &str,
-    source: Option<&SyncSource>,
-) -> Result<(), Fault> {
-    match source.map(encode_as::<proto::SyncSource>) {
-        Some(value) => batch.insert(&TABLE, name.as_bytes(), &value),
-        None => batch.remove(&TABLE, name.as_bytes()),
-    }
-}
+pub(crate) const TABLE: Table<str, SyncSource> =
+    Table::new(46, "sources", decode, |_, key, value| {
+        if decode(value)?.settings.name.as_bytes() != key {
+            return invalid_row("a source is stored under another name");
+        }
+        Ok(())
+    });
 
 fn decode(value: &[u8]) -> Result<SyncSource, Fault> {
     load(proto::SyncSource::decode(value).or_fault("reading a source")?)
 }
+
+row_bytes! { SyncSource: |source| encode_as::<proto::SyncSource>(source); }
 
 stored_struct! {
     SyncSource as SyncSource {

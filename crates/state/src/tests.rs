@@ -316,7 +316,7 @@ proptest! {
 
 fn unique_rows(store: &DirectoryStore) -> u64 {
     let view = store.view().expect("a view");
-    view.count(&unique::TABLE).expect("counted")
+    view.count(&unique::TABLE.raw).expect("counted")
 }
 
 /// Creates a directory state with this number of accounts. Every second account has a password.

@@ -318,6 +318,11 @@ impl<'t> TableWriteBatch<'t> {
         self.insert(self.tables[0], name.as_bytes(), value)
     }
 
+    /// Stores a named counter, which [`number`](crate::StateTableReader::number) reads.
+    pub fn set_number(&mut self, name: &str, number: u64) -> Result<(), Fault> {
+        self.set_value(name, &number.to_be_bytes())
+    }
+
     /// Stores the encoded cluster membership in the state.
     pub fn membership(&mut self, membership: &[u8]) -> Result<(), Fault> {
         self.set_value(MEMBERSHIP, membership)

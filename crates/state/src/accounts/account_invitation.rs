@@ -18,13 +18,12 @@ use crate::{
     proto,
     scan::first_rows,
     table,
+    typed_table::{Table, row_bytes},
 };
 
 /// Invitations. Key: account id (16 bytes). Value: `AccountInvitation`.
-pub(crate) const TABLE: StateTable = StateTable {
-    check_whole,
-    ..table(30, "invitations", check_row)
-};
+pub(crate) const TABLE: Table<ObjectId, AccountInvitation> =
+    Table::new(30, "invitations", decode, check_row).with_check(check_whole);
 
 // Indexes. Key: account id (16 bytes). Value: empty.
 pub(crate) const WAITING: StateTable = table(31, "invitations_waiting", |batch, key, value| {
@@ -59,15 +58,16 @@ impl ReadView {
         after: Option<&ObjectId>,
         limit: usize,
     ) -> Result<Vec<AccountInvitation>, Fault> {
-        let (rows, after) = (self.rows(), after.map(|id| id.as_bytes().as_slice()));
+        let rows = self.rows();
+        let after = after.map(|id| id.as_bytes().as_slice());
         let mut ids = Vec::new();
         for table in stages.iter().copied().filter_map(index) {
             let id = |key: &[u8], _: &[u8]| object_id(key);
             ids.extend(first_rows(rows, table, after, limit, id)?);
         }
         ids.sort_unstable();
-        let listed = |id| find(rows, id)?.ok_or_else(|| missing("invitation"));
-        ids.iter().take(limit).map(listed).collect()
+        let invitation = |id| TABLE.get(rows, id)?.ok_or_else(|| missing("invitation"));
+        ids.iter().take(limit).map(invitation).collect()
     }
 
     /// Number of invitations in a stage.
@@ -75,18 +75,11 @@ impl ReadView {
         match index(stage) {
             Some(table) => self.rows().count(table),
             None => {
-                let all = self.rows().count(&TABLE)?;
+                let all = self.rows().count(&TABLE.raw)?;
                 Ok(all.saturating_sub(count_indexed(self.rows())?))
             }
         }
     }
-}
-
-pub(crate) fn find(
-    rows: &impl StateTableReader,
-    account: &ObjectId,
-) -> Result<Option<AccountInvitation>, Fault> {
-    rows.get(&TABLE, account.as_bytes(), decode)
 }
 
 pub(crate) fn put(
@@ -98,17 +91,17 @@ pub(crate) fn put(
     if let Some(table) = index(invitation.state.stage()) {
         batch.insert(table, key, &[])?;
     }
-    let value = encode_as::<proto::AccountInvitation>(invitation);
-    batch.insert(&TABLE, key, &value)
+    TABLE.put(batch, &invitation.account, invitation)
 }
 
 pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, account: &ObjectId) -> Result<(), Fault> {
     remove_from_index(batch, account)?;
-    batch.remove(&TABLE, account.as_bytes())
+    TABLE.remove(batch, account)
 }
 
 fn remove_from_index(batch: &mut TableWriteBatch<'_>, account: &ObjectId) -> Result<(), Fault> {
-    match find(batch, account)?.and_then(|invitation| index(invitation.state.stage())) {
+    let invitation = TABLE.get(batch, account)?;
+    match invitation.and_then(|invitation| index(invitation.state.stage())) {
         Some(table) => batch.remove(table, account.as_bytes()),
         None => Ok(()),
     }
@@ -122,7 +115,7 @@ fn count_indexed(rows: &impl StateTableReader) -> Result<u64, Fault> {
 /// Checks that an invitation belongs to an account. A snapshot loads the objects first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let account = decode(value)?.account;
-    if account != object_id(key)? || !object::exists(batch, &account)? {
+    if account != object_id(key)? || !object::TABLE.contains(batch, &account)? {
         return invalid_row("an invitation belongs to no account, or is stored under another id");
     }
     Ok(())
@@ -134,7 +127,7 @@ fn check_indexed(
     key: &[u8],
     value: &[u8],
 ) -> Result<(), Fault> {
-    let invitation = find(batch, &object_id(key)?)?;
+    let invitation = TABLE.get(batch, &object_id(key)?)?;
     if invitation.is_none_or(|invitation| invitation.state.stage() != stage) || !value.is_empty() {
         return invalid_row("an invitation is indexed under the wrong stage");
     }
@@ -144,14 +137,13 @@ fn check_indexed(
 /// Checks that every pending invitation is in an index. `check_indexed` has checked the other
 /// direction.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
-    let (mut unanswered, indexed) = (0, count_indexed(view)?);
-    view.scan(&TABLE, None, |_, value| {
-        unanswered += u64::from(decode(value)?.state.stage() != InvitationStage::Answered);
-        Ok(true)
+    let indexed = count_indexed(view)?;
+    let pending = TABLE.sum(view, |invitation| {
+        u64::from(invitation.state.stage() != InvitationStage::Answered)
     })?;
-    if unanswered != indexed {
+    if pending != indexed {
         return inconsistent(format!(
-            "{unanswered} invitations are pending, but {indexed} are indexed"
+            "{pending} invitations are pending, but {indexed} are indexed"
         ));
     }
     Ok(())
@@ -162,6 +154,7 @@ fn decode(bytes: &[u8]) -> Result<AccountInvitation, Fault> {
     AccountInvitation::load(message.or_fault("reading a stored invitation")?)
 }
 
+row_bytes! { AccountInvitation: |invitation| encode_as::<proto::AccountInvitation>(invitation); }
 stored_struct! { AccountInvitation as AccountInvitation { account, address, requested, revision, links, state } }
 stored_struct! { InvitationLink as InvitationLink { account, id, digest } }
 stored_struct! { InvitationDelivery as InvitationDelivery { account, link, outcome } }

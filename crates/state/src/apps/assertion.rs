@@ -26,21 +26,13 @@ pub(crate) fn list(
     after: Option<&TokenId>,
     limit: usize,
 ) -> Result<Vec<Assertion>, Fault> {
-    first_rows(
-        rows,
-        &TABLE,
-        after.map(|id| id.as_bytes().as_slice()),
-        limit,
-        decode,
-    )
+    let after = after.map(|id| id.as_bytes().as_slice());
+    first_rows(rows, &TABLE, after, limit, decode)
 }
 
 pub(crate) fn put(batch: &mut TableWriteBatch<'_>, assertion: &Assertion) -> Result<(), Fault> {
-    batch.insert(
-        &TABLE,
-        assertion.id.as_bytes(),
-        &assertion.expires.0.to_be_bytes(),
-    )
+    let expires = assertion.expires.0.to_be_bytes();
+    batch.insert(&TABLE, assertion.id.as_bytes(), &expires)
 }
 
 fn decode(key: &[u8], value: &[u8]) -> Result<Assertion, Fault> {

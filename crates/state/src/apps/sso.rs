@@ -166,11 +166,8 @@ impl ProtobufFieldCodec<proto::SsoConfiguration> for SsoConfiguration {
         let icons = message.app_icons.into_iter();
         let icons = icons.map(|icon| Ok((object_id(&icon.app)?, icon.image)));
         let texts = message.texts.into_iter().map(|text| {
-            let name = SiteText::named(&text.name);
-            Ok((
-                name.ok_or_else(|| Fault::new(READING, "a text has an unknown name"))?,
-                text.value,
-            ))
+            let unknown = || Fault::new(READING, "a text has an unknown name");
+            Ok((SiteText::named(&text.name).ok_or_else(unknown)?, text.value))
         });
         Ok(Self {
             site: message.site.map(load).transpose()?.unwrap_or_default(),

@@ -8,7 +8,10 @@ use quorid_directory::{
 use quorid_storage::{Fault, IntoStorageFault as _};
 
 use crate::{
-    codec::{ProtobufFieldCodec, load, stored, stored_oneof, stored_struct, stored_variants},
+    codec::{
+        ProtobufFieldCodec, load, load_required, stored, stored_oneof, stored_struct,
+        stored_variants,
+    },
     field::missing,
     proto,
 };
@@ -101,7 +104,7 @@ impl ProtobufFieldCodec<proto::LogIn> for Box<SecondFactorLogin> {
                 step: message.step,
                 sign_count: message.sign_count,
             },
-            session: load(message.session.ok_or_else(|| missing("log_in.session"))?)?,
+            session: load_required(message.session, "log_in.session")?,
             device: load(message.device)?,
             confirms: message.confirms,
             link: load(message.link)?,
@@ -121,16 +124,8 @@ impl ProtobufFieldCodec<proto::FirstPasskey> for Box<FirstPasskey> {
     fn load(message: proto::FirstPasskey) -> Result<Self, Fault> {
         Ok(Box::new(FirstPasskey {
             edits: load(message.edits)?,
-            passkey: load(
-                message
-                    .passkey
-                    .ok_or_else(|| missing("first_passkey.passkey"))?,
-            )?,
-            session: load(
-                message
-                    .session
-                    .ok_or_else(|| missing("first_passkey.session"))?,
-            )?,
+            passkey: load_required(message.passkey, "first_passkey.passkey")?,
+            session: load_required(message.session, "first_passkey.session")?,
         }))
     }
 }

@@ -3,22 +3,22 @@
 use std::collections::BTreeMap;
 
 use quorid_directory::{CommonName, HolderName, HolderRevocation, Time};
-use quorid_storage::{
-    Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
-};
+use quorid_storage::{Fault, IntoStorageFault as _, StateTableReader, TableKeyValueTypes};
 
 use crate::{
     codec::{ProtobufFieldCodec, stored_oneof, stored_struct},
-    proto, table,
+    proto,
+    typed_table::{Table, row_bytes},
 };
 
 /// Revoked TLS certificates. Key: role and common name of the holder, such as `operator/ana`.
 /// Value: time (8 bytes, big-endian, Unix ms). Certificates that were issued to the holder up to
 /// this time are refused.
-pub(crate) const TABLE: StateTable = StateTable {
-    shape: TableKeyValueTypes::TextToBytes,
-    ..table(16, "revoked", |_, key, value| decode(key, value).map(drop))
-};
+pub(crate) const TABLE: Table<HolderName, Time> =
+    Table::new(16, "revoked", time, |_, key, value| {
+        decode(key, value).map(drop)
+    })
+    .with_shape(TableKeyValueTypes::TextToBytes);
 
 const READING: &str = "reading the revoked certificates";
 
@@ -35,42 +35,22 @@ fn decode(key: &[u8], value: &[u8]) -> Result<(HolderName, Time), Fault> {
         Some(("server", name)) => HolderName::Server(CommonName::of_certificate(name)),
         Some(("operator", name)) => HolderName::Admin(CommonName::of_certificate(name)),
         Some(_) | None => {
-            return Err(Fault::new(
-                READING,
-                format!("`{key}` does not name a certificate holder"),
-            ));
+            let why = format!("`{key}` does not name a certificate holder");
+            return Err(Fault::new(READING, why));
         }
     };
     Ok((holder, time(value)?))
 }
 
 fn time(value: &[u8]) -> Result<Time, Fault> {
-    Ok(Time(u64::from_be_bytes(
-        value.try_into().or_fault(READING)?,
-    )))
-}
-
-pub(crate) fn put(
-    batch: &mut TableWriteBatch<'_>,
-    revocation: &HolderRevocation,
-) -> Result<(), Fault> {
-    let until = revocation.issued_until.0.to_be_bytes();
-    batch.insert(&TABLE, key(&revocation.holder).as_bytes(), &until)
-}
-
-/// The issue time up to which all certificates of this holder are revoked; `None` if no certificate
-/// is revoked.
-pub(crate) fn until(
-    rows: &impl StateTableReader,
-    holder: &HolderName,
-) -> Result<Option<Time>, Fault> {
-    rows.get(&TABLE, key(holder).as_bytes(), time)
+    let bytes = value.try_into().or_fault(READING)?;
+    Ok(Time(u64::from_be_bytes(bytes)))
 }
 
 /// All revoked certificates: for each holder, the issue time up to which certificates are revoked.
 pub(crate) fn all(rows: &impl StateTableReader) -> Result<BTreeMap<HolderName, Time>, Fault> {
     let mut all = BTreeMap::new();
-    rows.scan(&TABLE, None, |key, value| {
+    rows.scan(&TABLE.raw, None, |key, value| {
         let (holder, until) = decode(key, value)?;
         all.insert(holder, until);
         Ok(true)
@@ -78,6 +58,7 @@ pub(crate) fn all(rows: &impl StateTableReader) -> Result<BTreeMap<HolderName, T
     Ok(all)
 }
 
+row_bytes! { HolderName: |holder| key(holder); }
 stored_struct! { HolderRevocation as Revocation { holder, issued_until as issued_until_ms } }
 
 stored_oneof! {

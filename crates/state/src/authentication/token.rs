@@ -15,12 +15,13 @@ use crate::{
     field::{inconsistent, invalid_row, missing, object_id},
     model::object,
     proto,
-    scan::{first_rows, rows_with_prefix},
+    scan::rows_with_prefix,
     table,
+    typed_table::{Table, row_bytes},
 };
 
 /// API tokens. Key: token id (8 bytes). Value: `Token`.
-pub(crate) const TABLE: StateTable = table(17, "tokens", check_row);
+pub(crate) const TABLE: Table<TokenId, AccountToken> = Table::new(17, "tokens", decode, check_row);
 
 /// Index of API tokens by account. Key: account id (16 bytes) and token id (8 bytes). Value: empty.
 pub(crate) const OF_ACCOUNT: StateTable = StateTable {
@@ -45,7 +46,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 /// snapshot loads the tokens first.
 fn check_of_account(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let (account, id) = account_and_id(key)?;
-    let token = find(batch, &id)?;
+    let token = TABLE.get(batch, &id)?;
     if token.is_none_or(|token| token.account != account) || !value.is_empty() {
         return invalid_row("a token is listed for an account that does not have it");
     }
@@ -55,7 +56,8 @@ fn check_of_account(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Re
 /// Checks that every API token has a row in `tokens_of`. `check_of_account` has checked that every
 /// row of `tokens_of` has a token.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
-    let (tokens, of_accounts) = (view.count(&TABLE)?, view.count(&OF_ACCOUNT)?);
+    let tokens = view.count(&TABLE.raw)?;
+    let of_accounts = view.count(&OF_ACCOUNT)?;
     if tokens != of_accounts {
         return inconsistent(format!(
             "there are {tokens} tokens, but accounts have {of_accounts}"
@@ -64,37 +66,20 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     Ok(())
 }
 
-pub(crate) fn find(
-    rows: &impl StateTableReader,
-    id: &TokenId,
-) -> Result<Option<AccountToken>, Fault> {
-    rows.get(&TABLE, id.as_bytes(), decode)
-}
-
 /// The API tokens of an account, in the order of their ids.
 pub(crate) fn of_account(
     rows: &impl StateTableReader,
     account: &ObjectId,
 ) -> Result<Vec<AccountToken>, Fault> {
     rows_with_prefix(rows, &OF_ACCOUNT, account.as_bytes(), |key, _| {
-        listed(rows, key)
-    })
-}
-
-pub(crate) fn after(
-    rows: &impl StateTableReader,
-    id: &TokenId,
-    limit: usize,
-) -> Result<Vec<AccountToken>, Fault> {
-    first_rows(rows, &TABLE, Some(id.as_bytes()), limit, |_, value| {
-        decode(value)
+        token_in_row(rows, key)
     })
 }
 
 /// The token that a row of `tokens_of` lists.
-fn listed(rows: &impl StateTableReader, key: &[u8]) -> Result<AccountToken, Fault> {
+fn token_in_row(rows: &impl StateTableReader, key: &[u8]) -> Result<AccountToken, Fault> {
     let (_, id) = account_and_id(key)?;
-    find(rows, &id)?.ok_or_else(|| missing("token"))
+    TABLE.get(rows, &id)?.ok_or_else(|| missing("token"))
 }
 
 /// Calls `row` for each API token after the position `after`, in the order of account id and token
@@ -106,21 +91,20 @@ pub(crate) fn scan(
 ) -> Result<(), Fault> {
     let after = after.map(|(account, id)| key(&account, &id));
     rows.scan(&OF_ACCOUNT, after.as_deref(), |key, _| {
-        row(listed(rows, key)?)
+        row(token_in_row(rows, key)?)
     })
 }
 
 pub(crate) fn put(batch: &mut TableWriteBatch<'_>, token: &AccountToken) -> Result<(), Fault> {
-    let value = encode_as::<proto::Token>(token);
-    batch.insert(&TABLE, token.id.as_bytes(), &value)?;
+    TABLE.put(batch, &token.id, token)?;
     batch.insert(&OF_ACCOUNT, &key(&token.account, &token.id), &[])
 }
 
 pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, id: &TokenId) -> Result<(), Fault> {
-    let token = find(batch, id)?.ok_or_else(|| missing("token"))?;
+    let token = TABLE.get(batch, id)?.ok_or_else(|| missing("token"))?;
     batch.remove(&OF_ACCOUNT, &key(&token.account, id))?;
     tokens_by_app::remove(batch, &token)?;
-    batch.remove(&TABLE, id.as_bytes())
+    TABLE.remove(batch, id)
 }
 
 fn key(account: &ObjectId, id: &TokenId) -> Vec<u8> {
@@ -155,6 +139,8 @@ fn check_grant(purpose: TokenPurpose, grant: Option<&OauthAppGrant>) -> Result<(
         None | Some(_) => Ok(()),
     }
 }
+
+row_bytes! { AccountToken: |token| encode_as::<proto::Token>(token); }
 
 stored_struct! {
     AccountToken as Token {

@@ -26,7 +26,7 @@ pub(crate) fn find(
     app: Option<&ObjectId>,
 ) -> Result<Vec<AccountToken>, Fault> {
     let mut tokens = rows_with_prefix(rows, &TABLE, &prefix(account, app), |key, _| {
-        listed(rows, key)
+        token_in_row(rows, key)
     })?;
     if tokens.is_empty() && !has_account(rows, account)? {
         tokens = token::of_account(rows, account)?;
@@ -65,28 +65,23 @@ fn has_account(rows: &impl StateTableReader, account: &ObjectId) -> Result<bool,
 }
 
 fn prefix(account: &ObjectId, app: Option<&ObjectId>) -> Vec<u8> {
-    [
-        *account.as_bytes(),
-        app.map_or([0; 16], |app| *app.as_bytes()),
-    ]
-    .concat()
+    let app = app.map_or([0; 16], |app| *app.as_bytes());
+    [*account.as_bytes(), app].concat()
 }
 
 fn key(token: &AccountToken) -> Vec<u8> {
-    [
-        &prefix(&token.account, token.app())[..],
-        token.id.as_bytes(),
-    ]
-    .concat()
+    let prefix = prefix(&token.account, token.app());
+    [prefix.as_slice(), token.id.as_bytes()].concat()
 }
 
-fn listed(rows: &impl StateTableReader, key: &[u8]) -> Result<AccountToken, Fault> {
+fn token_in_row(rows: &impl StateTableReader, key: &[u8]) -> Result<AccountToken, Fault> {
     let id = token::token_id(key.get(32..).unwrap_or_default())?;
-    token::find(rows, &id)?.ok_or_else(|| missing("token"))
+    let token = token::TABLE.get(rows, &id)?;
+    token.ok_or_else(|| missing("token"))
 }
 
 fn check_row(batch: &TableWriteBatch<'_>, stored: &[u8], value: &[u8]) -> Result<(), Fault> {
-    if key(&listed(batch, stored)?) != stored || !value.is_empty() {
+    if key(&token_in_row(batch, stored)?) != stored || !value.is_empty() {
         return invalid_row("a token is listed for another account or app");
     }
     Ok(())

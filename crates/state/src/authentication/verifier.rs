@@ -3,23 +3,21 @@
 
 use quorid_directory::{ObjectId, StoredHash};
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableKeyValueTypes,
+    Fault, IntoStorageFault as _, StateReadView, StateTableReader as _, TableKeyValueTypes,
     TableWriteBatch,
 };
 
 use crate::{
     field::{inconsistent, invalid_row, object_id},
     model::object,
-    table,
+    typed_table::{Table, row_bytes},
 };
 
 /// Password hashes. Key: account id (16 bytes). Value: hash with the name of its scheme in ASCII,
 /// such as a PHC string.
-pub(crate) const TABLE: StateTable = StateTable {
-    shape: TableKeyValueTypes::IdToBytes,
-    check_whole,
-    ..table(6, "verifiers", check_row)
-};
+pub(crate) const TABLE: Table<ObjectId, StoredHash> = Table::new(6, "verifiers", decode, check_row)
+    .with_shape(TableKeyValueTypes::IdToBytes)
+    .with_check(check_whole);
 
 /// Checks that a password hash belongs to an account with a password. A snapshot loads the objects
 /// first.
@@ -35,12 +33,9 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 /// Checks that every account with a password has a stored password hash. `check_row` has checked
 /// that every hash belongs to such an account.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
-    let mut passwords = 0;
-    view.scan(&object::TABLE, None, |_, object| {
-        passwords += u64::from(object::decode(object)?.password_version.is_some());
-        Ok(true)
-    })?;
-    let rows = view.count(&TABLE)?;
+    let passwords =
+        object::TABLE.sum(view, |object| u64::from(object.password_version.is_some()))?;
+    let rows = view.count(&TABLE.raw)?;
     if passwords != rows {
         return inconsistent(format!(
             "{passwords} accounts have a password, but there are {rows} verifiers"
@@ -49,26 +44,9 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     Ok(())
 }
 
-pub(crate) fn find(
-    rows: &impl StateTableReader,
-    id: &ObjectId,
-) -> Result<Option<StoredHash>, Fault> {
-    rows.get(&TABLE, id.as_bytes(), decode)
-}
-
-pub(crate) fn put(
-    batch: &mut TableWriteBatch<'_>,
-    id: &ObjectId,
-    verifier: &StoredHash,
-) -> Result<(), Fault> {
-    batch.insert(&TABLE, id.as_bytes(), verifier.as_str().as_bytes())
-}
-
-pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, id: &ObjectId) -> Result<(), Fault> {
-    batch.remove(&TABLE, id.as_bytes())
-}
-
 fn decode(bytes: &[u8]) -> Result<StoredHash, Fault> {
     let text = str::from_utf8(bytes).or_fault("reading a stored verifier")?;
     StoredHash::parse(text).or_fault("reading a stored verifier")
 }
+
+row_bytes! { StoredHash: |hash| hash.as_str(); }

@@ -5,7 +5,7 @@ use quorid_directory::{
     RulePassKind, Time, TimedMembers,
 };
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
+    Fault, IntoStorageFault as _, StateReadView, StateTableReader, TableWriteBatch,
 };
 
 use crate::{
@@ -16,29 +16,27 @@ use crate::{
     groups::{delegation, member},
     proto,
     scan::{first_rows, rows_with_prefix},
-    table,
+    typed_table::{Table, row_bytes},
 };
 
 /// Expiry times of memberships. Key: group id and member id (16 bytes each). Value: time (8 bytes,
 /// big-endian, Unix ms).
-pub(crate) const ENDS: StateTable =
-    table(35, "membership_ends", |_, _, value| number(value).map(drop));
+pub(crate) const ENDS: Table<(ObjectId, ObjectId), Time> =
+    Table::new(35, "membership_ends", time, |_, _, value| {
+        time(value).map(drop)
+    });
 
 /// Deadlines. Key: time (8 bytes, big-endian, Unix ms), kind of the task (1 byte) and its subject.
 /// Value: empty.
-pub(crate) const TABLE: StateTable = StateTable {
-    check_whole,
-    ..table(36, "deadlines", check_row)
-};
+pub(crate) const TABLE: Table<Deadline> =
+    Table::of_keys(36, "deadlines", check_row).with_check(check_whole);
 
 pub(crate) fn end(
     rows: &impl StateTableReader,
     group: &ObjectId,
     member: &ObjectId,
 ) -> Result<Option<Time>, Fault> {
-    rows.get(&ENDS, &end_key(group, member), |value| {
-        number(value).map(Time)
-    })
+    ENDS.get(rows, &(*group, *member))
 }
 
 pub(crate) fn set_end(
@@ -46,40 +44,33 @@ pub(crate) fn set_end(
     membership: &GroupMembership,
     new: Option<Time>,
 ) -> Result<(), Fault> {
-    let GroupMembership { group, member, .. } = membership;
+    let key = (membership.group, membership.member);
     let task = DueTask::EndMembership(*membership);
-    if let Some(time) = end(batch, group, member)? {
-        batch.remove(&TABLE, &key(&Deadline { time, task }))?;
-        batch.remove(&ENDS, &end_key(group, member))?;
+    if let Some(time) = ENDS.get(batch, &key)? {
+        TABLE.remove(batch, &Deadline { time, task })?;
+        ENDS.remove(batch, &key)?;
     }
     if let Some(time) = new {
-        batch.insert(&TABLE, &key(&Deadline { time, task }), &[])?;
-        batch.insert(&ENDS, &end_key(group, member), &time.0.to_be_bytes())?;
+        TABLE.insert(batch, &Deadline { time, task })?;
+        ENDS.put(batch, &key, &time)?;
     }
     Ok(())
 }
 
 pub(crate) fn first(rows: &impl StateTableReader, limit: usize) -> Result<Vec<Deadline>, Fault> {
-    first_rows(rows, &TABLE, None, limit, |key, _| decode(key))
+    first_rows(rows, &TABLE.raw, None, limit, |key, _| decode(key))
 }
 
 impl ReadView {
     /// The expiry times of a group's memberships, each with its member, which may be deleted.
     pub fn membership_ends(&self, group: &ObjectId) -> Result<Vec<(Time, ObjectId)>, Fault> {
-        rows_with_prefix(self.rows(), &ENDS, group.as_bytes(), |key, value| {
-            Ok((
-                Time(number(value)?),
-                object_id(&key[group.as_bytes().len()..])?,
-            ))
+        rows_with_prefix(self.rows(), &ENDS.raw, group.as_bytes(), |key, value| {
+            Ok((time(value)?, object_id(&key[group.as_bytes().len()..])?))
         })
     }
 }
 
-fn end_key(group: &ObjectId, member: &ObjectId) -> Vec<u8> {
-    [*group.as_bytes(), *member.as_bytes()].concat()
-}
-
-pub(crate) fn key(deadline: &Deadline) -> Vec<u8> {
+fn key(deadline: &Deadline) -> Vec<u8> {
     let (kind, subject) = match &deadline.task {
         DueTask::EndMembership(membership) => (1, member::row_key(membership)),
         DueTask::PassValidity(account) => (2, account.as_bytes().to_vec()),
@@ -89,24 +80,21 @@ pub(crate) fn key(deadline: &Deadline) -> Vec<u8> {
         DueTask::ScheduleSessions(after) => (6, after.as_bytes().to_vec()),
         DueTask::ExpireRequest(request) => (7, delegation::by_account(request)),
         DueTask::RemindOwners(group) => (8, group.as_bytes().to_vec()),
-        DueTask::ApplyRule(pass) => (
-            9,
-            [
-                end_key(&pass.group, &pass.after),
-                vec![match pass.kind {
-                    RulePassKind::Ordinary => 0,
-                    RulePassKind::Promoting => 1,
-                    RulePassKind::Withdrawing => 2,
-                }],
-            ]
-            .concat(),
-        ),
+        DueTask::ApplyRule(pass) => {
+            let kind = match pass.kind {
+                RulePassKind::Ordinary => 0,
+                RulePassKind::Promoting => 1,
+                RulePassKind::Withdrawing => 2,
+            };
+            let group = pass.group.as_bytes().as_slice();
+            (9, [group, pass.after.as_bytes(), &[kind]].concat())
+        }
     };
     [&deadline.time.0.to_be_bytes()[..], &[kind], &subject].concat()
 }
 
 fn decode(key: &[u8]) -> Result<Deadline, Fault> {
-    let (time, task) = key.split_at_checked(8).unwrap_or_default();
+    let (time_bytes, task) = key.split_at_checked(8).unwrap_or_default();
     let task = match task {
         [1, subject @ ..] => DueTask::EndMembership(member::membership(subject)?),
         [2, subject @ ..] => DueTask::PassValidity(object_id(subject)?),
@@ -130,34 +118,27 @@ fn decode(key: &[u8]) -> Result<Deadline, Fault> {
         }
         _ => return Err(missing("task of a deadline")),
     };
-    Ok(Deadline {
-        time: Time(number(time)?),
-        task,
-    })
+    let time = time(time_bytes)?;
+    Ok(Deadline { time, task })
+}
+
+fn time(bytes: &[u8]) -> Result<Time, Fault> {
+    number(bytes).map(Time)
 }
 
 fn number(bytes: &[u8]) -> Result<u64, Fault> {
-    Ok(u64::from_be_bytes(
-        bytes.try_into().or_fault("reading a deadline")?,
-    ))
+    let bytes = bytes.try_into().or_fault("reading a deadline")?;
+    Ok(u64::from_be_bytes(bytes))
 }
 
 /// Checks that the deadline of a membership equals its expiry time. A snapshot loads the expiry
 /// times first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let Deadline { time, task } = decode(key)?;
-    let matches = match task {
-        DueTask::EndMembership(membership) => {
-            end(batch, &membership.group, &membership.member)? == Some(time)
-        }
-        DueTask::PassValidity(_)
-        | DueTask::ScheduleAccounts(_)
-        | DueTask::ForgetCopies(_)
-        | DueTask::ExpireRequest(_)
-        | DueTask::RemindOwners(_)
-        | DueTask::ApplyRule(_)
-        | DueTask::EndSession(_)
-        | DueTask::ScheduleSessions(_) => true,
+    let matches = if let DueTask::EndMembership(membership) = task {
+        end(batch, &membership.group, &membership.member)? == Some(time)
+    } else {
+        true
     };
     if !matches || !value.is_empty() {
         return invalid_row("a deadline does not match its membership's expiry time");
@@ -167,8 +148,9 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 
 /// Checks that every expiry time has a deadline. `check_row` has checked the other direction.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
-    let (mut deadlines, ends) = (0, view.count(&ENDS)?);
-    view.scan(&TABLE, None, |key, _| {
+    let ends = view.count(&ENDS.raw)?;
+    let mut deadlines = 0;
+    view.scan(&TABLE.raw, None, |key, _| {
         deadlines += u64::from(decode(key)?.task.group().is_some());
         Ok(true)
     })?;
@@ -180,6 +162,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     Ok(())
 }
 
+row_bytes! { Deadline: |deadline| key(deadline); }
 stored_struct! { TimedMembers as TimedMembers { group, expected_version, members, duration_ms, reason } }
 stored_struct! { Joining as Joining { group, duration_ms, reason } }
 stored_struct! { EndChange as EndChange { member, before as before_ms, after as after_ms } }

@@ -54,11 +54,11 @@ impl StateView for ReadView {
     }
 
     fn oldest_outcomes(&self, limit: usize) -> Result<Vec<RequestId>, Fault> {
-        Ok(outcome::oldest(self.rows(), limit)?.into())
+        outcome::oldest(self.rows(), limit)
     }
 
     fn outcome_count(&self) -> Result<u64, Fault> {
-        self.rows().count(&outcome::TABLE)
+        self.rows().count(&outcome::TABLE.raw)
     }
 
     fn changes_bytes(&self) -> Result<u64, Fault> {
@@ -66,7 +66,7 @@ impl StateView for ReadView {
     }
 
     fn oldest_changes(&self, limit: usize) -> Result<Vec<HistoryRecordSummary>, Fault> {
-        Ok(change::oldest(self.rows(), limit)?.into())
+        change::oldest(self.rows(), limit)
     }
 
     fn clock(&self) -> Result<Time, Fault> {

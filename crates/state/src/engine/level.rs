@@ -10,12 +10,9 @@ use crate::proto;
 /// encoded as in a log entry.
 pub fn level_of_membership(membership: &[u8]) -> Result<FeatureLevel, Fault> {
     let membership = proto::Membership::decode(membership).or_fault("reading a membership")?;
-    Ok(first_level(
-        membership
-            .members
-            .iter()
-            .map(|member| FeatureLevel(member.level)),
-    ))
+    let members = membership.members.iter();
+    let levels = members.map(|member| FeatureLevel(member.level));
+    Ok(first_level(levels))
 }
 
 /// The highest feature level that all initial servers of a cluster support. A new cluster

@@ -17,12 +17,12 @@ use crate::{
     model::{index, object, unique},
 };
 
-/// Implements each listed method by the function after `=`, which gets the rows of the state and
-/// the method's arguments.
+/// Implements each listed method by the function or table method after `=`, which gets the rows of
+/// the state and the method's arguments.
 macro_rules! table_lookups {
-    ($($method:ident($($name:ident: $type:ty),*) -> $result:ty = $function:path;)*) => {$(
+    ($($method:ident($($name:ident: $type:ty),*) -> $result:ty = $($path:ident)::+ $(.$call:ident)?;)*) => {$(
         fn $method(&self, $($name: $type),*) -> Result<$result, Fault> {
-            $function(self.rows(), $($name),*)
+            $($path)::+ $(.$call)? (self.rows(), $($name),*)
         }
     )*};
 }
@@ -52,7 +52,7 @@ macro_rules! implement_readers {
                 account: &ObjectId,
                 app: &ObjectId,
             ) -> Result<Option<quorid_directory::provisioning::Line>, Fault> {
-                let checklist = $crate::provisioning::checklist::find(self.rows(), account)?;
+                let checklist = $crate::provisioning::checklist::TABLE.get(self.rows(), account)?;
                 Ok(checklist.and_then(|checklist| checklist.line(app).cloned()))
             }
 
@@ -70,19 +70,19 @@ macro_rules! implement_readers {
 
             table_lookups! {
                 object(id: &ObjectId) -> Option<DirectoryObject> = object::find;
-                unique_value_owner(key: &UniqueValueKey) -> Option<ObjectId> = unique::find;
-                tombstone(id: &ObjectId) -> Option<Tombstone> = tombstone::find;
-                former_memberships(gone: &ObjectId) -> Vec<GroupMembership> = tombstone::former;
+                unique_value_owner(key: &UniqueValueKey) -> Option<ObjectId> = unique::TABLE.get;
+                tombstone(id: &ObjectId) -> Option<Tombstone> = tombstone::TABLE.get;
+                former_memberships(deleted_id: &ObjectId) -> Vec<GroupMembership> = tombstone::former;
                 indexed(key: &SearchKey) -> Vec<ObjectId> = index::all;
                 stored_setting(setting: DirectorySetting) -> Option<u64> = single_values::setting;
-                last_login(account: &ObjectId) -> Option<Time> = last_login::find;
-                token(id: &TokenId) -> Option<AccountToken> = token::find;
+                last_login(account: &ObjectId) -> Option<Time> = last_login::TABLE.get;
+                token(id: &TokenId) -> Option<AccountToken> = token::TABLE.get;
             }
         }
 
         impl DirectoryHistoryReader for $Type {
             fn recorded(&self, revision: Revision) -> Result<Option<HistoryRecord>, Fault> {
-                let stored = change::find(self.rows(), revision)?;
+                let stored = change::TABLE.get(self.rows(), &revision)?;
                 let redacted = stored
                     .map(|record| $crate::history::redaction::apply_deferred(self.rows(), record));
                 redacted.transpose()
@@ -116,13 +116,6 @@ impl StateWriteBatch<'_, '_> {
 /// imports the types and modules that are named here.
 macro_rules! uncached_lookups {
     () => {
-        fn stored_change(
-            &self,
-            revision: Revision,
-        ) -> Result<Option<quorid_directory::ChangeRecord>, Fault> {
-            Ok(change::find(self.rows(), revision)?.and_then(|record| record.into_object()))
-        }
-
         fn staged_members(
             &self,
             change: StagedChangeId,
@@ -132,7 +125,7 @@ macro_rules! uncached_lookups {
         }
 
         fn has_membership_ends(&self) -> Result<bool, Fault> {
-            Ok(self.rows().count(&$crate::engine::deadline::ENDS)? > 0)
+            Ok(self.rows().count(&$crate::engine::deadline::ENDS.raw)? > 0)
         }
 
         fn claimed_texts(&self, group: &ObjectId) -> Result<[Vec<String>; 4], Fault> {
@@ -160,13 +153,15 @@ macro_rules! uncached_lookups {
         }
 
         $crate::engine::lookups::table_lookups! {
+            stored_change(revision: Revision) -> Option<quorid_directory::ChangeRecord>
+                = change::object_record;
             suspended_groups() -> Vec<ObjectId> = member::suspended_groups;
             first_deferred_redaction() -> Option<(ObjectId, Revision)>
                 = $crate::history::redaction::first;
-            staged_changes() -> Vec<StagedChange> = staged::all;
+            staged_changes() -> Vec<StagedChange> = staged::TABLE.all;
             staged_member(change: StagedChangeId, kind: ObjectKind, member: &ObjectId)
                 -> Option<GroupMemberChange> = staged::member;
-            is_member(membership: &GroupMembership) -> bool = member::is_member;
+            is_member(membership: &GroupMembership) -> bool = member::TABLE.contains;
             members(group: &ObjectId, kind: ObjectKind, limit: usize) -> Vec<ObjectId>
                 = member::of_kind;
             membership_end(group: &ObjectId, member: &ObjectId) -> Option<Time>
@@ -177,36 +172,36 @@ macro_rules! uncached_lookups {
                 = $crate::engine::deadline::first;
             account_ids() -> Vec<ObjectId> = $crate::model::object::account_ids;
             objects_after(id: &ObjectId, limit: usize) -> Vec<quorid_directory::DirectoryObject>
-                = $crate::model::object::after;
-            provisioning_target(id: &TargetId) -> Option<ProvisioningTarget> = $crate::provisioning::target;
+                = $crate::model::object::TABLE.values_after;
+            provisioning_target(id: &TargetId) -> Option<ProvisioningTarget> = $crate::provisioning::TABLE.get;
             membership_requests(id: &ObjectId) -> Vec<quorid_directory::delegation::Request>
                 = $crate::groups::delegation::requests;
             checklist(account: &ObjectId) -> Option<quorid_directory::provisioning::Checklist>
-                = $crate::provisioning::checklist::find;
+                = $crate::provisioning::checklist::TABLE.get;
             copies_of(since: Revision, object: &ObjectId) -> BTreeMap<Item, RemoteCopy>
                 = $crate::provisioning::copies_of;
-            verifier(id: &ObjectId) -> Option<StoredHash> = verifier::find;
+            verifier(id: &ObjectId) -> Option<StoredHash> = verifier::TABLE.get;
             tokens_of(account: &ObjectId) -> Vec<AccountToken> = token::of_account;
             tokens_at(account: &ObjectId, app: Option<&ObjectId>) -> Vec<AccountToken>
                 = $crate::authentication::tokens_by_app::find;
-            tokens_after(id: &TokenId, limit: usize) -> Vec<AccountToken> = token::after;
+            tokens_after(id: &TokenId, limit: usize) -> Vec<AccountToken> = token::TABLE.values_after;
             sweep_cursor() -> Option<quorid_directory::SweepCursor>
                 = $crate::engine::single_values::sweep_cursor;
             invitation(account: &ObjectId) -> Option<quorid_directory::AccountInvitation>
-                = $crate::accounts::account_invitation::find;
+                = $crate::accounts::account_invitation::TABLE.get;
             reserved_until(reserved: &UsernameReservation) -> Option<Time>
-                = expirations::reserved_until;
+                = expirations::RESERVED.get;
             reserved_of(owner: &ObjectId) -> Vec<(UniqueValueKey, Time)> = expirations::reserved_of;
-            revoked_until(holder: &HolderName) -> Option<Time> = revocation::until;
-            source(name: &str) -> Option<quorid_directory::SyncSource> = $crate::sources::find;
-            sources() -> Vec<quorid_directory::SyncSource> = $crate::sources::all;
+            revoked_until(holder: &HolderName) -> Option<Time> = revocation::TABLE.get;
+            source(name: &str) -> Option<quorid_directory::SyncSource> = $crate::sources::TABLE.get;
+            sources() -> Vec<quorid_directory::SyncSource> = $crate::sources::TABLE.all;
             certificates() -> quorid_directory::Certificates = $crate::site::certificates;
             sso_configuration() -> Option<SsoConfiguration> = sso::configuration;
             backchannel_logout(session: &TokenId, app: &ObjectId)
                 -> Option<quorid_directory::BackchannelLogout> = sso::find_notice;
             assertion(id: &TokenId) -> Option<quorid_directory::Assertion>
                 = $crate::apps::assertion::find;
-            outcome(request: &RequestId) -> Option<CommandOutcome> = outcome::find;
+            outcome(request: &RequestId) -> Option<CommandOutcome> = outcome::TABLE.get;
             oldest_timed_outcomes(limit: usize) -> Vec<RequestId> = outcome::oldest_timed;
         }
     };

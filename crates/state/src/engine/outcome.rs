@@ -1,15 +1,13 @@
 //! Outcomes of executed commands by request id, so that a repeated request gets the same response.
 //! The row of the oldest request is the first.
 
-use std::collections::VecDeque;
-
 use prost::Message as _;
 use quorid_directory::{
     CommandOutcome, CommandReply, Effect, ObjectChangeSummary, Rejection, RequestFingerprint,
     RequestId,
 };
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
+    Fault, IntoStorageFault as _, StateTableReader, TableKeyValueTypes, TableWriteBatch,
 };
 
 use crate::{
@@ -18,14 +16,12 @@ use crate::{
     model::object,
     proto,
     scan::first_rows,
-    table,
+    typed_table::{Table, row_bytes},
 };
 
 /// Outcomes of executed commands. Key: request id (16 bytes). Value: `Outcome`.
-pub(crate) const TABLE: StateTable = StateTable {
-    shape: TableKeyValueTypes::IdToBytes,
-    ..table(15, "outcomes", check_row)
-};
+pub(crate) const TABLE: Table<RequestId, CommandOutcome> =
+    Table::new(15, "outcomes", decode, check_row).with_shape(TableKeyValueTypes::IdToBytes);
 
 fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     request_id(key)?;
@@ -33,31 +29,9 @@ fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fa
     Ok(())
 }
 
-pub(crate) fn find(
-    rows: &impl StateTableReader,
-    request: &RequestId,
-) -> Result<Option<CommandOutcome>, Fault> {
-    rows.get(&TABLE, request.as_bytes(), decode)
-}
-
-pub(crate) fn put(
-    batch: &mut TableWriteBatch<'_>,
-    request: &RequestId,
-    outcome: &CommandOutcome,
-) -> Result<(), Fault> {
-    batch.insert(&TABLE, request.as_bytes(), &encode(outcome))
-}
-
-pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, request: &RequestId) -> Result<(), Fault> {
-    batch.remove(&TABLE, request.as_bytes())
-}
-
 /// Ids of the oldest requests that have a stored outcome, at most `limit`.
-pub(crate) fn oldest(
-    rows: &impl StateTableReader,
-    limit: usize,
-) -> Result<VecDeque<RequestId>, Fault> {
-    Ok(first_rows(rows, &TABLE, None, limit, |key, _| request_id(key))?.into())
+pub(crate) fn oldest(rows: &impl StateTableReader, limit: usize) -> Result<Vec<RequestId>, Fault> {
+    first_rows(rows, &TABLE.raw, None, limit, |key, _| request_id(key))
 }
 
 /// Ids of the oldest requests that have a stored outcome and an id of UUID version 7, at most
@@ -68,7 +42,9 @@ pub(crate) fn oldest_timed(
 ) -> Result<Vec<RequestId>, Fault> {
     let first = u128::from(RequestId::EARLIEST.0) << 80;
     let after = first.to_be_bytes();
-    first_rows(rows, &TABLE, Some(&after), limit, |key, _| request_id(key))
+    first_rows(rows, &TABLE.raw, Some(&after), limit, |key, _| {
+        request_id(key)
+    })
 }
 
 pub(crate) fn encode(outcome: &CommandOutcome) -> Vec<u8> {
@@ -95,6 +71,7 @@ pub fn decode_reply(outcome: &[u8], object: &[u8]) -> Result<CommandReply, Fault
     })
 }
 
+row_bytes! { CommandOutcome: |outcome| encode(outcome); }
 stored_struct! { CommandOutcome as Outcome { fingerprint, revision, result } }
 
 stored_struct! { ObjectChangeSummary as Change { change_kind as done, kind, id, version } }

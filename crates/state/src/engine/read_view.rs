@@ -10,10 +10,10 @@ use data_encoding::HEXLOWER;
 use quorid_directory::{
     AccountToken, AttributeNumber, AttributeValue, BackchannelLogout, ChangeRecord,
     DirectoryHistoryReader as _, DirectoryObject, DirectorySetting, FeatureLevel, GROUP_NAME,
-    GroupMembership, HistoryRecord, HolderName, LOGIN_NAME, ObjectChangeSummary, ObjectId,
-    ObjectKind, ObjectSelector, ObjectView as _, Rejection, Restore, Revision, Schema, SearchKey,
-    Time, TokenId, Tombstone, UniqueValueKey, UsernameReservation, all_groups_of,
-    last_record_of_deleted, object_in_first_answer,
+    GroupMembership, HistoryRecord, HolderName, ObjectChangeSummary, ObjectId, ObjectKind,
+    ObjectSelector, ObjectView as _, Rejection, Restore, Revision, Schema, SearchKey, Time,
+    TokenId, Tombstone, UniqueValueKey, all_groups_of, last_record_of_deleted,
+    object_in_first_answer,
 };
 use quorid_storage::{Fault, StatePosition, StateReadView, StateTableReader};
 
@@ -26,7 +26,7 @@ use crate::{
         member::{self, GroupMembersStep},
         rule_cache::RuleCache,
     },
-    history::{change, expirations, tombstone},
+    history::{change, tombstone},
     model::{
         counts, index,
         object::{self, SearchPageLimits},
@@ -41,7 +41,7 @@ use crate::{
 /// they were at one revision.
 #[derive(Clone)]
 pub struct ReadView {
-    rows: Arc<StateReadView>,
+    pub(crate) rows: Arc<StateReadView>,
     pub(crate) schema: Schema,
     pub(crate) rule_cache: RuleCache,
     pub(crate) group_cache: Arc<GroupCache>,
@@ -76,24 +76,6 @@ pub struct ObjectHistoryPage {
 }
 
 impl ReadView {
-    pub(crate) fn new(
-        rows: Arc<StateReadView>,
-        schema: Schema,
-        rule_cache: RuleCache,
-        group_cache: Arc<GroupCache>,
-        search_index: Arc<SearchIndex>,
-        touched: Arc<Touched>,
-    ) -> Self {
-        Self {
-            rows,
-            schema,
-            rule_cache,
-            group_cache,
-            search_index,
-            touched,
-        }
-    }
-
     /// The revision of this read transaction: the index of the last log entry that it includes.
     pub fn revision(&self) -> Result<Revision, Fault> {
         Ok(Revision(self.rows.applied()?.map_or(0, |at| at.index)))
@@ -104,7 +86,7 @@ impl ReadView {
         single_values::read_lease(self.rows())
     }
 
-    /// One page of the API tokens for which `is_wanted` returns true, in the order of account and
+    /// One page of the API tokens for which `matches` returns true, in the order of account and
     /// id, after the position `after`. The page has at most `limit` tokens, and at most
     /// `scan_limit` tokens are read for it. Also returns the position after which the next page
     /// begins, if there may be more tokens.
@@ -113,24 +95,24 @@ impl ReadView {
         after: Option<ApiTokenCursor>,
         limit: usize,
         scan_limit: usize,
-        is_wanted: impl Fn(&AccountToken) -> bool,
+        matches: impl Fn(&AccountToken) -> bool,
     ) -> Result<(Vec<AccountToken>, Option<ApiTokenCursor>), Fault> {
-        let mut found = Vec::new();
+        let mut page = Vec::new();
         let mut scanned = 0;
         let mut last = after;
         let mut has_more = false;
         token::scan(&*self.rows, after, |token| {
-            has_more = found.len() == limit || scanned == scan_limit;
+            has_more = page.len() == limit || scanned == scan_limit;
             if !has_more {
                 scanned += 1;
                 last = Some((token.account, token.id));
-                if is_wanted(&token) {
-                    found.push(token);
+                if matches(&token) {
+                    page.push(token);
                 }
             }
             Ok(!has_more)
         })?;
-        Ok((found, if has_more { last } else { None }))
+        Ok((page, if has_more { last } else { None }))
     }
 
     /// Returns an account or group as it was right after a change, for the response to a retried
@@ -209,7 +191,7 @@ impl ReadView {
 
     /// Number of stored records of changes, and their total size in bytes.
     pub fn count_changes(&self) -> Result<(u64, u64), Fault> {
-        let changes = self.rows.count(&change::TABLE)?;
+        let changes = self.rows.count(&change::TABLE.raw)?;
         Ok((changes, self.rows.number(CHANGES_BYTES)?))
     }
 
@@ -254,40 +236,23 @@ impl ReadView {
         limit: usize,
         bytes_max: usize,
     ) -> Result<(Vec<Tombstone>, bool), Fault> {
-        let (mut found, mut bytes, mut has_more) = (Vec::new(), 0, false);
+        let mut page = Vec::new();
+        let mut bytes = 0;
+        let mut has_more = false;
         tombstone::scan(&*self.rows, after, |tombstone, size| {
-            has_more = found.len() == limit || (bytes > bytes_max && !found.is_empty());
+            has_more = page.len() == limit || (bytes > bytes_max && !page.is_empty());
             if !has_more {
                 bytes += size;
-                found.push(tombstone);
+                page.push(tombstone);
             }
             Ok(!has_more)
         })?;
-        Ok((found, has_more))
+        Ok((page, has_more))
     }
 
     /// Number of deleted accounts and groups that can be restored.
     pub fn count_deleted(&self) -> Result<u64, Fault> {
-        self.rows.count(&tombstone::TABLE)
-    }
-
-    /// One page of the usernames that are reserved because an account had them earlier, with the
-    /// end of each reservation. Begins after the name `after` and has at most `limit` names. Also
-    /// returns whether there are more.
-    pub fn reserved(
-        &self,
-        after: Option<&UsernameReservation>,
-        limit: usize,
-    ) -> Result<(Vec<(UsernameReservation, Time)>, bool), Fault> {
-        let (mut found, mut has_more) = (Vec::new(), false);
-        expirations::scan_reserved(&*self.rows, after, |reserved, until| {
-            has_more = found.len() == limit;
-            if !has_more {
-                found.push((reserved, until));
-            }
-            Ok(!has_more)
-        })?;
-        Ok((found, has_more))
+        self.rows.count(&tombstone::TABLE.raw)
     }
 
     /// One page of the objects of `source` for which `matches` returns true, in the order of their
@@ -306,8 +271,8 @@ impl ReadView {
                     .step(self, prefilter, after, limits.objects_read)?
         {
             let ids = SearchCandidateSource::Ids(step.ids);
-            let (found, next) = object::list(&*self.rows, &ids, after, limits, matches)?;
-            return Ok((found, next.or(step.until)));
+            let (page, next) = object::list(&*self.rows, &ids, after, limits, matches)?;
+            return Ok((page, next.or(step.until)));
         }
         object::list(&*self.rows, source, after, limits, matches)
     }
@@ -321,36 +286,21 @@ impl ReadView {
         prefix: &str,
         limit: usize,
     ) -> Result<Vec<ObjectId>, Fault> {
-        let (rows, key) = (&*self.rows, prefix.to_ascii_lowercase().into_bytes());
-        if self
-            .schema
-            .by_number(attribute)
-            .is_some_and(|row| row.unique)
-        {
+        let rows = self.rows();
+        let key = prefix.to_ascii_lowercase().into_bytes();
+        let definition = self.schema.by_number(attribute);
+        if definition.is_some_and(|definition| definition.unique) {
             unique::holders_with_prefix(rows, &UniqueValueKey { attribute, key }, limit)
         } else {
             index::holders_with_prefix(rows, &SearchKey { attribute, key }, limit)
         }
     }
 
-    /// Up to `limit` usernames that follow `after` in the order of their bytes, each with its
-    /// account. The account may have been deleted, or have another name now.
-    pub fn usernames(&self, after: &str, limit: usize) -> Result<Vec<(String, ObjectId)>, Fault> {
-        let after = UniqueValueKey {
-            attribute: LOGIN_NAME,
-            key: after.into(),
-        };
-        let rows = unique::following(&*self.rows, &after, limit)?.into_iter();
-        Ok(rows
-            .map(|(key, id)| (String::from_utf8_lossy(&key).into_owned(), id))
-            .collect())
-    }
-
     pub(crate) fn rows(&self) -> &StateReadView {
         &self.rows
     }
 
-    /// One page of the groups for which `is_wanted` returns true, in the order of their names,
+    /// One page of the groups for which `matches` returns true, in the order of their names,
     /// after the name `after`, and whether there are more. The page ends after `limit` groups, or
     /// once their stored size exceeds `bytes_max`.
     pub fn groups(
@@ -358,11 +308,13 @@ impl ReadView {
         after: Option<&UniqueValueKey>,
         limit: usize,
         bytes_max: usize,
-        is_wanted: impl Fn(&ObjectId) -> bool,
+        matches: impl Fn(&ObjectId) -> bool,
     ) -> Result<(Vec<DirectoryObject>, bool), Fault> {
-        let (mut groups, mut bytes, mut has_more) = (Vec::new(), 0, false);
+        let mut groups = Vec::new();
+        let mut bytes = 0;
+        let mut has_more = false;
         unique::scan(&*self.rows, GROUP_NAME, after, |id| {
-            if !is_wanted(&id) {
+            if !matches(&id) {
                 return Ok(true);
             }
             has_more = groups.len() == limit || (bytes > bytes_max && !groups.is_empty());
@@ -397,13 +349,12 @@ impl ReadView {
         group: &ObjectId,
         mut limit: usize,
     ) -> Result<Option<Vec<ObjectId>>, Fault> {
-        let (mut found, mut nested) = (Vec::new(), BTreeSet::new());
+        let mut ids = Vec::new();
+        let mut nested = BTreeSet::new();
         // A deleted group may have suspended memberships.
-        let mut groups: Vec<_> = self
+        let mut groups = self
             .object(group)?
-            .map(|object| object.id)
-            .into_iter()
-            .collect();
+            .map_or_else(Vec::new, |group| vec![group.id]);
         while let Some(group) = groups.pop() {
             let GroupMembersStep { members, next } =
                 self.members_step(&group, None, limit.max(1))?;
@@ -412,16 +363,16 @@ impl ReadView {
             }
             limit -= members.len();
             for GroupMembership { member, kind, .. } in members {
-                found.push(member);
+                ids.push(member);
                 if kind == ObjectKind::Group && nested.insert(member) {
                     groups.push(member);
                 }
             }
         }
         // The members of each group are already sorted, which makes this stable sort fast.
-        found.sort();
-        found.dedup();
-        Ok(Some(found))
+        ids.sort();
+        ids.dedup();
+        Ok(Some(ids))
     }
 
     /// Reads at most `limit` direct members of a group that follow `after`. The limit must not

@@ -147,9 +147,8 @@ pub(crate) fn read_lease(rows: &impl StateTableReader) -> Result<Option<Duration
     if rows.value(lease.stored_name(), |_| Ok(()))?.is_none() {
         return Ok(None);
     }
-    Ok(Some(Duration::from_millis(
-        setting(rows, lease)?.unwrap_or(lease.default_value()),
-    )))
+    let length_ms = setting(rows, lease)?.unwrap_or(lease.default_value());
+    Ok(Some(Duration::from_millis(length_ms)))
 }
 
 pub(crate) fn put_setting(
@@ -157,7 +156,7 @@ pub(crate) fn put_setting(
     change: &SettingChange,
 ) -> Result<(), Fault> {
     let stored = change.value().map_or(0, |value| value + 1);
-    batch.set_value(change.setting().stored_name(), &stored.to_be_bytes())
+    batch.set_number(change.setting().stored_name(), stored)
 }
 
 pub(crate) fn add_skipped_revisions(
@@ -194,11 +193,8 @@ pub(crate) fn skipped_revisions(
 
 pub(crate) fn restores(rows: &impl StateTableReader) -> Result<Vec<Restore>, Fault> {
     let all = rows.value(RESTORES, |bytes| {
-        Vec::load(
-            proto::Restores::decode(bytes)
-                .or_fault("reading the restores")?
-                .restores,
-        )
+        let message = proto::Restores::decode(bytes).or_fault("reading the restores")?;
+        Vec::load(message.restores)
     })?;
     Ok(all.unwrap_or_default())
 }
@@ -206,13 +202,8 @@ pub(crate) fn restores(rows: &impl StateTableReader) -> Result<Vec<Restore>, Fau
 pub(crate) fn add_restore(batch: &mut TableWriteBatch<'_>, restore: Restore) -> Result<(), Fault> {
     let mut all = restores(batch)?;
     all.push(restore);
-    batch.set_value(
-        RESTORES,
-        &proto::Restores {
-            restores: all.store(),
-        }
-        .encode_to_vec(),
-    )
+    let restores = all.store();
+    batch.set_value(RESTORES, &proto::Restores { restores }.encode_to_vec())
 }
 
 pub(crate) fn sweep_cursor(rows: &impl StateTableReader) -> Result<Option<SweepCursor>, Fault> {

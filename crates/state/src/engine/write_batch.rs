@@ -7,11 +7,11 @@ use std::{
 };
 
 use quorid_directory::{
-    AccountToken, CommandOutcome, CommandReply, ExpiringItem, Expiry, FeatureLevel,
-    GroupMemberChange, GroupMembership, HistoryRecord, HistoryRecordSummary, HolderName, Impact,
-    LazyRules, ObjectId, ObjectKind, RequestId, Revision, RuleSet, Schema, SsoConfiguration,
-    StagedChange, StagedChangeId, StateChangeEvent, StateView, StoredHash, Time, TokenId,
-    UniqueValueKey, UsernameReservation, decide,
+    AccountToken, CommandOutcome, CommandReply, Expiry, FeatureLevel, GroupMemberChange,
+    GroupMembership, HistoryRecordSummary, HolderName, Impact, LazyRules, ObjectId, ObjectKind,
+    RequestId, Revision, RuleSet, Schema, SsoConfiguration, StagedChange, StagedChangeId,
+    StateChangeEvent, StateView, StoredHash, Time, TokenId, UniqueValueKey, UsernameReservation,
+    decide,
     provisioning::{Item, ProvisioningTarget, RemoteCopy, TargetId},
     reject_above_level,
 };
@@ -37,7 +37,7 @@ use crate::{
     history::{change, expirations, redaction, tombstone},
     model::{counts, object, schema, search_index::SearchIndex, unique},
     provisioning::{
-        self,
+        self, checklist,
         touched::{self, Touched},
     },
 };
@@ -50,7 +50,7 @@ pub struct StateWriteBatch<'b, 't> {
     /// True if this write batch has changed the schema.
     schema_changed: bool,
     /// True if this write batch has revoked certificates.
-    revoked: bool,
+    has_revoked: bool,
     /// Fingerprint of the cluster secret, if this write batch has configured single sign-on.
     current_secret: Option<[u8; 16]>,
     clock: Time,
@@ -123,7 +123,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         Ok(Self {
             schema,
             schema_changed: false,
-            revoked: false,
+            has_revoked: false,
             current_secret: None,
             clock: Time(batch.number(CLOCK)?),
             next_number: batch.number(NEXT_NUMBER)?,
@@ -140,7 +140,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             changed: Vec::new(),
             revision: None,
             touched: Vec::new(),
-            outcome_count: batch.count(&outcome::TABLE)?,
+            outcome_count: batch.count(&outcome::TABLE.raw)?,
             history: HistoryExtent {
                 bytes: batch.number(CHANGES_BYTES)?,
                 floor: Revision(batch.number(CHANGES_FLOOR)?),
@@ -216,8 +216,8 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         let request = PartlyDecodedLogCommand::read(command)?.decode()?.request;
         let other = uuid::Uuid::from_u128(request.uuid().as_u128() ^ 1);
         let other = RequestId::from_uuid(other).or_fault("planting a bug")?;
-        match outcome::find(self.batch, &request)? {
-            Some(outcome) => outcome::put(self.batch, &other, &outcome),
+        match outcome::TABLE.get(self.batch, &request)? {
+            Some(outcome) => outcome::TABLE.put(self.batch, &other, &outcome),
             None => Ok(()),
         }
     }
@@ -237,7 +237,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             self.level_changed = true;
         }
         let max = self.batch.number(SERVER_ID_MAX)?.max(server_id_max);
-        self.batch.set_value(SERVER_ID_MAX, &max.to_be_bytes())?;
+        self.batch.set_number(SERVER_ID_MAX, max)?;
         self.applied(at);
         Ok(())
     }
@@ -291,13 +291,13 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 Ok(())
             }
             StateChangeEvent::UniqueValueAssigned { key, holder } => {
-                unique::put(self.batch, key, *holder)
+                unique::TABLE.put(self.batch, key, holder)
             }
-            StateChangeEvent::UniqueValueFreed { key } => unique::remove(self.batch, key),
+            StateChangeEvent::UniqueValueFreed { key } => unique::TABLE.remove(self.batch, key),
             StateChangeEvent::VerifierStored { id, verifier } => {
-                verifier::put(self.batch, id, verifier)
+                verifier::TABLE.put(self.batch, id, verifier)
             }
-            StateChangeEvent::VerifierRemoved { id } => verifier::remove(self.batch, id),
+            StateChangeEvent::VerifierRemoved { id } => verifier::TABLE.remove(self.batch, id),
             StateChangeEvent::InvitationStored(invitation) => {
                 account_invitation::put(self.batch, invitation)
             }
@@ -316,11 +316,10 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             }
             StateChangeEvent::TokenRemoved { id } => token::remove(self.batch, id),
             StateChangeEvent::LastLoginStored { account, day } => {
-                self.batch
-                    .insert(&last_login::TABLE, account.as_bytes(), &day.0.to_be_bytes())
+                last_login::TABLE.put(self.batch, account, day)
             }
             StateChangeEvent::LastLoginRemoved { account } => {
-                self.batch.remove(&last_login::TABLE, account.as_bytes())
+                last_login::TABLE.remove(self.batch, account)
             }
             StateChangeEvent::MemberAdded(membership) => member::put(self.batch, membership),
             StateChangeEvent::MemberRemoved(membership) => member::remove(self.batch, membership),
@@ -332,16 +331,15 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 origins,
             } => crate::groups::origins::set(self.batch, membership, origins),
             StateChangeEvent::DeadlineStored(deadline) => {
-                self.batch
-                    .insert(&deadline::TABLE, &deadline::key(deadline), &[])
+                deadline::TABLE.insert(self.batch, deadline)
             }
-            StateChangeEvent::DeadlineRemoved(deadline) => self
-                .batch
-                .remove(&deadline::TABLE, &deadline::key(deadline)),
-            StateChangeEvent::TargetStored(target) => provisioning::put(self.batch, target),
-            StateChangeEvent::TargetRemoved(id) => self
-                .batch
-                .remove(&provisioning::TABLE, &provisioning::target_key(id)),
+            StateChangeEvent::DeadlineRemoved(deadline) => {
+                deadline::TABLE.remove(self.batch, deadline)
+            }
+            StateChangeEvent::TargetStored(target) => {
+                provisioning::TABLE.put(self.batch, &target.id, target)
+            }
+            StateChangeEvent::TargetRemoved(id) => provisioning::TABLE.remove(self.batch, id),
             StateChangeEvent::CopySet { since, item, copy } => {
                 provisioning::set_copy(self.batch, *since, item, copy.as_ref())
             }
@@ -350,23 +348,27 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             }
             StateChangeEvent::MembershipRequestRemoved(key) => delegation::remove(self.batch, key),
             StateChangeEvent::GroupNoticeStored(notice) => {
-                self.batch
-                    .insert(&delegation::NOTICES, &delegation::notice_key(notice), &[])
+                delegation::NOTICES.insert(self.batch, notice)
             }
-            StateChangeEvent::GroupNoticeRemoved(notice) => self
-                .batch
-                .remove(&delegation::NOTICES, &delegation::notice_key(notice)),
-            StateChangeEvent::ChecklistSet { account, checklist } => {
-                provisioning::checklist::set(self.batch, account, checklist.as_ref())
+            StateChangeEvent::GroupNoticeRemoved(notice) => {
+                delegation::NOTICES.remove(self.batch, notice)
             }
+            StateChangeEvent::ChecklistSet { account, checklist } => match checklist {
+                Some(checklist) => checklist::TABLE.put(self.batch, account, checklist),
+                None => checklist::TABLE.remove(self.batch, account),
+            },
             StateChangeEvent::MembershipsSuspended { group } => {
-                self.batch.insert(&member::SUSPENDED, group.as_bytes(), &[])
+                member::SUSPENDED.insert(self.batch, group)
             }
             StateChangeEvent::SuspensionEnded { group } => {
-                self.batch.remove(&member::SUSPENDED, group.as_bytes())
+                member::SUSPENDED.remove(self.batch, group)
             }
-            StateChangeEvent::StagedChangeStored(change) => staged::put(self.batch, change),
-            StateChangeEvent::StagedChangeRemoved { change } => staged::remove(self.batch, *change),
+            StateChangeEvent::StagedChangeStored(change) => {
+                staged::TABLE.put(self.batch, &change.id, change)
+            }
+            StateChangeEvent::StagedChangeRemoved { change } => {
+                staged::TABLE.remove(self.batch, change)
+            }
             StateChangeEvent::StagedMemberStored { change, member } => {
                 staged::put_member(self.batch, *change, member)
             }
@@ -375,20 +377,17 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             }
             StateChangeEvent::TombstoneStored(tombstone) => {
                 self.next_expiry = None;
-                let item = ExpiringItem::Tombstone(tombstone.object.id);
-                expirations::put(self.batch, tombstone.until, &item)?;
                 tombstone::put(self.batch, tombstone)
             }
             StateChangeEvent::TombstoneRemoved { id } => {
                 self.next_expiry = None;
-                let removed = tombstone::remove(self.batch, id)?;
-                expirations::remove(self.batch, removed.until, &ExpiringItem::Tombstone(*id))
+                tombstone::remove(self.batch, id)
             }
             StateChangeEvent::FormerMembershipStored { gone, membership } => {
-                tombstone::put_former(self.batch, gone, membership)
+                tombstone::FORMER.insert(self.batch, &(*gone, *membership))
             }
             StateChangeEvent::FormerMembershipRemoved { gone, membership } => {
-                tombstone::remove_former(self.batch, gone, membership)
+                tombstone::FORMER.remove(self.batch, &(*gone, *membership))
             }
             StateChangeEvent::NameReserved { reserved, until } => {
                 self.next_expiry = None;
@@ -404,7 +403,10 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 schema::put(self.batch, row)
             }
             StateChangeEvent::ChangeRecorded { revision, record } => {
-                self.add_history_record(*revision, record)
+                change::put(self.batch, *revision, record)?;
+                self.history.bytes += record.bytes();
+                self.history.changed = true;
+                Ok(())
             }
             StateChangeEvent::ChangeRedacted {
                 revision,
@@ -418,12 +420,10 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 Ok(())
             }
             StateChangeEvent::RedactionDeferred { object, next } => {
-                let next = next.0.to_be_bytes();
-                self.batch
-                    .insert(&redaction::TABLE, object.as_bytes(), &next)
+                redaction::TABLE.put(self.batch, object, next)
             }
             StateChangeEvent::RedactionEnded { object } => {
-                self.batch.remove(&redaction::TABLE, object.as_bytes())
+                redaction::TABLE.remove(self.batch, object)
             }
             StateChangeEvent::ChangeForgotten { revision } => self.remove_history_record(*revision),
             StateChangeEvent::NumberCounterAdvanced { next } => {
@@ -437,20 +437,21 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 Ok(())
             }
             StateChangeEvent::Revoked(revocation) => {
-                self.revoked = true;
-                revocation::put(self.batch, revocation)
+                self.has_revoked = true;
+                revocation::TABLE.put(self.batch, &revocation.holder, &revocation.issued_until)
             }
             StateChangeEvent::SsoConfigured(config) => {
                 self.current_secret = Some(config.secret);
                 sso::put(self.batch, config)
             }
-            StateChangeEvent::SourceSet { name, source } => {
-                crate::sources::set(self.batch, name, source.as_deref())
-            }
+            StateChangeEvent::SourceSet { name, source } => match source {
+                Some(source) => crate::sources::TABLE.put(self.batch, name, source),
+                None => crate::sources::TABLE.remove(self.batch, name),
+            },
             StateChangeEvent::CertificatesStored(all) => crate::site::put(self.batch, all),
-            StateChangeEvent::LoginEpochBegun(epoch) => self
-                .batch
-                .set_value(single_values::LOGIN_EPOCH, &epoch.0.to_be_bytes()),
+            StateChangeEvent::LoginEpochBegun(epoch) => {
+                self.batch.set_number(single_values::LOGIN_EPOCH, epoch.0)
+            }
             StateChangeEvent::BackchannelLogoutStored(notice) => {
                 sso::put_notice(self.batch, notice)
             }
@@ -467,7 +468,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 Ok(())
             }
             StateChangeEvent::OutcomeRecorded { request, outcome } => {
-                outcome::put(self.batch, request, outcome)?;
+                outcome::TABLE.put(self.batch, request, outcome)?;
                 self.outcome_count += 1;
                 // The new request id is older than the last cached one, so the cache of the oldest
                 // request ids is cleared and read again.
@@ -477,7 +478,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 Ok(())
             }
             StateChangeEvent::OutcomeForgotten { request } => {
-                outcome::remove(self.batch, request)?;
+                outcome::TABLE.remove(self.batch, request)?;
                 self.outcome_count -= 1;
                 match self.oldest.front() {
                     Some(first) if first == request => drop(self.oldest.pop_front()),
@@ -486,8 +487,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
                 Ok(())
             }
             StateChangeEvent::TimedRequestsFloorRaised { floor } => {
-                let floor = floor.0.to_be_bytes();
-                self.batch.set_value(TIMED_REQUESTS_FLOOR, &floor)
+                self.batch.set_number(TIMED_REQUESTS_FLOOR, floor.0)
             }
             StateChangeEvent::ClockSet { now } => {
                 self.clock = *now;
@@ -500,7 +500,7 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
     fn read_ahead(&mut self) -> Result<(), Fault> {
         if self.oldest.len() < OUTCOMES_AHEAD_MIN && self.oldest.len() as u64 != self.outcome_count
         {
-            self.oldest = outcome::oldest(self.batch, self.outcomes_to_prefetch)?;
+            self.oldest = outcome::oldest(self.batch, self.outcomes_to_prefetch)?.into();
             self.outcomes_to_prefetch = OLDEST_AHEAD;
         }
         if self.next_expiry.is_none() {
@@ -515,19 +515,8 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             } else {
                 1
             };
-            self.history.oldest = change::oldest(self.batch, ahead)?;
+            self.history.oldest = change::oldest(self.batch, ahead)?.into();
         }
-        Ok(())
-    }
-
-    fn add_history_record(
-        &mut self,
-        revision: Revision,
-        record: &HistoryRecord,
-    ) -> Result<(), Fault> {
-        change::put(self.batch, revision, record)?;
-        self.history.bytes += record.bytes();
-        self.history.changed = true;
         Ok(())
     }
 
@@ -554,14 +543,12 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
         let revision = self.revision.unwrap_or(Revision(u64::MAX));
         search_index.update(revision, &self.changed);
         touched.add(revision, &self.touched);
-        self.batch.set_value(CLOCK, &self.clock.0.to_be_bytes())?;
+        self.batch.set_number(CLOCK, self.clock.0)?;
         if self.next_number_changed {
-            let next = self.next_number.to_be_bytes();
-            self.batch.set_value(NEXT_NUMBER, &next)?;
+            self.batch.set_number(NEXT_NUMBER, self.next_number)?;
         }
         if self.level_changed {
-            let level = u64::from(self.level.0).to_be_bytes();
-            self.batch.set_value(LEVEL, &level)?;
+            self.batch.set_number(LEVEL, u64::from(self.level.0))?;
         }
         if self.level >= FeatureLevel::BOUNDED_WORK
             && (self.level_changed || self.added_groups != 0)
@@ -569,21 +556,16 @@ impl<'b, 't> StateWriteBatch<'b, 't> {
             counts::update(self.batch, self.added_groups)?;
         }
         if self.history.changed {
-            let HistoryExtent { bytes, floor, .. } = self.history;
-            self.batch.set_value(CHANGES_BYTES, &bytes.to_be_bytes())?;
-            self.batch
-                .set_value(CHANGES_FLOOR, &floor.0.to_be_bytes())?;
+            self.batch.set_number(CHANGES_BYTES, self.history.bytes)?;
+            self.batch.set_number(CHANGES_FLOOR, self.history.floor.0)?;
         }
         if let Some(rules) = self.rules.into_known() {
             self.rule_cache.set(self.batch.sum(), rules);
         }
+        let revoked = self.has_revoked.then(|| revocation::all(self.batch));
         Ok(StateCacheUpdates {
             schema: self.schema_changed.then_some(self.schema),
-            revoked: if self.revoked {
-                Some(revocation::all(self.batch)?)
-            } else {
-                None
-            },
+            revoked: revoked.transpose()?,
             current_secret: self.current_secret,
         })
     }
@@ -612,7 +594,7 @@ impl StateView for StateWriteBatch<'_, '_> {
         if self.oldest.len() >= limit || self.oldest.len() as u64 == self.outcome_count {
             return Ok(self.oldest.iter().copied().take(limit).collect());
         }
-        Ok(outcome::oldest(self.batch, limit)?.into())
+        outcome::oldest(self.batch, limit)
     }
 
     fn outcome_count(&self) -> Result<u64, Fault> {
@@ -628,7 +610,7 @@ impl StateView for StateWriteBatch<'_, '_> {
         if ahead.len() >= limit {
             return Ok(ahead.iter().copied().take(limit).collect());
         }
-        Ok(change::oldest(self.batch, limit)?.into())
+        change::oldest(self.batch, limit)
     }
 
     fn clock(&self) -> Result<Time, Fault> {

@@ -16,6 +16,7 @@ use crate::{
     proto,
     scan::{first_rows, rows_with_prefix},
     table,
+    typed_table::{Table, row_bytes},
 };
 
 /// Requests. Key: ids of the user and of the group (16 bytes each). An open request has a second
@@ -30,7 +31,7 @@ pub(crate) const REQUESTS: StateTable = table(42, "membership_requests", |_, key
 });
 
 /// Queue of emails. Key: kind of the notice (1 byte) and its subject. Value: empty.
-pub(crate) const NOTICES: StateTable = table(43, "group_notices", |_, key, _| {
+pub(crate) const NOTICES: Table<Notice> = Table::of_keys(43, "group_notices", |_, key, _| {
     decode_notice(key).map(drop)
 });
 
@@ -38,12 +39,8 @@ impl ReadView {
     /// The queued notice about a delegated group that follows `after`, or the first.
     pub fn next_group_notice(&self, after: Option<&Notice>) -> Result<Option<Notice>, Fault> {
         let after = after.map(notice_key);
-        Ok(
-            first_rows(self.rows(), &NOTICES, after.as_deref(), 1, |key, _| {
-                decode_notice(key)
-            })?
-            .pop(),
-        )
+        let decode = |key: &[u8], _: &[u8]| decode_notice(key);
+        Ok(first_rows(self.rows(), &NOTICES.raw, after.as_deref(), 1, decode)?.pop())
     }
 }
 
@@ -80,7 +77,7 @@ pub(crate) fn decode_key(bytes: &[u8]) -> Result<RequestKey, Fault> {
     })
 }
 
-pub(crate) fn notice_key(notice: &Notice) -> Vec<u8> {
+fn notice_key(notice: &Notice) -> Vec<u8> {
     match notice {
         Notice::Asked(key) => [vec![1], by_account(key)].concat(),
         Notice::Answered(key) => [vec![2], by_account(key)].concat(),
@@ -101,6 +98,7 @@ fn decode(bytes: &[u8]) -> Result<Request, Fault> {
     load(proto::MembershipRequest::decode(bytes).or_fault("reading a stored membership request")?)
 }
 
+row_bytes! { Notice: |notice| notice_key(notice); }
 stored_struct! { Request as MembershipRequest { key, reason, state, time as time_ms } }
 
 stored! {

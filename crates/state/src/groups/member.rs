@@ -8,7 +8,7 @@
 //! group. Readers get memberships only from `groups_of` and `step`; the directory's rules get them
 //! from `CurrentGroupMembers`.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use quorid_directory::{
     GroupMemberChange, GroupMembership, ObjectId, ObjectKind, PlantedBug, StagedChangeId,
@@ -20,8 +20,9 @@ use super::staged;
 use crate::{
     field::{inconsistent, invalid_row, missing, object_id, sixteen},
     model::object,
-    scan::{first_rows, rows_with_prefix},
+    scan::{first_rows, first_with_prefix, rows_with_prefix},
     table,
+    typed_table::{Table, row_bytes},
 };
 
 /// Minimum number of stored members, and of staged ones, that one step reads to merge them.
@@ -40,7 +41,7 @@ pub struct GroupMembersStep {
 
 /// Memberships by group. Key: group id (16 bytes), kind of the member (1 byte, see
 /// `ObjectKind::byte`) and id of the member (16 bytes). Value: empty.
-pub(crate) const TABLE: StateTable = table(7, "members", check_row);
+pub(crate) const TABLE: Table<GroupMembership> = Table::of_keys(7, "members", check_row);
 
 /// Memberships by member. Key: id of the member (16 bytes) and group id (16 bytes). Value: empty.
 pub(crate) const GROUPS_OF: StateTable = StateTable {
@@ -51,10 +52,8 @@ pub(crate) const GROUPS_OF: StateTable = StateTable {
 
 /// Deleted groups whose memberships are suspended: they stay in the other two tables, and have no
 /// effect. Key: group id (16 bytes). Value: empty.
-pub(crate) const SUSPENDED: StateTable = StateTable {
-    check_whole: check_groups,
-    ..table(21, "suspended", check_suspended)
-};
+pub(crate) const SUSPENDED: Table<ObjectId> =
+    Table::of_keys(21, "suspended", check_suspended).with_check(check_groups);
 
 /// Checks that the member of a membership exists, and that its group is not an account. A snapshot
 /// loads the objects first. `check_groups` checks the memberships of accounts whose group is
@@ -77,18 +76,12 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 /// loads `members` first.
 fn check_group_of(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let (member, group) = member_and_group(key)?;
-    let kind = object::find(batch, &member)?.map(|object| object.kind);
-    let exists = match kind {
-        Some(kind) => is_member(
-            batch,
-            &GroupMembership {
-                group,
-                kind,
-                member,
-            },
-        )?,
-        None => false,
-    };
+    let membership = object::find(batch, &member)?.map(|object| GroupMembership {
+        group,
+        kind: object.kind,
+        member,
+    });
+    let exists = membership.map_or(Ok(false), |row| TABLE.contains(batch, &row))?;
     if !exists || !value.is_empty() {
         return invalid_row("a membership is stored for the member but not for the group");
     }
@@ -98,7 +91,8 @@ fn check_group_of(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
 /// Checks that every row of `members` has a matching row in `groups_of`. `check_group_of` has
 /// checked that every row of `groups_of` has one in `members`.
 fn check_sides(view: &StateReadView) -> Result<(), Fault> {
-    let (of_groups, of_members) = (view.count(&TABLE)?, view.count(&GROUPS_OF)?);
+    let of_groups = view.count(&TABLE.raw)?;
+    let of_members = view.count(&GROUPS_OF)?;
     if of_groups != of_members {
         return inconsistent(format!(
             "groups have {of_groups} members, but members have {of_members} groups"
@@ -120,7 +114,7 @@ fn check_groups(view: &StateReadView) -> Result<(), Fault> {
     crate::model::counts::check(view)?;
     let suspended = suspended_groups(view)?;
     let mut checked = None;
-    view.scan(&TABLE, None, |key, _| {
+    view.scan(&TABLE.raw, None, |key, _| {
         let group = membership(key)?.group;
         let is_new = checked.replace(group) != Some(group);
         if is_new && !suspended.contains(&group) && object::find(view, &group)?.is_none() {
@@ -133,22 +127,16 @@ fn check_groups(view: &StateReadView) -> Result<(), Fault> {
 /// Ids of the deleted groups whose memberships are suspended, in ascending order. Usually there are
 /// none.
 pub(crate) fn suspended_groups(rows: &impl StateTableReader) -> Result<Vec<ObjectId>, Fault> {
-    first_rows(rows, &SUSPENDED, None, usize::MAX, |key, _| object_id(key))
-}
-
-pub(crate) fn is_member(
-    rows: &impl StateTableReader,
-    membership: &GroupMembership,
-) -> Result<bool, Fault> {
-    let found = rows.get(&TABLE, &row_key(membership), |_| Ok(()))?;
-    Ok(found.is_some())
+    first_rows(rows, &SUSPENDED.raw, None, usize::MAX, |key, _| {
+        object_id(key)
+    })
 }
 
 pub(crate) fn put(
     batch: &mut TableWriteBatch<'_>,
     membership: &GroupMembership,
 ) -> Result<(), Fault> {
-    batch.insert(&TABLE, &row_key(membership), &[])?;
+    TABLE.insert(batch, membership)?;
     batch.insert(&GROUPS_OF, &group_of_key(membership), &[])
 }
 
@@ -156,7 +144,7 @@ pub(crate) fn remove(
     batch: &mut TableWriteBatch<'_>,
     membership: &GroupMembership,
 ) -> Result<(), Fault> {
-    batch.remove(&TABLE, &row_key(membership))?;
+    TABLE.remove(batch, membership)?;
     batch.remove(&GROUPS_OF, &group_of_key(membership))
 }
 
@@ -194,15 +182,9 @@ pub(crate) fn of_kind(
     kind: ObjectKind,
     limit: usize,
 ) -> Result<Vec<ObjectId>, Fault> {
-    let mut members = Vec::new();
-    scan(rows, group, Some(&kind_prefix(group, kind)), |membership| {
-        let more = membership.kind == kind && members.len() < limit;
-        if more {
-            members.push(membership.member);
-        }
-        more
-    })?;
-    Ok(members)
+    let prefix = kind_prefix(group, kind);
+    let member = |key: &[u8], _: &[u8]| Ok(membership(key)?.member);
+    first_with_prefix(rows, &TABLE.raw, &prefix, None, limit, member)
 }
 
 /// Reads at most `limit` direct members of a group that follow `after`. The limit must not be 0. Of
@@ -214,10 +196,8 @@ pub(crate) fn step(
     limit: usize,
 ) -> Result<GroupMembersStep, Fault> {
     assert!(limit > 0, "a step without members would not advance");
-    match staged::committed(rows)?
-        .iter()
-        .find(|change| change.group == *group)
-    {
+    let changes = staged::committed(rows)?;
+    match changes.iter().find(|change| change.group == *group) {
         Some(change) => merged_step(rows, group, change.id, after, limit),
         None => stored_step(rows, group, after, limit),
     }
@@ -233,12 +213,8 @@ fn merged_step(
 ) -> Result<GroupMembersStep, Fault> {
     let rows_max = limit.max(MERGED_ROWS_MIN);
     let stored = stored_step(rows, group, after, rows_max)?;
-    let staged = staged::members(
-        rows,
-        change,
-        after.map(|after| (after.kind, after.member)),
-        rows_max,
-    )?;
+    let staged_after = after.map(|after| (after.kind, after.member));
+    let staged = staged::members(rows, change, staged_after, rows_max)?;
     let membership = |change: &GroupMemberChange| GroupMembership {
         group: *group,
         kind: change.kind,
@@ -247,18 +223,16 @@ fn merged_step(
     // A list that hit the limit may be incomplete, so the step ends where the first such list ends.
     let staged_end = staged.get(rows_max - 1).map(membership);
     let mut next = [stored.next, staged_end].into_iter().flatten().min();
-    let mut merged: BTreeMap<_, _> = stored
-        .members
-        .into_iter()
-        .map(|membership| (membership, true))
-        .collect();
-    merged.extend(
-        staged
-            .iter()
-            .map(|change| (membership(change), change.added)),
-    );
-    merged.retain(|key, is_member| *is_member && next.is_none_or(|end| *key <= end));
-    let mut members: Vec<_> = merged.into_keys().collect();
+    let mut merged: BTreeSet<_> = stored.members.into_iter().collect();
+    for change in &staged {
+        if change.added {
+            merged.insert(membership(change));
+        } else {
+            merged.remove(&membership(change));
+        }
+    }
+    merged.retain(|key| next.is_none_or(|end| *key <= end));
+    let mut members: Vec<_> = merged.into_iter().collect();
     if members.len() > limit {
         members.truncate(limit);
         next = members.last().copied();
@@ -273,33 +247,16 @@ fn stored_step(
     after: Option<&GroupMembership>,
     limit: usize,
 ) -> Result<GroupMembersStep, Fault> {
-    let (mut members, mut has_more) = (Vec::new(), false);
-    scan(rows, group, after.map(row_key).as_deref(), |membership| {
-        has_more = members.len() == limit;
-        if !has_more {
-            members.push(membership);
-        }
-        !has_more
-    })?;
-    let next = if has_more {
-        members.last().copied()
-    } else {
-        None
-    };
+    let prefix = group.as_bytes();
+    let after = after.map(row_key);
+    // One more row shows whether members follow.
+    let rows_max = limit.saturating_add(1);
+    let decode = |key: &[u8], _: &[u8]| membership(key);
+    let mut members =
+        first_with_prefix(rows, &TABLE.raw, prefix, after.as_deref(), rows_max, decode)?;
+    let next = (members.len() > limit).then(|| members[limit - 1]);
+    members.truncate(limit);
     Ok(GroupMembersStep { members, next })
-}
-
-fn scan(
-    rows: &impl StateTableReader,
-    group: &ObjectId,
-    after: Option<&[u8]>,
-    mut row: impl FnMut(GroupMembership) -> bool,
-) -> Result<(), Fault> {
-    let after = after.unwrap_or(group.as_bytes());
-    rows.scan(&TABLE, Some(after), |key, _| {
-        let membership = membership(key)?;
-        Ok(membership.group == *group && row(membership))
-    })
 }
 
 pub(crate) fn row_key(membership: &GroupMembership) -> Vec<u8> {
@@ -333,3 +290,5 @@ fn member_and_group(key: &[u8]) -> Result<(ObjectId, ObjectId), Fault> {
         ObjectId::from_bytes(sixteen(group, "group id")?),
     ))
 }
+
+row_bytes! { GroupMembership: |membership| row_key(membership); }

@@ -13,12 +13,15 @@ use crate::{
     field::{invalid_row, missing, object_id},
     model::object,
     proto,
-    scan::first_rows,
+    scan::first_with_prefix,
     table,
+    typed_table::{Table, row_bytes},
 };
 
-/// Staged changes. Key: id of the change (8 bytes, big-endian). Value: `StagedChange`.
-pub(crate) const TABLE: StateTable = table(24, "staged_changes", check_row);
+/// Staged changes. Key: id of the change (8 bytes, big-endian). Value: `StagedChange`. Usually the
+/// table is empty.
+pub(crate) const TABLE: Table<StagedChangeId, StagedChange> =
+    Table::new(24, "staged_changes", decode, check_row);
 
 /// Members of staged changes. Key: id of the change (8 bytes, big-endian), kind of the account (1
 /// byte, see `ObjectKind::byte`) and its id (16 bytes). Value: 1 if the account is added, 0 if it
@@ -53,7 +56,7 @@ fn check_member(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result
     let (change, _) = key.split_at_checked(size_of::<u64>()).unwrap_or_default();
     let is_valid = kind.is_account()
         && object::find(batch, &member)?.is_some_and(|object| object.kind == kind)
-        && batch.get(&TABLE, change, |_| Ok(()))?.is_some();
+        && batch.get(&TABLE.raw, change, |_| Ok(()))?.is_some();
     if is_valid {
         Ok(())
     } else {
@@ -61,14 +64,9 @@ fn check_member(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result
     }
 }
 
-/// All staged changes, in the order of their ids. Usually there are none.
-pub(crate) fn all(rows: &impl StateTableReader) -> Result<Vec<StagedChange>, Fault> {
-    first_rows(rows, &TABLE, None, usize::MAX, |_, value| decode(value))
-}
-
 /// The staged changes whose members override the stored memberships.
 pub(crate) fn committed(rows: &impl StateTableReader) -> Result<Vec<StagedChange>, Fault> {
-    let mut changes = all(rows)?;
+    let mut changes = TABLE.all(rows)?;
     changes.retain(|change| change.phase == StagedChangePhase::Committed);
     Ok(changes)
 }
@@ -94,28 +92,8 @@ pub(crate) fn members(
 ) -> Result<Vec<GroupMemberChange>, Fault> {
     let prefix = change_key(change);
     let after = after.map(|(kind, member)| member_key(change, kind, &member));
-    let mut members = Vec::new();
-    rows.scan(
-        &MEMBERS,
-        Some(after.as_deref().unwrap_or(&prefix)),
-        |key, value| {
-            let more = key.starts_with(&prefix) && members.len() < limit;
-            if more {
-                members.push(decode_member(key, value)?);
-            }
-            Ok(more)
-        },
-    )?;
-    Ok(members)
-}
-
-pub(crate) fn put(batch: &mut TableWriteBatch<'_>, change: &StagedChange) -> Result<(), Fault> {
-    let value = encode_as::<proto::StagedChange>(change);
-    batch.insert(&TABLE, &change_key(change.id), &value)
-}
-
-pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, change: StagedChangeId) -> Result<(), Fault> {
-    batch.remove(&TABLE, &change_key(change))
+    let after = after.as_deref();
+    first_with_prefix(rows, &MEMBERS, &prefix, after, limit, decode_member)
 }
 
 pub(crate) fn put_member(
@@ -157,6 +135,11 @@ fn decode_member(key: &[u8], value: &[u8]) -> Result<GroupMemberChange, Fault> {
         member: object_id(member)?,
         added: *added == 1,
     })
+}
+
+row_bytes! {
+    StagedChangeId: |id| change_key(*id);
+    StagedChange: |change| encode_as::<proto::StagedChange>(change);
 }
 
 stored! { StagedChangeId as u64: |id| id.0, |field| Ok(Self(field)); }

@@ -1,7 +1,7 @@
 //! Stored history: records of changes by revision, and an index that finds the changes of other
 //! objects that concern an object.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 
 use prost::Message as _;
 use quorid_directory::{
@@ -20,16 +20,15 @@ use crate::{
     field::{inconsistent, invalid_row, missing, object_id},
     model::object,
     proto,
-    scan::first_rows,
+    scan::{first_rows, first_with_prefix},
     table,
+    typed_table::{Table, row_bytes},
 };
 
 /// Table of the history: records of changes. Key: revision (8 bytes, big-endian). Value:
 /// `ChangeRecord`, for a change of an object or of the directory as a whole.
-pub(crate) const TABLE: StateTable = StateTable {
-    check_whole,
-    ..table(13, "changes", check_row)
-};
+pub(crate) const TABLE: Table<Revision, HistoryRecord> =
+    Table::new(13, "changes", decode, check_row).with_check(check_whole);
 
 /// Index of mentions: for each object, the changes of other objects that concern it, and its own
 /// deletion. Key: object id (16 bytes) and `u64::MAX` minus the revision of the change (8 bytes,
@@ -51,7 +50,7 @@ fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fa
 /// exists and concerns this object. A snapshot loads the changes first.
 fn check_mention(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let (id, revision) = mention_of(key)?;
-    let record = find(batch, revision)?;
+    let record = TABLE.get(batch, &revision)?;
     let mentions = record.is_some_and(|record| record.mentions().any(|mentioned| mentioned == id));
     if !mentions || !value.is_empty() {
         return invalid_row("a change is listed for an object that it does not concern");
@@ -66,7 +65,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let floor = Revision(view.number(CHANGES_FLOOR)?);
     let mut bytes = 0;
     let mut first = None;
-    view.scan(&TABLE, None, |key, record| {
+    view.scan(&TABLE.raw, None, |key, record| {
         let revision = revision_of(key)?;
         first.get_or_insert(revision);
         bytes += decode(record)?.bytes();
@@ -86,14 +85,14 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let mut unrecorded = None;
     let mut has_record = |id: ObjectId, revision: Revision| -> Result<bool, Fault> {
         if revision > floor {
-            let record = find(view, revision)?.and_then(HistoryRecord::into_object);
+            let record = object_record(view, revision)?;
             if !record.is_some_and(|record| record.changed(&id)) {
                 unrecorded = Some(id);
             }
         }
         Ok(unrecorded.is_none())
     };
-    view.scan(&object::TABLE, None, |_, object| {
+    view.scan(&object::TABLE.raw, None, |_, object| {
         let object = object::decode(object)?;
         has_record(object.id, object.version)
     })?;
@@ -109,11 +108,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
 /// Checks that the index `mentions` has one row for each pair of a change and another object that
 /// it concerns. `check_mention` has checked that each row belongs to a change.
 fn check_mentions(view: &StateReadView) -> Result<(), Fault> {
-    let mut mentions = 0;
-    view.scan(&TABLE, None, |_, record| {
-        mentions += decode(record)?.mentions().count() as u64;
-        Ok(true)
-    })?;
+    let mentions = TABLE.sum(view, |record| record.mentions().count() as u64)?;
     let rows = view.count(&MENTIONS)?;
     if mentions != rows {
         return inconsistent(format!(
@@ -123,11 +118,14 @@ fn check_mentions(view: &StateReadView) -> Result<(), Fault> {
     Ok(())
 }
 
-pub(crate) fn find(
+/// The stored record at this revision, if it is a change of an object. Deferred redactions are not
+/// applied.
+pub(crate) fn object_record(
     rows: &impl StateTableReader,
     revision: Revision,
-) -> Result<Option<HistoryRecord>, Fault> {
-    rows.get(&TABLE, &revision.0.to_be_bytes(), decode)
+) -> Result<Option<ChangeRecord>, Fault> {
+    let record = TABLE.get(rows, &revision)?;
+    Ok(record.and_then(HistoryRecord::into_object))
 }
 
 /// The revision of the last change at or before the revision `until`.
@@ -136,11 +134,12 @@ pub(crate) fn last_until(
     until: Revision,
 ) -> Result<Option<Revision>, Fault> {
     // Tables are read forwards only, so a binary search finds the last row.
-    let (mut last, mut upper) = (0, until.0);
+    let mut last = 0;
+    let mut upper = until.0;
     while last < upper {
         let after = last + (upper - last) / 2;
         let key = |key: &[u8], _: &[u8]| revision_of(key);
-        match first_rows(rows, &TABLE, Some(&after.to_be_bytes()), 1, key)?.pop() {
+        match first_rows(rows, &TABLE.raw, Some(&after.to_be_bytes()), 1, key)?.pop() {
             Some(Revision(found)) if found <= upper => last = found,
             Some(_) | None => upper = after,
         }
@@ -161,7 +160,7 @@ pub(crate) fn last_missing_in(
     }
     // A purge removes names and values from a record, but keeps its time and its object.
     let identity = |view| {
-        let record = find(view, Revision(last))?;
+        let record = TABLE.get(view, &Revision(last))?;
         Ok::<_, Fault>(
             record.map(|record| (record.stamp().time, record.object().map(|object| object.id))),
         )
@@ -176,11 +175,9 @@ pub(crate) fn scan(
     after: Revision,
     mut row: impl FnMut(Revision, HistoryRecord) -> Result<bool, Fault>,
 ) -> Result<(), Fault> {
-    rows.scan(&TABLE, Some(&after.0.to_be_bytes()), |key, record| {
-        row(
-            revision_of(key)?,
-            redaction::apply_deferred(rows, decode(record)?)?,
-        )
+    rows.scan(&TABLE.raw, Some(&after.0.to_be_bytes()), |key, record| {
+        let revision = revision_of(key)?;
+        row(revision, redaction::apply_deferred(rows, decode(record)?)?)
     })
 }
 
@@ -193,39 +190,26 @@ pub(crate) fn mentions(
     before: Option<Revision>,
     limit: usize,
 ) -> Result<Vec<Revision>, Fault> {
-    let mut revisions = Vec::new();
-    let after = match before {
-        Some(before) => mention_key(id, before),
-        None => id.as_bytes().to_vec(),
-    };
-    rows.scan(&MENTIONS, Some(&after), |key, _| {
-        let (mentioned, revision) = mention_of(key)?;
-        let more = mentioned == *id && revisions.len() < limit;
-        if more {
-            revisions.push(revision);
-        }
-        Ok(more)
-    })?;
-    Ok(revisions)
+    let after = before.map(|before| mention_key(id, before));
+    let after = after.as_deref();
+    let revision = |key: &[u8], _: &[u8]| Ok(mention_of(key)?.1);
+    first_with_prefix(rows, &MENTIONS, id.as_bytes(), after, limit, revision)
 }
 
 /// The oldest records of changes in the history, at most `limit`.
 pub(crate) fn oldest(
     rows: &impl StateTableReader,
     limit: usize,
-) -> Result<VecDeque<HistoryRecordSummary>, Fault> {
-    let summary = |key: &[u8], record: &[u8]| Ok(summarize(revision_of(key)?, &decode(record)?));
-    Ok(first_rows(rows, &TABLE, Some(&0_u64.to_be_bytes()), limit, summary)?.into())
-}
-
-/// The revision, time and size of a change. They determine when the record of the change is deleted
-/// from the history.
-pub(crate) fn summarize(revision: Revision, record: &HistoryRecord) -> HistoryRecordSummary {
-    HistoryRecordSummary {
-        revision,
-        time: record.stamp().time,
-        bytes: record.bytes(),
-    }
+) -> Result<Vec<HistoryRecordSummary>, Fault> {
+    first_rows(rows, &TABLE.raw, Some(&[0; 8]), limit, |key, value| {
+        let revision = revision_of(key)?;
+        let record = decode(value)?;
+        Ok(HistoryRecordSummary {
+            revision,
+            time: record.stamp().time,
+            bytes: record.bytes(),
+        })
+    })
 }
 
 pub(crate) fn put(
@@ -236,16 +220,17 @@ pub(crate) fn put(
     for id in record.mentions() {
         batch.insert(&MENTIONS, &mention_key(&id, revision), &[])?;
     }
-    batch.insert(&TABLE, &revision.0.to_be_bytes(), &encode(record))
+    TABLE.put(batch, &revision, record)
 }
 
 /// Deletes the record of a change from the history. Returns its size in bytes.
 pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, revision: Revision) -> Result<u64, Fault> {
-    let record = find(batch, revision)?.ok_or_else(|| missing("change"))?;
+    let record = TABLE.get(batch, &revision)?;
+    let record = record.ok_or_else(|| missing("change"))?;
     for id in record.mentions() {
         batch.remove(&MENTIONS, &mention_key(&id, revision))?;
     }
-    batch.remove(&TABLE, &revision.0.to_be_bytes())?;
+    TABLE.remove(batch, &revision)?;
     Ok(record.bytes())
 }
 
@@ -256,10 +241,9 @@ pub(crate) fn redact(
     revision: Revision,
     keeps_permissions: bool,
 ) -> Result<u64, Fault> {
-    let record = find(batch, revision)?.and_then(HistoryRecord::into_object);
-    let record = record.ok_or_else(|| missing("change of an object"))?;
+    let record = object_record(batch, revision)?.ok_or_else(|| missing("change of an object"))?;
     let redacted = HistoryRecord::Object(record.redacted(keeps_permissions));
-    batch.insert(&TABLE, &revision.0.to_be_bytes(), &encode(&redacted))?;
+    TABLE.put(batch, &revision, &redacted)?;
     Ok(record.bytes().saturating_sub(redacted.bytes()))
 }
 
@@ -338,7 +322,8 @@ pub(crate) fn decode(bytes: &[u8]) -> Result<HistoryRecord, Fault> {
     }
     let mut attributes = BTreeMap::new();
     for attribute in message.attributes {
-        let (before, after) = (load(attribute.before)?, load(attribute.after)?);
+        let before = load(attribute.before)?;
+        let after = load(attribute.after)?;
         let change = AttributeValuesChange { before, after };
         attributes.insert(AttributeNumber(attribute.number), change);
     }
@@ -384,6 +369,8 @@ stored_oneof! {
         SsoConfigured { issuer, keys, settings } => SsoConfigured(proto::SsoRecord { issuer, keys, settings }),
     }
 }
+
+row_bytes! { HistoryRecord: |record| encode(record); }
 
 stored_struct! { SettingDiff as SettingRecord { setting, before, after } }
 

@@ -3,29 +3,29 @@
 
 use quorid_directory::{ExpiringItem, Expiry, ObjectId, Time, UniqueValueKey, UsernameReservation};
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
+    Fault, IntoStorageFault as _, StateReadView, StateTableReader, TableWriteBatch,
 };
 
 use super::tombstone;
 use crate::{
+    ReadView,
     field::{inconsistent, invalid_row, missing, object_id},
     model::{object, unique},
     scan::{first_rows, rows_with_prefix},
-    table,
+    typed_table::{Table, row_bytes},
 };
 
 /// Reserved unique values, such as the former username of an account. Key: id of the last owner
 /// (16 bytes) and the value's key in the table `unique`. Value: time at which the reservation ends
 /// (8 bytes, big-endian, Unix ms).
-pub(crate) const RESERVED: StateTable = table(11, "reserved", check_reserved);
+pub(crate) const RESERVED: Table<UsernameReservation, Time> =
+    Table::new(11, "reserved", time, check_reserved);
 
 /// Index of tombstones (deleted objects) and reserved values by expiry time. Key: time (8 bytes,
 /// big-endian, Unix ms), then 1 and the id of a deleted object, or 2 and a key of the table
 /// `reserved`. Value: empty. The first row expires first.
-pub(crate) const TABLE: StateTable = StateTable {
-    check_whole,
-    ..table(12, "due", check_row)
-};
+pub(crate) const TABLE: Table<Expiry> =
+    Table::of_keys(12, "due", check_row).with_check(check_whole);
 
 const TOMBSTONE: u8 = 1;
 const RESERVATION: u8 = 2;
@@ -35,11 +35,12 @@ const RESERVATION: u8 = 2;
 /// tombstones first.
 fn check_reserved(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     time(value)?;
-    let reserved = reserved_of_key(key)?;
+    let reserved = decode_reservation(key)?;
     let owner = &reserved.owner;
-    let points_to_owner = unique::find(batch, &reserved.key)? == Some(*owner);
+    let points_to_owner = unique::TABLE.get(batch, &reserved.key)? == Some(*owner);
     let existing = object::find(batch, owner)?;
-    let deleted = tombstone::find(batch, owner)?.map(|tombstone| tombstone.object);
+    let tombstone = tombstone::TABLE.get(batch, owner)?;
+    let deleted = tombstone.map(|tombstone| tombstone.object);
     let is_in_use = existing.or(deleted).is_some_and(|object| {
         let mut keys = object.unique_keys(quorid_directory::Schema::builtin());
         keys.any(|(key, _)| key == reserved.key)
@@ -54,10 +55,10 @@ fn check_reserved(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
 /// Checks a row of the expiry index: its tombstone or reserved value exists and expires at this
 /// time. A snapshot loads both tables first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    let due = due_of(key)?;
+    let due = decode_expiry(key)?;
     let expiry = match &due.item {
-        ExpiringItem::Tombstone(id) => tombstone::find(batch, id)?.map(|tombstone| tombstone.until),
-        ExpiringItem::Reservation(reserved) => reserved_until(batch, reserved)?,
+        ExpiringItem::Tombstone(id) => tombstone::TABLE.get(batch, id)?.map(|row| row.until),
+        ExpiringItem::Reservation(reserved) => RESERVED.get(batch, reserved)?,
     };
     if expiry != Some(due.time) || !value.is_empty() {
         return invalid_row(
@@ -70,8 +71,8 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 /// Checks that each tombstone and each reserved value has a row in the expiry index. `check_row`
 /// has checked that each row of the index has a tombstone or reserved value.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
-    let expiring = view.count(&tombstone::TABLE)? + view.count(&RESERVED)?;
-    let due = view.count(&TABLE)?;
+    let expiring = view.count(&tombstone::TABLE.raw)? + view.count(&RESERVED.raw)?;
+    let due = view.count(&TABLE.raw)?;
     if expiring != due {
         return inconsistent(format!(
             "there are {expiring} tombstones and reservations, but the expiry index has {due} rows"
@@ -80,35 +81,40 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     Ok(())
 }
 
-pub(crate) fn reserved_until(
-    rows: &impl StateTableReader,
-    reserved: &UsernameReservation,
-) -> Result<Option<Time>, Fault> {
-    rows.get(&RESERVED, &reserved_key(reserved), time)
-}
-
 /// The unique values that are reserved for an object, with the time at which each reservation ends,
 /// in the order of the values' keys.
 pub(crate) fn reserved_of(
     rows: &impl StateTableReader,
     owner: &ObjectId,
 ) -> Result<Vec<(UniqueValueKey, Time)>, Fault> {
-    rows_with_prefix(rows, &RESERVED, owner.as_bytes(), |key, until| {
-        Ok((reserved_of_key(key)?.key, time(until)?))
+    rows_with_prefix(rows, &RESERVED.raw, owner.as_bytes(), |key, until| {
+        Ok((decode_reservation(key)?.key, time(until)?))
     })
 }
 
-/// Calls `row` for each reserved value after the key `after`, with the time at which the
-/// reservation ends, until `row` returns false.
-pub(crate) fn scan_reserved(
-    rows: &impl StateTableReader,
-    after: Option<&UsernameReservation>,
-    mut row: impl FnMut(UsernameReservation, Time) -> Result<bool, Fault>,
-) -> Result<(), Fault> {
-    let after = after.map(reserved_key);
-    rows.scan(&RESERVED, after.as_deref(), |key, until| {
-        row(reserved_of_key(key)?, time(until)?)
-    })
+impl ReadView {
+    /// One page of the usernames that are reserved because an account had them earlier, with the
+    /// end of each reservation. Begins after the name `after` and has at most `limit` names. Also
+    /// returns whether there are more.
+    pub fn reserved(
+        &self,
+        after: Option<&UsernameReservation>,
+        limit: usize,
+    ) -> Result<(Vec<(UsernameReservation, Time)>, bool), Fault> {
+        let after = after.map(reserved_key);
+        let rows_max = limit.saturating_add(1);
+        let decode = |key: &[u8], value: &[u8]| Ok((decode_reservation(key)?, time(value)?));
+        let mut page = first_rows(
+            self.rows(),
+            &RESERVED.raw,
+            after.as_deref(),
+            rows_max,
+            decode,
+        )?;
+        let has_more = page.len() > limit;
+        page.truncate(limit);
+        Ok((page, has_more))
+    }
 }
 
 pub(crate) fn reserve(
@@ -116,38 +122,25 @@ pub(crate) fn reserve(
     reserved: &UsernameReservation,
     until: Time,
 ) -> Result<(), Fault> {
-    batch.insert(&RESERVED, &reserved_key(reserved), &until.0.to_be_bytes())?;
-    put(batch, until, &ExpiringItem::Reservation(reserved.clone()))
+    RESERVED.put(batch, reserved, &until)?;
+    let item = ExpiringItem::Reservation(reserved.clone());
+    TABLE.insert(batch, &Expiry { time: until, item })
 }
 
 pub(crate) fn end_reservation(
     batch: &mut TableWriteBatch<'_>,
     reserved: &UsernameReservation,
 ) -> Result<(), Fault> {
-    let until = reserved_until(batch, reserved)?.ok_or_else(|| missing("reservation"))?;
-    batch.remove(&RESERVED, &reserved_key(reserved))?;
-    remove(batch, until, &ExpiringItem::Reservation(reserved.clone()))
-}
-
-pub(crate) fn put(
-    batch: &mut TableWriteBatch<'_>,
-    time: Time,
-    item: &ExpiringItem,
-) -> Result<(), Fault> {
-    batch.insert(&TABLE, &due_key(time, item), &[])
-}
-
-pub(crate) fn remove(
-    batch: &mut TableWriteBatch<'_>,
-    time: Time,
-    item: &ExpiringItem,
-) -> Result<(), Fault> {
-    batch.remove(&TABLE, &due_key(time, item))
+    let time = RESERVED.get(batch, reserved)?;
+    let time = time.ok_or_else(|| missing("reservation"))?;
+    RESERVED.remove(batch, reserved)?;
+    let item = ExpiringItem::Reservation(reserved.clone());
+    TABLE.remove(batch, &Expiry { time, item })
 }
 
 /// The tombstones and reserved values that expire first, at most `limit`.
 pub(crate) fn first(rows: &impl StateTableReader, limit: usize) -> Result<Vec<Expiry>, Fault> {
-    first_rows(rows, &TABLE, None, limit, |key, _| due_of(key))
+    first_rows(rows, &TABLE.raw, None, limit, |key, _| decode_expiry(key))
 }
 
 fn reserved_key(reserved: &UsernameReservation) -> Vec<u8> {
@@ -155,7 +148,7 @@ fn reserved_key(reserved: &UsernameReservation) -> Vec<u8> {
     [owner, &unique::row_key(&reserved.key)].concat()
 }
 
-fn reserved_of_key(key: &[u8]) -> Result<UsernameReservation, Fault> {
+fn decode_reservation(key: &[u8]) -> Result<UsernameReservation, Fault> {
     let (owner, key) = key.split_at_checked(16).unwrap_or_default();
     Ok(UsernameReservation {
         owner: object_id(owner)?,
@@ -163,7 +156,7 @@ fn reserved_of_key(key: &[u8]) -> Result<UsernameReservation, Fault> {
     })
 }
 
-fn due_key(time: Time, item: &ExpiringItem) -> Vec<u8> {
+fn expiry_key(Expiry { time, item }: &Expiry) -> Vec<u8> {
     let (tag, rest) = match item {
         ExpiringItem::Tombstone(id) => (TOMBSTONE, id.as_bytes().to_vec()),
         ExpiringItem::Reservation(reserved) => (RESERVATION, reserved_key(reserved)),
@@ -171,18 +164,23 @@ fn due_key(time: Time, item: &ExpiringItem) -> Vec<u8> {
     [time.0.to_be_bytes().as_slice(), &[tag], &rest].concat()
 }
 
-fn due_of(key: &[u8]) -> Result<Expiry, Fault> {
-    let (at, rest) = key.split_at_checked(8).unwrap_or_default();
-    let ends = match rest.split_first() {
+fn decode_expiry(key: &[u8]) -> Result<Expiry, Fault> {
+    let (time_bytes, rest) = key.split_at_checked(8).unwrap_or_default();
+    let item = match rest.split_first() {
         Some((&TOMBSTONE, id)) => ExpiringItem::Tombstone(object_id(id)?),
-        Some((&RESERVATION, key)) => ExpiringItem::Reservation(reserved_of_key(key)?),
+        Some((&RESERVATION, key)) => ExpiringItem::Reservation(decode_reservation(key)?),
         Some(_) | None => return Err(missing("expiring tombstone or reservation")),
     };
-    let time = time(at)?;
-    Ok(Expiry { time, item: ends })
+    let time = time(time_bytes)?;
+    Ok(Expiry { time, item })
 }
 
 fn time(bytes: &[u8]) -> Result<Time, Fault> {
     let bytes = bytes.try_into().map(u64::from_be_bytes);
     bytes.map(Time).or_fault("reading a stored time")
+}
+
+row_bytes! {
+    UsernameReservation: |reservation| reserved_key(reservation);
+    Expiry: |expiry| expiry_key(expiry);
 }

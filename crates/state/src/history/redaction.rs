@@ -2,23 +2,24 @@
 //! redacted form.
 
 use quorid_directory::{HistoryRecord, ObjectId, Revision};
-use quorid_storage::{Fault, StateTable, StateTableReader, TableWriteBatch};
+use quorid_storage::{Fault, StateTableReader, TableWriteBatch};
 
 use super::change::revision_of;
 use crate::{
     field::{invalid_row, object_id},
     model::object,
     scan::first_rows,
-    table,
+    typed_table::Table,
 };
 
 /// Deferred redactions. Key: object id (16 bytes). Value: revision at which the redaction continues
 /// (8 bytes, big-endian).
-pub(crate) const TABLE: StateTable = table(22, "redactions", check_row);
+pub(crate) const TABLE: Table<ObjectId, Revision> =
+    Table::new(22, "redactions", revision_of, check_row);
 
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     revision_of(value)?;
-    if object::exists(batch, &object_id(key)?)? {
+    if object::TABLE.contains(batch, &object_id(key)?)? {
         invalid_row("the history of an existing object is being redacted")
     } else {
         Ok(())
@@ -28,7 +29,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 /// The deferred redaction with the lowest object id. Usually there is none.
 pub(crate) fn first(rows: &impl StateTableReader) -> Result<Option<(ObjectId, Revision)>, Fault> {
     let row = |key: &[u8], value: &[u8]| Ok((object_id(key)?, revision_of(value)?));
-    Ok(first_rows(rows, &TABLE, None, 1, row)?.pop())
+    Ok(first_rows(rows, &TABLE.raw, None, 1, row)?.pop())
 }
 
 /// Redacts a stored history record if its object has a deferred redaction.
@@ -36,11 +37,10 @@ pub(crate) fn apply_deferred(
     rows: &impl StateTableReader,
     stored: HistoryRecord,
 ) -> Result<HistoryRecord, Fault> {
-    let Some(record) = stored.object() else {
-        return Ok(stored);
-    };
-    let redact = |_: &[u8]| Ok(HistoryRecord::Object(record.redacted(true)));
-    Ok(rows
-        .get(&TABLE, record.id.as_bytes(), redact)?
-        .unwrap_or(stored))
+    if let Some(record) = stored.object()
+        && TABLE.contains(rows, &record.id)?
+    {
+        return Ok(HistoryRecord::Object(record.redacted(true)));
+    }
+    Ok(stored)
 }

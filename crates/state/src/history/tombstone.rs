@@ -2,12 +2,13 @@
 //! memberships that ended with the deletion.
 
 use prost::Message as _;
-use quorid_directory::{GroupMembership, ObjectId, Schema, Tombstone};
+use quorid_directory::{ExpiringItem, Expiry, GroupMembership, ObjectId, Schema, Tombstone};
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableKeyValueTypes,
+    Fault, IntoStorageFault as _, StateReadView, StateTableReader, TableKeyValueTypes,
     TableWriteBatch,
 };
 
+use super::expirations;
 use crate::{
     codec::{ProtobufFieldCodec, encode_as, load, stored_struct},
     field::{invalid_row, missing, object_id},
@@ -15,20 +16,19 @@ use crate::{
     model::{object, schema, unique},
     proto,
     scan::rows_with_prefix,
-    table,
+    typed_table::{Table, row_bytes},
 };
 
 /// Tombstones of deleted accounts and groups. Key: id of a deleted object (16 bytes). Value:
 /// `Tombstone`.
-pub(crate) const TABLE: StateTable = StateTable {
-    shape: TableKeyValueTypes::IdToBytes,
-    ..table(9, "tombstones", check_row)
-};
+pub(crate) const TABLE: Table<ObjectId, Tombstone> =
+    Table::new(9, "tombstones", decode, check_row).with_shape(TableKeyValueTypes::IdToBytes);
 
 /// Group memberships that ended because an object was deleted. Key: id of the deleted object (16
 /// bytes) and the key of a membership in the table `members`, in which the object was the member or
 /// the group. Value: empty.
-pub(crate) const FORMER: StateTable = table(10, "former", check_former);
+pub(crate) const FORMER: Table<(ObjectId, GroupMembership)> =
+    Table::of_keys(10, "former", check_former);
 
 /// Checks a tombstone: no existing object has its id, and the index of unique values still maps the
 /// deleted object's values to this id. A snapshot loads objects and unique values first.
@@ -53,7 +53,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
         ));
     }
     for (key, _) in object.unique_keys(&schema) {
-        if unique::find(batch, &key)? != Some(object.id) {
+        if unique::TABLE.get(batch, &key)? != Some(object.id) {
             return invalid("is deleted, and one of its unique values does not point to it");
         }
     }
@@ -65,41 +65,38 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 fn check_former(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let (deleted_id, membership) = former_of(key)?;
     let involves_deleted = [membership.group, membership.member].contains(&deleted_id);
-    if !involves_deleted || find(batch, &deleted_id)?.is_none() || !value.is_empty() {
+    if !involves_deleted || TABLE.get(batch, &deleted_id)?.is_none() || !value.is_empty() {
         let why = "a former membership belongs to no deleted object";
         return invalid_row(why);
     }
     Ok(())
 }
 
-pub(crate) fn find(
-    rows: &impl StateTableReader,
-    id: &ObjectId,
-) -> Result<Option<Tombstone>, Fault> {
-    rows.get(&TABLE, id.as_bytes(), decode)
-}
-
 pub(crate) fn put(batch: &mut TableWriteBatch<'_>, tombstone: &Tombstone) -> Result<(), Fault> {
-    batch.insert(&TABLE, tombstone.object.id.as_bytes(), &encode(tombstone))
+    expirations::TABLE.insert(batch, &expiry(tombstone))?;
+    TABLE.put(batch, &tombstone.object.id, tombstone)
 }
 
-pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, id: &ObjectId) -> Result<Tombstone, Fault> {
-    let tombstone = find(batch, id)?.ok_or_else(|| missing("tombstone"))?;
-    batch.remove(&TABLE, id.as_bytes())?;
-    Ok(tombstone)
+pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, id: &ObjectId) -> Result<(), Fault> {
+    let tombstone = TABLE.get(batch, id)?.ok_or_else(|| missing("tombstone"))?;
+    TABLE.remove(batch, id)?;
+    expirations::TABLE.remove(batch, &expiry(&tombstone))
+}
+
+fn expiry(tombstone: &Tombstone) -> Expiry {
+    Expiry {
+        time: tombstone.until,
+        item: ExpiringItem::Tombstone(tombstone.object.id),
+    }
 }
 
 /// Number of unique values of all deleted objects. POSIX numbers that the directory assigned are
 /// not counted, because they stay assigned for ever.
 pub(crate) fn count_unique(view: &StateReadView, schema: &Schema) -> Result<u64, Fault> {
-    let mut count = 0;
-    view.scan(&TABLE, None, |_, value| {
-        let tombstone = decode(value)?;
+    TABLE.sum(view, |tombstone| {
         let keys = tombstone.object.unique_keys(schema);
-        count += keys.filter(|(key, _)| !key.is_never_reused(schema)).count() as u64;
-        Ok(true)
-    })?;
-    Ok(count)
+        keys.filter(|(key, _)| !key.is_never_reused(schema)).count() as u64
+    })
 }
 
 /// Calls `row` for each tombstone after the id `after`, with its stored size in bytes, in the order
@@ -110,7 +107,9 @@ pub(crate) fn scan(
     mut row: impl FnMut(Tombstone, usize) -> Result<bool, Fault>,
 ) -> Result<(), Fault> {
     let after = after.map(|id| id.as_bytes().as_slice());
-    rows.scan(&TABLE, after, |_, value| row(decode(value)?, value.len()))
+    rows.scan(&TABLE.raw, after, |_, value| {
+        row(decode(value)?, value.len())
+    })
 }
 
 /// The group memberships that ended when this object was deleted, in the order of their keys.
@@ -118,33 +117,9 @@ pub(crate) fn former(
     rows: &impl StateTableReader,
     deleted_id: &ObjectId,
 ) -> Result<Vec<GroupMembership>, Fault> {
-    rows_with_prefix(rows, &FORMER, deleted_id.as_bytes(), |key, _| {
+    rows_with_prefix(rows, &FORMER.raw, deleted_id.as_bytes(), |key, _| {
         Ok(former_of(key)?.1)
     })
-}
-
-pub(crate) fn put_former(
-    batch: &mut TableWriteBatch<'_>,
-    deleted_id: &ObjectId,
-    membership: &GroupMembership,
-) -> Result<(), Fault> {
-    batch.insert(&FORMER, &former_key(deleted_id, membership), &[])
-}
-
-pub(crate) fn remove_former(
-    batch: &mut TableWriteBatch<'_>,
-    deleted_id: &ObjectId,
-    membership: &GroupMembership,
-) -> Result<(), Fault> {
-    batch.remove(&FORMER, &former_key(deleted_id, membership))
-}
-
-fn former_key(deleted_id: &ObjectId, membership: &GroupMembership) -> Vec<u8> {
-    [
-        deleted_id.as_bytes().as_slice(),
-        &member::row_key(membership),
-    ]
-    .concat()
 }
 
 fn former_of(key: &[u8]) -> Result<(ObjectId, GroupMembership), Fault> {
@@ -160,4 +135,5 @@ fn decode(bytes: &[u8]) -> Result<Tombstone, Fault> {
     load(proto::Tombstone::decode(bytes).or_fault("reading a stored tombstone")?)
 }
 
+row_bytes! { Tombstone: |tombstone| encode(tombstone); }
 stored_struct! { Tombstone as Tombstone { object, verifier, factors, deleted, revision, until as until_ms } }

@@ -14,23 +14,26 @@ use crate::{engine::single_values, field::inconsistent};
 const GROUPS: &str = "groups";
 
 pub(crate) fn accounts_and_groups(rows: &impl StateTableReader) -> Result<(u64, u64), Fault> {
-    let groups = stored(rows)?.map_or_else(|| count_groups(rows), Ok)?;
-    Ok((rows.count(&object::TABLE)?.saturating_sub(groups), groups))
+    let groups = stored_count(rows)?.map_or_else(|| count_groups(rows), Ok)?;
+    Ok((
+        rows.count(&object::TABLE.raw)?.saturating_sub(groups),
+        groups,
+    ))
 }
 
 /// Updates the stored number of groups after a batch that has added `added` groups, or has raised
 /// the feature level.
 pub(crate) fn update(batch: &mut TableWriteBatch<'_>, added: i64) -> Result<(), Fault> {
-    let groups = match stored(batch)? {
+    let groups = match stored_count(batch)? {
         Some(before) => before.saturating_add_signed(added),
         None => count_groups(batch)?,
     };
-    batch.set_value(GROUPS, &(groups + 1).to_be_bytes())
+    batch.set_number(GROUPS, groups + 1)
 }
 
 pub(crate) fn check(view: &StateReadView) -> Result<(), Fault> {
     let groups = count_groups(view)?;
-    match stored(view)? {
+    match stored_count(view)? {
         Some(stored) if stored != groups => inconsistent(format!(
             "there are {groups} groups, but {stored} are counted"
         )),
@@ -38,7 +41,7 @@ pub(crate) fn check(view: &StateReadView) -> Result<(), Fault> {
     }
 }
 
-fn stored(rows: &impl StateTableReader) -> Result<Option<u64>, Fault> {
+fn stored_count(rows: &impl StateTableReader) -> Result<Option<u64>, Fault> {
     if single_values::level(rows)? < FeatureLevel::BOUNDED_WORK {
         return Ok(None);
     }
@@ -48,7 +51,7 @@ fn stored(rows: &impl StateTableReader) -> Result<Option<u64>, Fault> {
 fn count_groups(rows: &impl StateTableReader) -> Result<u64, Fault> {
     let mut groups = 0;
     unique::scan(rows, GROUP_NAME, None, |id| {
-        groups += u64::from(object::exists(rows, &id)?);
+        groups += u64::from(object::TABLE.contains(rows, &id)?);
         Ok(true)
     })?;
     Ok(groups)

@@ -10,7 +10,7 @@ use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWr
 use super::{object, schema};
 use crate::{
     field::{inconsistent, object_id},
-    scan::rows_with_prefix,
+    scan::{first_with_prefix, rows_with_prefix},
     table,
 };
 
@@ -46,11 +46,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 /// has checked that every row belongs to a value.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let schema = schema::read(view)?;
-    let mut expected = 0;
-    view.scan(&object::TABLE, None, |_, object| {
-        expected += object::decode(object)?.index_keys(&schema).len() as u64;
-        Ok(true)
-    })?;
+    let expected = object::TABLE.sum(view, |object| object.index_keys(&schema).len() as u64)?;
     let rows = view.count(&TABLE)?;
     if rows != expected {
         let why = format!("objects have {expected} indexed values, but the index has {rows} rows");
@@ -100,23 +96,14 @@ pub(crate) fn all_with(
     rows_max: usize,
 ) -> Result<Option<Vec<ObjectId>>, Fault> {
     let prefix = attribute.0.to_be_bytes();
-    let (mut ids, mut has_more) = (Vec::new(), false);
-    rows.scan(&TABLE, Some(&prefix), |key, _| {
-        let id = key
-            .strip_prefix(&prefix)
-            .and_then(|rest| rest.last_chunk::<16>());
-        let Some(id) = id else {
-            return Ok(false);
-        };
-        has_more = ids.len() == rows_max;
-        if !has_more {
-            ids.push(ObjectId::from_bytes(*id));
-        }
-        Ok(!has_more)
-    })?;
+    let id = |key: &[u8], _: &[u8]| object_id(&key[key.len().saturating_sub(16)..]);
+    let mut ids = first_with_prefix(rows, &TABLE, &prefix, None, rows_max + 1, id)?;
+    if ids.len() > rows_max {
+        return Ok(None);
+    }
     ids.sort_unstable();
     ids.dedup();
-    Ok((!has_more).then_some(ids))
+    Ok(Some(ids))
 }
 
 /// Up to `limit` objects that have a value whose key starts with `prefix`. Objects with shorter

@@ -15,22 +15,21 @@ use quorid_directory::{
     GROUP_NAME, ObjectId, ObjectSelector, Schema,
 };
 use quorid_storage::{
-    Fault, IntoStorageFault as _, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
+    Fault, IntoStorageFault as _, StateTableReader, TableKeyValueTypes, TableWriteBatch,
 };
 
 use super::{index, schema, search_source::SearchCandidateSource, unique};
 use crate::{
     codec::{ProtobufFieldCodec, encode_as, load, stored, stored_oneof, stored_struct},
     field::{invalid_row, missing, object_id},
-    proto, table,
+    proto,
+    typed_table::{Table, row_bytes},
 };
 
 /// Table of objects (accounts and groups). Key: object id (16 bytes, a UUID, big-endian). Value:
 /// `Object`.
-pub(crate) const TABLE: StateTable = StateTable {
-    shape: TableKeyValueTypes::IdToBytes,
-    ..table(3, "objects", check_row)
-};
+pub(crate) const TABLE: Table<ObjectId, DirectoryObject> =
+    Table::new(3, "objects", decode, check_row).with_shape(TableKeyValueTypes::IdToBytes);
 
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let object = decode(value)?;
@@ -52,18 +51,7 @@ pub(crate) fn find(
     rows: &impl StateTableReader,
     id: &ObjectId,
 ) -> Result<Option<DirectoryObject>, Fault> {
-    rows.get(&TABLE, id.as_bytes(), decode)
-}
-
-/// Up to `limit` objects that follow the id.
-pub(crate) fn after(
-    rows: &impl StateTableReader,
-    id: &ObjectId,
-    limit: usize,
-) -> Result<Vec<DirectoryObject>, Fault> {
-    crate::scan::first_rows(rows, &TABLE, Some(id.as_bytes()), limit, |_, value| {
-        decode(value)
-    })
+    TABLE.get(rows, id)
 }
 
 /// The ids of all accounts, in ascending order. Skips the ids in the index of group names, so that
@@ -75,7 +63,7 @@ pub(crate) fn account_ids(rows: &impl StateTableReader) -> Result<Vec<ObjectId>,
         Ok(true)
     })?;
     let mut accounts = Vec::new();
-    rows.scan(&TABLE, None, |key, _| {
+    rows.scan(&TABLE.raw, None, |key, _| {
         let id = object_id(key)?;
         if !groups.contains(&id) {
             accounts.push(id);
@@ -83,11 +71,6 @@ pub(crate) fn account_ids(rows: &impl StateTableReader) -> Result<Vec<ObjectId>,
         Ok(true)
     })?;
     Ok(accounts)
-}
-
-pub(crate) fn exists(rows: &impl StateTableReader, id: &ObjectId) -> Result<bool, Fault> {
-    let found = rows.get(&TABLE, id.as_bytes(), |_| Ok(()))?;
-    Ok(found.is_some())
 }
 
 /// The texts of some attributes of an object; `None` if there is no such object. Decodes only the
@@ -98,14 +81,12 @@ pub(crate) fn texts_of<const N: usize>(
     id: &ObjectId,
     attributes: [AttributeNumber; N],
 ) -> Result<Option<[Vec<String>; N]>, Fault> {
-    rows.get(&TABLE, id.as_bytes(), |bytes| {
+    rows.get(&TABLE.raw, id.as_bytes(), |bytes| {
         let message = proto::ObjectAttributes::decode(bytes).or_fault("reading a stored object")?;
         let mut texts = [const { Vec::new() }; N];
         for stored in message.attributes {
-            let Some(position) = attributes
-                .iter()
-                .position(|attribute| attribute.0 == stored.number)
-            else {
+            let number = AttributeNumber(stored.number);
+            let Some(position) = attributes.iter().position(|other| *other == number) else {
                 continue;
             };
             for value in stored.values {
@@ -139,11 +120,10 @@ pub(crate) fn put(
     object: &DirectoryObject,
 ) -> Result<bool, Fault> {
     let encoded = encode(object);
-    let replaced = batch.replace(&TABLE, object.id.as_bytes(), &encoded)?;
+    let replaced = batch.replace(&TABLE.raw, object.id.as_bytes(), &encoded)?;
     // Skip reindexing if the attributes are unchanged, as after a membership change.
-    if replaced
-        .as_deref()
-        .is_some_and(|replaced| attributes_suffix(replaced) == attributes_suffix(&encoded))
+    if let Some(replaced) = &replaced
+        && attributes_suffix(replaced) == attributes_suffix(&encoded)
     {
         return Ok(false);
     }
@@ -160,7 +140,7 @@ pub(crate) fn remove(
 ) -> Result<Option<DirectoryObject>, Fault> {
     let before = find(batch, id)?;
     index::update(batch, schema, id, before.as_ref(), None)?;
-    batch.remove(&TABLE, id.as_bytes())?;
+    TABLE.remove(batch, id)?;
     Ok(before)
 }
 
@@ -204,7 +184,7 @@ pub(crate) fn list(
     match source {
         SearchCandidateSource::All | SearchCandidateSource::Prefiltered(_) => {
             let after = after.as_ref().map(|id| id.as_bytes().as_slice());
-            rows.scan(&TABLE, after, |_, value| {
+            rows.scan(&TABLE.raw, after, |_, value| {
                 Ok(!page.is_full() && page.offer(decode(value)?, value.len(), &mut matches)?)
             })?;
         }
@@ -212,7 +192,7 @@ pub(crate) fn list(
             if page.is_full() {
                 return Ok(false);
             }
-            match rows.get(&TABLE, id.as_bytes(), read)? {
+            match rows.get(&TABLE.raw, id.as_bytes(), read)? {
                 Some((object, bytes)) => page.offer(object, bytes, &mut matches),
                 None => Err(Fault::new("reading the index", "an object is missing")),
             }
@@ -223,7 +203,7 @@ pub(crate) fn list(
                 if page.is_full() {
                     break;
                 }
-                if let Some((object, bytes)) = rows.get(&TABLE, id.as_bytes(), read)?
+                if let Some((object, bytes)) = rows.get(&TABLE.raw, id.as_bytes(), read)?
                     && !page.offer(object, bytes, &mut matches)?
                 {
                     break;
@@ -291,10 +271,8 @@ impl SearchPageBuilder {
     }
 
     fn finish(self) -> (Vec<DirectoryObject>, Option<ObjectId>) {
-        (
-            self.objects,
-            if self.has_more { self.last_read } else { None },
-        )
+        let next = if self.has_more { self.last_read } else { None };
+        (self.objects, next)
     }
 }
 
@@ -320,6 +298,8 @@ fn attributes_suffix(mut encoded: &[u8]) -> Result<&[u8], DecodeError> {
 pub(crate) fn decode(bytes: &[u8]) -> Result<DirectoryObject, Fault> {
     load(proto::Object::decode(bytes).or_fault("reading a stored object")?)
 }
+
+row_bytes! { DirectoryObject: |object| encode(object); }
 
 stored_struct! {
     DirectoryObject as Object, required as "tombstone.object" {

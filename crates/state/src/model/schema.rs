@@ -3,8 +3,8 @@
 
 use prost::Message as _;
 use quorid_directory::{
-    AttributeNumber, AttributeProperties, Definition, DirectoryLimit, DirectoryObject, ReadAccess,
-    Schema, SchemaAttribute, WriteAccess,
+    AttributeNumber, AttributeProperties, Definition, DirectoryLimit, DirectoryObject, MEMBER_RULE,
+    ReadAccess, Schema, SchemaAttribute, WriteAccess,
 };
 use quorid_storage::{
     Fault, IntoStorageFault as _, StateReadView, StateTable, StateTableReader, TableWriteBatch,
@@ -32,22 +32,18 @@ fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fa
 /// Reads the whole schema: the built-in attributes, and those that admins have added.
 pub(crate) fn read(rows: &impl StateTableReader) -> Result<Schema, Fault> {
     let mut schema = Schema::default();
-    let mut problem = None;
     rows.scan(&TABLE, None, |key, value| {
         let row = decode(key, value)?;
         if schema.name_holder(&row.name).is_some() {
-            problem = Some("two attributes have the same name");
-        } else if schema.site_attributes().len() == DirectoryLimit::SiteAttributes.max() {
-            problem = Some("there are too many attributes");
-        } else {
-            schema = schema.with(row);
+            return Err(Fault::new(READING, "two attributes have the same name"));
         }
-        Ok(problem.is_none())
+        if schema.site_attributes().len() == DirectoryLimit::SiteAttributes.max() {
+            return Err(Fault::new(READING, "there are too many attributes"));
+        }
+        schema = schema.with(row);
+        Ok(true)
     })?;
-    match problem {
-        Some(why) => Err(Fault::new(READING, why)),
-        None => Ok(schema),
-    }
+    Ok(schema)
 }
 
 /// Returns the current schema. Reads it only if `cached` has a different number of attributes than
@@ -67,21 +63,14 @@ pub(crate) fn for_object(
     object: &DirectoryObject,
 ) -> Result<Schema, Fault> {
     // A rule names attributes that its group does not have.
-    if object
-        .attributes
-        .contains_key(&quorid_directory::MEMBER_RULE)
-    {
+    if object.attributes.contains_key(&MEMBER_RULE) {
         return read(rows);
     }
     let mut schema = Schema::default();
-    for number in object
-        .attributes
-        .keys()
-        .filter(|number| number.is_site_attribute())
-    {
+    let numbers = object.attributes.keys();
+    for number in numbers.filter(|number| number.is_site_attribute()) {
         let key = number.0.to_be_bytes();
-        let row = rows.get(&TABLE, &key, |value| decode(&key, value))?;
-        if let Some(row) = row {
+        if let Some(row) = rows.get(&TABLE, &key, |value| decode(&key, value))? {
             schema = schema.with(row);
         }
     }
@@ -97,10 +86,8 @@ fn decode(key: &[u8], value: &[u8]) -> Result<SchemaAttribute, Fault> {
     let number = key.try_into().or_fault(READING)?;
     let number = AttributeNumber(u32::from_be_bytes(number));
     if !number.is_site_attribute() {
-        return Err(Fault::new(
-            READING,
-            format!("{} is not the number of a custom attribute", number.0),
-        ));
+        let why = format!("{} is not the number of a custom attribute", number.0);
+        return Err(Fault::new(READING, why));
     }
     let message = proto::AttributeRow::decode(value).or_fault(READING)?;
     Ok(Definition::load(message)?.numbered(number))

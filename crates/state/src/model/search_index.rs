@@ -207,16 +207,15 @@ impl SearchIndex {
         drop(content);
         let mut rows = Vec::new();
         for (_, id) in &due {
-            rows.push(
-                object::find(view.rows(), id)?.map(|object| Row::new(view.schema(), &object)),
-            );
+            let object = object::find(view.rows(), id)?;
+            rows.push(object.map(|object| Row::new(view.schema(), &object)));
         }
         let mut content = self.content.write();
-        for (change, row) in due.iter().zip(rows) {
+        for (change @ (_, id), row) in due.iter().zip(rows) {
             // Another search may have applied it meanwhile.
             if content.pending.front() == Some(change) {
                 content.pending.pop_front();
-                content.set(&change.1, row);
+                content.set(id, row);
             }
         }
         if content.pending.is_empty() {
@@ -241,7 +240,7 @@ impl SearchIndex {
             return Ok(());
         };
         drop(content);
-        let objects = object::after(view.rows(), &from, limit)?;
+        let objects = object::TABLE.values_after(view.rows(), &from, limit)?;
         let rows: Vec<_> = objects
             .iter()
             .map(|object| Row::new(view.schema(), object))

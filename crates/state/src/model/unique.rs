@@ -9,25 +9,24 @@
 use quorid_directory::{
     AttributeNumber, AttributeValue, LOGIN_NAME, ObjectId, Schema, UniqueValueKey,
 };
-use quorid_storage::{
-    Fault, StateReadView, StateTable, StateTableReader, TableKeyValueTypes, TableWriteBatch,
-};
+use quorid_storage::{Fault, StateReadView, StateTableReader, TableKeyValueTypes, TableWriteBatch};
 
 use super::{object, schema};
 use crate::{
+    ReadView,
     field::{inconsistent, invalid_row, object_id},
     history::{expirations, tombstone},
-    table,
+    scan::first_with_prefix,
+    typed_table::{Table, row_bytes},
 };
 
 /// Unique attribute values, such as usernames. Key: number of the attribute (4 bytes, big-endian)
 /// and the value's key. Value: id of the object that has the value.
-pub(crate) const TABLE: StateTable = StateTable {
-    shape: TableKeyValueTypes::BytesToId,
-    check_whole,
-    is_scattered: true,
-    ..table(4, "unique", check_row)
-};
+pub(crate) const TABLE: Table<UniqueValueKey, ObjectId> =
+    Table::new(4, "unique", object_id, check_row)
+        .with_shape(TableKeyValueTypes::BytesToId)
+        .with_check(check_whole)
+        .scattered();
 
 /// Checks a row of the index of unique values: the object has this value. A snapshot loads the
 /// objects first. Rows of deleted objects, reserved names and earlier POSIX numbers are also valid;
@@ -45,14 +44,14 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
         }
         None => false,
     };
-    if !is_current && !is_permanent && !may_be_held(batch, key, &id)? {
+    if !is_current && !is_permanent && !may_be_retained(batch, key, &id)? {
         return invalid_row("a unique value points to an object that does not have it");
     }
     Ok(())
 }
 
 /// Returns true if a unique value may belong to a deleted object, or may be a reserved username.
-fn may_be_held(batch: &TableWriteBatch<'_>, key: &[u8], id: &ObjectId) -> Result<bool, Fault> {
+fn may_be_retained(batch: &TableWriteBatch<'_>, key: &[u8], id: &ObjectId) -> Result<bool, Fault> {
     let attribute = unique_key(key).map(|key| key.attribute);
     Ok(attribute == Some(LOGIN_NAME) || object::find(batch, id)?.is_none())
 }
@@ -62,21 +61,19 @@ fn may_be_held(batch: &TableWriteBatch<'_>, key: &[u8], id: &ObjectId) -> Result
 /// assigned earlier.
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let schema = &schema::read(view)?;
-    let (mut values, mut permanent) = (0, 0);
-    let mut missing = None;
-    view.scan(&object::TABLE, None, |_, object| {
+    let mut values = 0;
+    view.scan(&object::TABLE.raw, None, |_, object| {
         let object = object::decode(object)?;
+        let id = object.id;
         for (key, _) in object.unique_keys(schema) {
             values += u64::from(!key.is_never_reused(schema));
-            if find(view, &key)? != Some(object.id) {
-                missing = Some(object.id);
+            if TABLE.get(view, &key)? != Some(id) {
+                return inconsistent(format!("a unique value of {id} does not point to it"));
             }
         }
-        Ok(missing.is_none())
+        Ok(true)
     })?;
-    if let Some(id) = missing {
-        return inconsistent(format!("a unique value of {id} does not point to it"));
-    }
+    let mut permanent = 0;
     for row in schema.rows().iter().filter(|row| row.never_reused) {
         scan(view, row.number, None, |_| {
             permanent += 1;
@@ -84,8 +81,8 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
         })?;
     }
     let deleted = tombstone::count_unique(view, schema)?;
-    let reserved = view.count(&expirations::RESERVED)?;
-    let rows = view.count(&TABLE)?;
+    let reserved = view.count(&expirations::RESERVED.raw)?;
+    let rows = view.count(&TABLE.raw)?;
     if values + permanent + deleted + reserved != rows {
         return inconsistent(format!(
             "objects have {values} unique values and deleted objects have {deleted}; {reserved} \
@@ -93,13 +90,6 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
         ));
     }
     Ok(())
-}
-
-pub(crate) fn find(
-    rows: &impl StateTableReader,
-    key: &UniqueValueKey,
-) -> Result<Option<ObjectId>, Fault> {
-    rows.get(&TABLE, &row_key(key), object_id)
 }
 
 /// Calls `holder` for the object of each value of a unique attribute, in the order of the values'
@@ -112,7 +102,7 @@ pub(crate) fn scan(
 ) -> Result<(), Fault> {
     let prefix = attribute.0.to_be_bytes();
     let after = after.map_or_else(|| prefix.to_vec(), row_key);
-    rows.scan(&TABLE, Some(&after), |key, id| {
+    rows.scan(&TABLE.raw, Some(&after), |key, id| {
         Ok(key.starts_with(&prefix) && holder(object_id(id)?)?)
     })
 }
@@ -124,46 +114,32 @@ pub(crate) fn holders_with_prefix(
     prefix: &UniqueValueKey,
     limit: usize,
 ) -> Result<Vec<ObjectId>, Fault> {
-    let mut holders: Vec<_> = find(rows, prefix)?.into_iter().collect();
-    let prefix = row_key(prefix);
-    rows.scan(&TABLE, Some(&prefix), |key, id| {
-        if holders.len() == limit || !key.starts_with(&prefix) {
-            return Ok(false);
-        }
-        holders.push(object_id(id)?);
-        Ok(true)
-    })?;
-    Ok(holders)
+    let exact = TABLE.get(rows, prefix)?;
+    let limit = limit.saturating_sub(usize::from(exact.is_some()));
+    let holder = |_: &[u8], id: &[u8]| object_id(id);
+    let longer = first_with_prefix(rows, &TABLE.raw, &row_key(prefix), None, limit, holder)?;
+    Ok(exact.into_iter().chain(longer).collect())
 }
 
-/// Up to `limit` keys of an attribute's unique values that follow `after`, in their order, each
-/// with its holder.
-pub(crate) fn following(
-    rows: &impl StateTableReader,
-    after: &UniqueValueKey,
-    limit: usize,
-) -> Result<Vec<(Vec<u8>, ObjectId)>, Fault> {
-    let (prefix, mut found) = (after.attribute.0.to_be_bytes(), Vec::new());
-    rows.scan(&TABLE, Some(&row_key(after)), |key, id| {
-        let Some(key) = key.strip_prefix(&prefix) else {
-            return Ok(false);
+impl ReadView {
+    /// Up to `limit` usernames that follow `after` in the order of their bytes, each with its
+    /// account. The account may have been deleted, or have another name now.
+    pub fn usernames(&self, after: &str, limit: usize) -> Result<Vec<(String, ObjectId)>, Fault> {
+        let prefix = LOGIN_NAME.0.to_be_bytes();
+        let after = [prefix.as_slice(), after.as_bytes()].concat();
+        let decode = |key: &[u8], id: &[u8]| {
+            let name = String::from_utf8_lossy(&key[prefix.len()..]);
+            Ok((name.into_owned(), object_id(id)?))
         };
-        found.push((key.to_vec(), object_id(id)?));
-        Ok(found.len() < limit)
-    })?;
-    Ok(found)
-}
-
-pub(crate) fn put(
-    batch: &mut TableWriteBatch<'_>,
-    key: &UniqueValueKey,
-    holder: ObjectId,
-) -> Result<(), Fault> {
-    batch.insert(&TABLE, &row_key(key), holder.as_bytes())
-}
-
-pub(crate) fn remove(batch: &mut TableWriteBatch<'_>, key: &UniqueValueKey) -> Result<(), Fault> {
-    batch.remove(&TABLE, &row_key(key))
+        first_with_prefix(
+            self.rows(),
+            &TABLE.raw,
+            &prefix,
+            Some(&after),
+            limit,
+            decode,
+        )
+    }
 }
 
 /// Returns the attribute value in a key of the index of unique values, if that value is a number.
@@ -187,3 +163,5 @@ pub(crate) fn unique_key(row_key: &[u8]) -> Option<UniqueValueKey> {
 pub(crate) fn row_key(key: &UniqueValueKey) -> Vec<u8> {
     [&key.attribute.0.to_be_bytes(), key.key.as_slice()].concat()
 }
+
+row_bytes! { UniqueValueKey: |key| row_key(key); }

@@ -6,7 +6,7 @@ use quorid_directory::{
     ObjectId, Time,
     provisioning::{Checklist, Departure, Line, Tick},
 };
-use quorid_storage::{Fault, IntoStorageFault as _, StateTable, StateTableReader, TableWriteBatch};
+use quorid_storage::{Fault, IntoStorageFault as _};
 
 use crate::{
     ReadView,
@@ -14,36 +14,15 @@ use crate::{
     field::object_id,
     proto,
     scan::first_rows,
-    table,
+    typed_table::{Table, row_bytes},
 };
 
 /// Checklists. Key: id of the user, who may be deleted (16 bytes). Value: `Checklist`.
-pub(crate) const TABLE: StateTable = table(41, "checklists", |_, key, value| {
-    object_id(key)?;
-    decode(value).map(drop)
-});
-
-pub(crate) fn find(
-    rows: &impl StateTableReader,
-    account: &ObjectId,
-) -> Result<Option<Checklist>, Fault> {
-    rows.get(&TABLE, account.as_bytes(), decode)
-}
-
-pub(crate) fn set(
-    batch: &mut TableWriteBatch<'_>,
-    account: &ObjectId,
-    checklist: Option<&Checklist>,
-) -> Result<(), Fault> {
-    match checklist {
-        Some(checklist) => batch.insert(
-            &TABLE,
-            account.as_bytes(),
-            &encode_as::<proto::Checklist>(checklist),
-        ),
-        None => batch.remove(&TABLE, account.as_bytes()),
-    }
-}
+pub(crate) const TABLE: Table<ObjectId, Checklist> =
+    Table::new(41, "checklists", decode, |_, key, value| {
+        object_id(key)?;
+        decode(value).map(drop)
+    });
 
 /// Time of departure and id of each user who has left.
 type Departures = Vec<(Time, ObjectId)>;
@@ -57,14 +36,14 @@ impl ReadView {
         limit: usize,
     ) -> Result<(Departures, Option<ObjectId>), Fault> {
         let after = after.as_ref().map(|id| id.as_bytes().as_slice());
-        let rows = first_rows(self.rows(), &TABLE, after, limit, |key, value| {
+        let rows = first_rows(self.rows(), &TABLE.raw, after, limit, |key, value| {
             Ok((decode(value)?.departure, object_id(key)?))
         })?;
         let next = rows.get(limit - 1).map(|(_, id)| *id);
-        let left = rows
+        let departures = rows
             .into_iter()
             .filter_map(|(departure, id)| Some((departure?.time, id)));
-        Ok((left.collect(), next))
+        Ok((departures.collect(), next))
     }
 }
 
@@ -72,6 +51,7 @@ fn decode(bytes: &[u8]) -> Result<Checklist, Fault> {
     load(proto::Checklist::decode(bytes).or_fault("reading a stored checklist")?)
 }
 
+row_bytes! { Checklist: |checklist| encode_as::<proto::Checklist>(checklist); }
 stored_struct! { Checklist as Checklist { departure, lines } }
 stored_struct! { Departure as Departure { revision, time as time_ms } }
 stored_struct! { Line as ChecklistLine { app, has_login, checks_name, last_opened as last_opened_ms, tick } }

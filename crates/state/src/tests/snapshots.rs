@@ -224,12 +224,17 @@ fn broken_objects(first: &DirectoryObject) -> [InvalidSnapshotRowTestCase; 6] {
     let long = with("title", &"x".repeat(257));
     let by_name = with("manager", "ana");
     [
-        ("unreadable object", object::TABLE, None, junk()),
-        ("object without names", object::TABLE, None, nameless),
-        ("object with an empty name", object::TABLE, None, empty),
-        ("object with a long title", object::TABLE, None, long),
-        ("object that refers by a name", object::TABLE, None, by_name),
-        ("object of another id", object::TABLE, no_id(), None),
+        ("unreadable object", object::TABLE.raw, None, junk()),
+        ("object without names", object::TABLE.raw, None, nameless),
+        ("object with an empty name", object::TABLE.raw, None, empty),
+        ("object with a long title", object::TABLE.raw, None, long),
+        (
+            "object that refers by a name",
+            object::TABLE.raw,
+            None,
+            by_name,
+        ),
+        ("object of another id", object::TABLE.raw, no_id(), None),
     ]
 }
 
@@ -262,12 +267,12 @@ fn broken_others() -> [InvalidSnapshotRowTestCase; 8] {
     let other = Some(Bytes::copy_from_slice(object_id(99).as_bytes()));
     let another = Some(Bytes::from_static(b"a"));
     [
-        ("unreadable outcome", outcome::TABLE, None, junk()),
-        ("outcome of no request", outcome::TABLE, no_id(), None),
-        ("unique value of no object", unique::TABLE, None, other),
-        ("unique value of another", unique::TABLE, another, None),
-        ("unreadable verifier", verifier::TABLE, None, junk()),
-        ("verifier of no account", verifier::TABLE, no_id(), None),
+        ("unreadable outcome", outcome::TABLE.raw, None, junk()),
+        ("outcome of no request", outcome::TABLE.raw, no_id(), None),
+        ("unique value of no object", unique::TABLE.raw, None, other),
+        ("unique value of another", unique::TABLE.raw, another, None),
+        ("unreadable verifier", verifier::TABLE.raw, None, junk()),
+        ("verifier of no account", verifier::TABLE.raw, no_id(), None),
         ("index of no object", index::TABLE, no_id(), None),
         ("position", single_values::TABLE, None, junk()),
     ]
@@ -286,9 +291,14 @@ fn broken_memberships() -> [InvalidSnapshotRowTestCase; 4] {
     let (no_group, as_group) = (key(98, 1, 0), key(50, 2, 0));
     let not_in_it = of(object_id(1), object_id(50));
     [
-        ("member of no group", member::TABLE, no_group, None),
-        ("account as a member group", member::TABLE, as_group, None),
-        ("membership with a value", member::TABLE, None, junk()),
+        ("member of no group", member::TABLE.raw, no_group, None),
+        (
+            "account as a member group",
+            member::TABLE.raw,
+            as_group,
+            None,
+        ),
+        ("membership with a value", member::TABLE.raw, None, junk()),
         (
             "group without its member",
             member::GROUPS_OF,
@@ -322,15 +332,15 @@ fn broken_changes(sender: &DirectoryStore) -> [InvalidSnapshotRowTestCase; 6] {
     ));
     let (longer, of_another) = (encoded(&longer), encoded(&of_another));
     [
-        ("unreadable change", change::TABLE, None, junk()),
-        ("change of no revision", change::TABLE, junk(), None),
+        ("unreadable change", change::TABLE.raw, None, junk()),
+        ("change of no revision", change::TABLE.raw, junk(), None),
         (
             "change that was counted shorter",
-            change::TABLE,
+            change::TABLE.raw,
             None,
             longer,
         ),
-        ("change of another", change::TABLE, None, of_another),
+        ("change of another", change::TABLE.raw, None, of_another),
         ("change of nobody", change::MENTIONS, not_in_it, None),
         ("mention with a value", change::MENTIONS, None, junk()),
     ]
@@ -363,39 +373,59 @@ fn broken_deleted(sender: &DirectoryStore) -> [InvalidSnapshotRowTestCase; 13] {
         [object_id(0).as_bytes().as_slice(), &[0, 0, 0, 1], b"name0"].concat(),
     ));
     [
-        ("unreadable tombstone", tombstone::TABLE, None, junk()),
-        ("tombstone of another id", tombstone::TABLE, id(61), None),
-        ("deleted and there", tombstone::TABLE, id(0), there),
+        ("unreadable tombstone", tombstone::TABLE.raw, None, junk()),
+        (
+            "tombstone of another id",
+            tombstone::TABLE.raw,
+            id(61),
+            None,
+        ),
+        ("deleted and there", tombstone::TABLE.raw, id(0), there),
         (
             "deleted without verifier",
-            tombstone::TABLE,
+            tombstone::TABLE.raw,
             None,
             no_verifier,
         ),
-        ("deleted without names", tombstone::TABLE, None, nameless),
+        (
+            "deleted without names",
+            tombstone::TABLE.raw,
+            None,
+            nameless,
+        ),
         (
             "deleted with another's name",
-            tombstone::TABLE,
+            tombstone::TABLE.raw,
             None,
             of_another,
         ),
-        ("deleted until another time", tombstone::TABLE, None, later),
-        ("former of nobody", tombstone::FORMER, junk(), None),
-        ("former with a value", tombstone::FORMER, None, junk()),
+        (
+            "deleted until another time",
+            tombstone::TABLE.raw,
+            None,
+            later,
+        ),
+        ("former of nobody", tombstone::FORMER.raw, junk(), None),
+        ("former with a value", tombstone::FORMER.raw, None, junk()),
         (
             "unreadable reservation",
-            expirations::RESERVED,
+            expirations::RESERVED.raw,
             None,
             junk(),
         ),
         (
             "reserved until another time",
-            expirations::RESERVED,
+            expirations::RESERVED.raw,
             None,
             time,
         ),
-        ("reserved and had", expirations::RESERVED, of_nobody, None),
-        ("due of nothing", expirations::TABLE, junk(), None),
+        (
+            "reserved and had",
+            expirations::RESERVED.raw,
+            of_nobody,
+            None,
+        ),
+        ("due of nothing", expirations::TABLE.raw, junk(), None),
     ]
 }
 
@@ -403,8 +433,8 @@ fn broken_tokens() -> [InvalidSnapshotRowTestCase; 4] {
     let of_another = [object_id(1).as_bytes().as_slice(), &[1; 8]].concat();
     let of_another = Some(Bytes::from(of_another));
     [
-        ("unreadable token", token::TABLE, None, junk()),
-        ("token of another id", token::TABLE, no_id(), None),
+        ("unreadable token", token::TABLE.raw, None, junk()),
+        ("token of another id", token::TABLE.raw, no_id(), None),
         ("token of another", token::OF_ACCOUNT, of_another, None),
         ("token with a value", token::OF_ACCOUNT, None, junk()),
     ]
@@ -442,16 +472,16 @@ fn a_snapshot_with_invalid_rows_is_refused() {
         assert!(load_all(&receiver, bad).is_err(), "{what}");
     }
     for table in [
-        unique::TABLE,
+        unique::TABLE.raw,
         index::TABLE,
-        verifier::TABLE,
+        verifier::TABLE.raw,
         member::GROUPS_OF,
-        tombstone::TABLE,
-        expirations::RESERVED,
-        expirations::TABLE,
-        change::TABLE,
+        tombstone::TABLE.raw,
+        expirations::RESERVED.raw,
+        expirations::TABLE.raw,
+        change::TABLE.raw,
         change::MENTIONS,
-        token::TABLE,
+        token::TABLE.raw,
         token::OF_ACCOUNT,
     ] {
         let without = good.iter().filter(|chunk| chunk.table != table.number);

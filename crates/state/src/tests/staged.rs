@@ -137,7 +137,7 @@ fn staged_members_are_read_as_in_the_model_and_pass_the_checks_of_a_snapshot() {
             salvaged.push(salvaged_members(&store, &folder));
             let mut chunks = snapshots::chunks(&store).0;
             snapshots::load_all(&store, chunks.clone()).expect("a valid snapshot");
-            chunks.retain(|chunk| chunk.table != groups::staged::TABLE.number);
+            chunks.retain(|chunk| chunk.table != groups::staged::TABLE.raw.number);
             assert!(snapshots::load_all(&store, chunks).is_err());
         }
     }

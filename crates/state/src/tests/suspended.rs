@@ -85,7 +85,7 @@ fn suspended_memberships_are_stored_as_in_the_model_and_pass_the_checks_of_a_sna
             assert_eq!(view.groups_of(&object_id(20)).expect("read"), []);
             let mut chunks = snapshots::chunks(&store).0;
             snapshots::load_all(&store, chunks.clone()).expect("a valid snapshot");
-            chunks.retain(|chunk| chunk.table != member::SUSPENDED.number);
+            chunks.retain(|chunk| chunk.table != member::SUSPENDED.raw.number);
             assert!(snapshots::load_all(&store, chunks).is_err());
         }
     }

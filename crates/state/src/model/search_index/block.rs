@@ -147,7 +147,7 @@ impl Block {
     }
 
     /// The rows whose stamp passes a monotonic test: if a stamp passes, all later ones must pass.
-    pub(super) fn since(&self, passes: impl Fn(&Stamp) -> bool) -> Rows {
+    pub(super) fn rows_by_stamp(&self, passes: impl Fn(&Stamp) -> bool) -> Rows {
         if passes(&self.newest) {
             rows_where(&self.stamps, passes)
         } else {

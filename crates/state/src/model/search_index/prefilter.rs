@@ -210,8 +210,8 @@ impl Condition {
         } else {
             0
         };
-        let bit_if = |wanted| {
-            if position == wanted {
+        let bit_if = |expected| {
+            if position == expected {
                 1 << attribute
             } else {
                 0
@@ -320,10 +320,12 @@ impl Condition {
                 });
             }
             Self::ChangedSince(time) => {
-                span.narrow(rows, |block, _| block.since(|stamp| stamp.time >= *time));
+                span.narrow(rows, |block, _| {
+                    block.rows_by_stamp(|stamp| stamp.time >= *time)
+                });
             }
             Self::VersionFrom(version) => span.narrow(rows, |block, _| {
-                block.since(|stamp| stamp.version >= *version)
+                block.rows_by_stamp(|stamp| stamp.version >= *version)
             }),
             Self::Ids(ids) => {
                 let mut ids = &ids[ids.partition_point(|id| *id < span.blocks[0].ids()[0])..];
