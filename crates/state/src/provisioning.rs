@@ -25,7 +25,7 @@ use super::{
     codec::{
         ProtobufFieldCodec, encode_as, load, stored, stored_enum, stored_oneof, stored_struct,
     },
-    field::{inconsistent, invalid_row, missing, object_id},
+    field::{ensure_valid, inconsistent, missing, object_id},
     model::object,
     proto,
     scan::{first_rows, first_with_prefix, rows_with_prefix},
@@ -171,21 +171,18 @@ fn item_in(key: &[u8], start: usize) -> Result<Item, Fault> {
 
 fn check_target(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let id = decode_target(value)?.id;
-    if key != target_key(&id) || !object::TABLE.contains(batch, &id.app)? {
-        let why = "a SCIM target or webhook belongs to no app, or is stored under another id";
-        return invalid_row(why);
-    }
-    Ok(())
+    let is_valid = key == target_key(&id) && object::TABLE.contains(batch, &id.app)?;
+    let why = "a SCIM target or webhook belongs to no app, or is stored under another id";
+    ensure_valid(is_valid, why)
 }
 
 fn check_due(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     item_in(key, 16)?;
     let copy = batch.get(&COPIES, &[&key[..8], &key[16..]].concat(), decode_copy)?;
     let due = copy.and_then(|copy| copy.due);
-    if due.is_none_or(|due| due.0.to_be_bytes() != key[8..16]) || !value.is_empty() {
-        return invalid_row("a provisioned object is indexed under the wrong retry time");
-    }
-    Ok(())
+    let is_valid = due.is_some_and(|due| due.0.to_be_bytes() == key[8..16]) && value.is_empty();
+    let why = "a provisioned object is indexed under the wrong retry time";
+    ensure_valid(is_valid, why)
 }
 
 /// Checks that every copy with a time is listed. `check_due` has checked the other direction.

@@ -8,7 +8,7 @@ use quorid_storage::{Fault, IntoStorageFault as _};
 
 use crate::{
     codec::{ProtobufFieldCodec, encode_as, load, stored, stored_oneof, stored_struct},
-    field::invalid_row,
+    field::ensure_valid,
     proto,
     typed_table::{Table, row_bytes},
 };
@@ -16,10 +16,8 @@ use crate::{
 /// Key: name of the source. Value: `SyncSource`.
 pub(crate) const TABLE: Table<str, SyncSource> =
     Table::new(46, "sources", decode, |_, key, value| {
-        if decode(value)?.settings.name.as_bytes() != key {
-            return invalid_row("a source is stored under another name");
-        }
-        Ok(())
+        let is_valid = decode(value)?.settings.name.as_bytes() == key;
+        ensure_valid(is_valid, "a source is stored under another name")
     });
 
 fn decode(value: &[u8]) -> Result<SyncSource, Fault> {

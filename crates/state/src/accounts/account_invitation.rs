@@ -13,7 +13,7 @@ use quorid_storage::{
 use crate::{
     ReadView,
     codec::{ProtobufFieldCodec, encode_as, stored_oneof, stored_struct},
-    field::{inconsistent, invalid_row, missing, object_id},
+    field::{ensure_valid, inconsistent, missing, object_id},
     model::object,
     proto,
     scan::first_rows,
@@ -115,10 +115,9 @@ fn count_indexed(rows: &impl StateTableReader) -> Result<u64, Fault> {
 /// Checks that an invitation belongs to an account. A snapshot loads the objects first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let account = decode(value)?.account;
-    if account != object_id(key)? || !object::TABLE.contains(batch, &account)? {
-        return invalid_row("an invitation belongs to no account, or is stored under another id");
-    }
-    Ok(())
+    let is_valid = account == object_id(key)? && object::TABLE.contains(batch, &account)?;
+    let why = "an invitation belongs to no account, or is stored under another id";
+    ensure_valid(is_valid, why)
 }
 
 fn check_indexed(
@@ -128,10 +127,9 @@ fn check_indexed(
     value: &[u8],
 ) -> Result<(), Fault> {
     let invitation = TABLE.get(batch, &object_id(key)?)?;
-    if invitation.is_none_or(|invitation| invitation.state.stage() != stage) || !value.is_empty() {
-        return invalid_row("an invitation is indexed under the wrong stage");
-    }
-    Ok(())
+    let is_valid = invitation.is_some_and(|row| row.state.stage() == stage) && value.is_empty();
+    let why = "an invitation is indexed under the wrong stage";
+    ensure_valid(is_valid, why)
 }
 
 /// Checks that every pending invitation is in an index. `check_indexed` has checked the other

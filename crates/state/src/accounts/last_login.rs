@@ -4,7 +4,7 @@ use quorid_directory::{ObjectId, Time};
 use quorid_storage::{Fault, IntoStorageFault as _, TableKeyValueTypes, TableWriteBatch};
 
 use crate::{
-    field::{invalid_row, object_id},
+    field::{ensure_valid, object_id},
     model::object,
     typed_table::Table,
 };
@@ -17,11 +17,9 @@ pub(crate) const TABLE: Table<ObjectId, Time> =
 /// Checks that a last login belongs to an account. A snapshot loads the objects first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     decode(value)?;
-    if object::TABLE.contains(batch, &object_id(key)?)? {
-        Ok(())
-    } else {
-        invalid_row("a last login is stored for an account that does not exist")
-    }
+    let is_valid = object::TABLE.contains(batch, &object_id(key)?)?;
+    let why = "a last login is stored for an account that does not exist";
+    ensure_valid(is_valid, why)
 }
 
 fn decode(value: &[u8]) -> Result<Time, Fault> {

@@ -12,7 +12,7 @@ use quorid_storage::{
 use super::tokens_by_app;
 use crate::{
     codec::{ProtobufFieldCodec, encode_as, load, stored, stored_struct, stored_variants},
-    field::{inconsistent, invalid_row, missing, object_id},
+    field::{ensure_valid, inconsistent, missing, object_id},
     model::object,
     proto,
     scan::rows_with_prefix,
@@ -36,10 +36,9 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     let token = decode(value)?;
     let account = object::find(batch, &token.account)?;
     let is_of_account = account.is_some_and(|account| account.kind.is_account());
-    if token.id != token_id(key)? || !is_of_account {
-        return invalid_row("a token belongs to no account, or is stored under another id");
-    }
-    Ok(())
+    let is_valid = token.id == token_id(key)? && is_of_account;
+    let why = "a token belongs to no account, or is stored under another id";
+    ensure_valid(is_valid, why)
 }
 
 /// Checks that a row of `tokens_of` (tokens by account) belongs to a token of this account. A
@@ -47,10 +46,9 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 fn check_of_account(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let (account, id) = account_and_id(key)?;
     let token = TABLE.get(batch, &id)?;
-    if token.is_none_or(|token| token.account != account) || !value.is_empty() {
-        return invalid_row("a token is listed for an account that does not have it");
-    }
-    Ok(())
+    let is_valid = token.is_some_and(|token| token.account == account) && value.is_empty();
+    let why = "a token is listed for an account that does not have it";
+    ensure_valid(is_valid, why)
 }
 
 /// Checks that every API token has a row in `tokens_of`. `check_of_account` has checked that every

@@ -8,7 +8,7 @@ use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWr
 
 use super::token;
 use crate::{
-    field::{inconsistent, invalid_row, missing},
+    field::{ensure_valid, inconsistent, missing},
     scan::{first_rows, rows_with_prefix},
     table,
 };
@@ -81,10 +81,8 @@ fn token_in_row(rows: &impl StateTableReader, key: &[u8]) -> Result<AccountToken
 }
 
 fn check_row(batch: &TableWriteBatch<'_>, stored: &[u8], value: &[u8]) -> Result<(), Fault> {
-    if key(&token_in_row(batch, stored)?) != stored || !value.is_empty() {
-        return invalid_row("a token is listed for another account or app");
-    }
-    Ok(())
+    let is_valid = key(&token_in_row(batch, stored)?) == stored && value.is_empty();
+    ensure_valid(is_valid, "a token is listed for another account or app")
 }
 
 fn check_whole(view: &StateReadView) -> Result<(), Fault> {

@@ -8,7 +8,7 @@ use quorid_storage::{
 };
 
 use crate::{
-    field::{inconsistent, invalid_row, object_id},
+    field::{ensure_valid, inconsistent, object_id},
     model::object,
     typed_table::{Table, row_bytes},
 };
@@ -24,10 +24,9 @@ pub(crate) const TABLE: Table<ObjectId, StoredHash> = Table::new(6, "verifiers",
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     decode(value)?;
     let account = object::find(batch, &object_id(key)?)?;
-    if account.is_none_or(|account| account.password_version.is_none()) {
-        return invalid_row("a password verifier is stored for an account without a password");
-    }
-    Ok(())
+    let is_valid = account.is_some_and(|account| account.password_version.is_some());
+    let why = "a password verifier is stored for an account without a password";
+    ensure_valid(is_valid, why)
 }
 
 /// Checks that every account with a password has a stored password hash. `check_row` has checked

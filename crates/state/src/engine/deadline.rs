@@ -12,7 +12,7 @@ use crate::{
     ReadView,
     authentication::token::token_id,
     codec::{ProtobufFieldCodec, stored_struct},
-    field::{inconsistent, invalid_row, missing, object_id},
+    field::{ensure_valid, inconsistent, missing, object_id},
     groups::{delegation, member},
     proto,
     scan::{first_rows, rows_with_prefix},
@@ -140,10 +140,8 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     } else {
         true
     };
-    if !matches || !value.is_empty() {
-        return invalid_row("a deadline does not match its membership's expiry time");
-    }
-    Ok(())
+    let why = "a deadline does not match its membership's expiry time";
+    ensure_valid(matches && value.is_empty(), why)
 }
 
 /// Checks that every expiry time has a deadline. `check_row` has checked the other direction.

@@ -288,12 +288,16 @@ impl ReadView {
     ) -> Result<Vec<ObjectId>, Fault> {
         let rows = self.rows();
         let key = prefix.to_ascii_lowercase().into_bytes();
-        let definition = self.schema.by_number(attribute);
-        if definition.is_some_and(|definition| definition.unique) {
+        if self.is_unique(attribute) {
             unique::holders_with_prefix(rows, &UniqueValueKey { attribute, key }, limit)
         } else {
             index::holders_with_prefix(rows, &SearchKey { attribute, key }, limit)
         }
+    }
+
+    pub(crate) fn is_unique(&self, attribute: AttributeNumber) -> bool {
+        let definition = self.schema.by_number(attribute);
+        definition.is_some_and(|definition| definition.unique)
     }
 
     pub(crate) fn rows(&self) -> &StateReadView {

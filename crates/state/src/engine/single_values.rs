@@ -15,6 +15,7 @@ use quorid_storage::{
 
 use crate::{
     codec::{ProtobufFieldCodec, encode_as, stored_struct},
+    field::inconsistent,
     proto,
 };
 
@@ -121,13 +122,12 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     restores(view)?;
     sweep_cursor(view)?;
     let next = view.number(NEXT_NUMBER)?;
-    match usize::try_from(next) {
-        Ok(next) if next <= DirectoryLimit::Numbers.max() + 1 => Ok(()),
-        Ok(_) | Err(_) => Err(Fault::new(
-            "reading the state",
-            format!("the POSIX ID counter is at {next}, above its maximum"),
-        )),
+    if next > DirectoryLimit::Numbers.max() as u64 + 1 {
+        return inconsistent(format!(
+            "the POSIX ID counter is at {next}, above its maximum"
+        ));
     }
+    Ok(())
 }
 
 /// The value of a replicated setting of the directory, if one is stored. The row has the value
@@ -179,8 +179,7 @@ pub(crate) fn skipped_revisions(
     let all = rows.value(SKIPPED_REVISIONS, |bytes| {
         let (pairs, rest) = bytes.as_chunks::<16>();
         if !rest.is_empty() {
-            let why = "the list of skipped revisions is incomplete";
-            return Err(Fault::new("reading the state", why));
+            return inconsistent("the list of skipped revisions is incomplete");
         }
         let pair = |pair: &[u8; 16]| {
             let both = u128::from_be_bytes(*pair);

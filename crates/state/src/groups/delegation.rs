@@ -12,7 +12,7 @@ use crate::{
     codec::{
         ProtobufFieldCodec, encode_as, load, stored, stored_enum, stored_oneof, stored_struct,
     },
-    field::{invalid_row, missing, object_id},
+    field::{ensure_valid, missing, object_id},
     proto,
     scan::{first_rows, rows_with_prefix},
     table,
@@ -24,10 +24,9 @@ use crate::{
 pub(crate) const REQUESTS: StateTable = table(42, "membership_requests", |_, key, value| {
     let request = decode(value)?;
     let is_open = request.state == RequestState::Open;
-    if key == by_account(&request.key) || (is_open && key == by_group(&request.key)) {
-        return Ok(());
-    }
-    invalid_row("a membership request is stored under another request's key")
+    let is_valid = key == by_account(&request.key) || (is_open && key == by_group(&request.key));
+    let why = "a membership request is stored under another request's key";
+    ensure_valid(is_valid, why)
 });
 
 /// Queue of emails. Key: kind of the notice (1 byte) and its subject. Value: empty.

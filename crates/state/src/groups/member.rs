@@ -18,7 +18,7 @@ use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWr
 
 use super::staged;
 use crate::{
-    field::{inconsistent, invalid_row, missing, object_id, sixteen},
+    field::{ensure_valid, inconsistent, missing, object_id, sixteen},
     model::object,
     scan::{first_rows, first_with_prefix, rows_with_prefix},
     table,
@@ -66,10 +66,8 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     let is_group_valid =
         kind_of(&membership.group)?.map_or(may_be_suspended, |kind| kind == ObjectKind::Group);
     let is_valid = is_group_valid && kind_of(&membership.member)? == Some(membership.kind);
-    if !is_valid || !value.is_empty() {
-        return invalid_row("a membership names a group or a member that does not exist");
-    }
-    Ok(())
+    let why = "a membership names a group or a member that does not exist";
+    ensure_valid(is_valid && value.is_empty(), why)
 }
 
 /// Checks that a row of `groups_of` (groups by member) belongs to a row of `members`. A snapshot
@@ -82,10 +80,8 @@ fn check_group_of(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
         member,
     });
     let exists = membership.map_or(Ok(false), |row| TABLE.contains(batch, &row))?;
-    if !exists || !value.is_empty() {
-        return invalid_row("a membership is stored for the member but not for the group");
-    }
-    Ok(())
+    let why = "a membership is stored for the member but not for the group";
+    ensure_valid(exists && value.is_empty(), why)
 }
 
 /// Checks that every row of `members` has a matching row in `groups_of`. `check_group_of` has
@@ -103,10 +99,9 @@ fn check_sides(view: &StateReadView) -> Result<(), Fault> {
 
 /// Checks that a group whose memberships are suspended does not exist.
 fn check_suspended(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    if object::find(batch, &object_id(key)?)?.is_some() || !value.is_empty() {
-        return invalid_row("the memberships of an existing group are suspended");
-    }
-    Ok(())
+    let is_valid = object::find(batch, &object_id(key)?)?.is_none() && value.is_empty();
+    let why = "the memberships of an existing group are suspended";
+    ensure_valid(is_valid, why)
 }
 
 /// Checks that every membership is suspended or has a group that exists, and the number of groups.

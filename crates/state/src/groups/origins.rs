@@ -5,7 +5,7 @@ use quorid_storage::{Fault, IntoStorageFault as _, StateTable, StateTableReader,
 
 use crate::{
     codec::{ProtobufFieldCodec, stored_struct},
-    field::invalid_row,
+    field::ensure_valid,
     proto, table,
 };
 
@@ -14,10 +14,8 @@ use crate::{
 pub(crate) const TABLE: StateTable = table(45, "membership_origins", check_row);
 
 fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    if key.len() != 32 || decode(value)?.is_empty() {
-        return invalid_row("the origins of a membership are malformed");
-    }
-    Ok(())
+    let is_valid = key.len() == 32 && !decode(value)?.is_empty();
+    ensure_valid(is_valid, "the origins of a membership are malformed")
 }
 
 pub(crate) fn find(

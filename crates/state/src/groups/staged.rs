@@ -10,7 +10,7 @@ use quorid_storage::{Fault, IntoStorageFault as _, StateTable, StateTableReader,
 
 use crate::{
     codec::{ProtobufFieldCodec, encode_as, load, stored, stored_oneof, stored_struct},
-    field::{invalid_row, missing, object_id},
+    field::{ensure_valid, invalid_row, missing, object_id},
     model::object,
     proto,
     scan::first_with_prefix,
@@ -42,11 +42,9 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     let has_other = committed(batch)?
         .iter()
         .any(|other| other.group == change.group && other.id != change.id);
-    if kind != Some(ObjectKind::Group) || has_other {
-        invalid_row("the group of a committed change does not exist, or has two committed changes")
-    } else {
-        Ok(())
-    }
+    let is_valid = kind == Some(ObjectKind::Group) && !has_other;
+    let why = "the group of a committed change does not exist, or has two committed changes";
+    ensure_valid(is_valid, why)
 }
 
 /// Checks that a staged member is an existing account, and that its change exists. A snapshot loads
@@ -57,11 +55,8 @@ fn check_member(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result
     let is_valid = kind.is_account()
         && object::find(batch, &member)?.is_some_and(|object| object.kind == kind)
         && batch.get(&TABLE.raw, change, |_| Ok(()))?.is_some();
-    if is_valid {
-        Ok(())
-    } else {
-        invalid_row("a staged member names a change or an account that does not exist")
-    }
+    let why = "a staged member names a change or an account that does not exist";
+    ensure_valid(is_valid, why)
 }
 
 /// The staged changes whose members override the stored memberships.

@@ -17,7 +17,7 @@ use super::{redaction, tombstone};
 use crate::{
     codec::{ProtobufFieldCodec, load, stored_oneof, stored_struct},
     engine::single_values::{CHANGES_BYTES, CHANGES_FLOOR},
-    field::{inconsistent, invalid_row, missing, object_id},
+    field::{ensure_valid, inconsistent, missing, object_id},
     model::object,
     proto,
     scan::{first_rows, first_with_prefix},
@@ -52,10 +52,8 @@ fn check_mention(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resul
     let (id, revision) = mention_of(key)?;
     let record = TABLE.get(batch, &revision)?;
     let mentions = record.is_some_and(|record| record.mentions().any(|mentioned| mentioned == id));
-    if !mentions || !value.is_empty() {
-        return invalid_row("a change is listed for an object that it does not concern");
-    }
-    Ok(())
+    let why = "a change is listed for an object that it does not concern";
+    ensure_valid(mentions && value.is_empty(), why)
 }
 
 /// Checks the change history: the records' sizes add up to the stored total, no record is older

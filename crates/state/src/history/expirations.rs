@@ -9,7 +9,7 @@ use quorid_storage::{
 use super::tombstone;
 use crate::{
     ReadView,
-    field::{inconsistent, invalid_row, missing, object_id},
+    field::{ensure_valid, inconsistent, missing, object_id},
     model::{object, unique},
     scan::{first_rows, rows_with_prefix},
     typed_table::{Table, row_bytes},
@@ -45,11 +45,9 @@ fn check_reserved(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Resu
         let mut keys = object.unique_keys(quorid_directory::Schema::builtin());
         keys.any(|(key, _)| key == reserved.key)
     });
-    if !points_to_owner || is_in_use {
-        let why = "a reserved value does not point to its last owner, or is in use";
-        return invalid_row(why);
-    }
-    Ok(())
+    let is_valid = points_to_owner && !is_in_use;
+    let why = "a reserved value does not point to its last owner, or is in use";
+    ensure_valid(is_valid, why)
 }
 
 /// Checks a row of the expiry index: its tombstone or reserved value exists and expires at this
@@ -60,12 +58,9 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
         ExpiringItem::Tombstone(id) => tombstone::TABLE.get(batch, id)?.map(|row| row.until),
         ExpiringItem::Reservation(reserved) => RESERVED.get(batch, reserved)?,
     };
-    if expiry != Some(due.time) || !value.is_empty() {
-        return invalid_row(
-            "a row in the expiry index has no tombstone or reservation with that expiry time",
-        );
-    }
-    Ok(())
+    let is_valid = expiry == Some(due.time) && value.is_empty();
+    let why = "a row in the expiry index has no tombstone or reservation with that expiry time";
+    ensure_valid(is_valid, why)
 }
 
 /// Checks that each tombstone and each reserved value has a row in the expiry index. `check_row`

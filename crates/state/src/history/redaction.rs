@@ -6,7 +6,7 @@ use quorid_storage::{Fault, StateTableReader, TableWriteBatch};
 
 use super::change::revision_of;
 use crate::{
-    field::{invalid_row, object_id},
+    field::{ensure_valid, object_id},
     model::object,
     scan::first_rows,
     typed_table::Table,
@@ -19,11 +19,9 @@ pub(crate) const TABLE: Table<ObjectId, Revision> =
 
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     revision_of(value)?;
-    if object::TABLE.contains(batch, &object_id(key)?)? {
-        invalid_row("the history of an existing object is being redacted")
-    } else {
-        Ok(())
-    }
+    let is_valid = !object::TABLE.contains(batch, &object_id(key)?)?;
+    let why = "the history of an existing object is being redacted";
+    ensure_valid(is_valid, why)
 }
 
 /// The deferred redaction with the lowest object id. Usually there is none.

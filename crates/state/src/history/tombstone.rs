@@ -11,7 +11,7 @@ use quorid_storage::{
 use super::expirations;
 use crate::{
     codec::{ProtobufFieldCodec, encode_as, load, stored_struct},
-    field::{invalid_row, missing, object_id},
+    field::{ensure_valid, invalid_row, missing, object_id},
     groups::member,
     model::{object, schema, unique},
     proto,
@@ -65,11 +65,9 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 fn check_former(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
     let (deleted_id, membership) = former_of(key)?;
     let involves_deleted = [membership.group, membership.member].contains(&deleted_id);
-    if !involves_deleted || TABLE.get(batch, &deleted_id)?.is_none() || !value.is_empty() {
-        let why = "a former membership belongs to no deleted object";
-        return invalid_row(why);
-    }
-    Ok(())
+    let is_valid = involves_deleted && TABLE.get(batch, &deleted_id)?.is_some() && value.is_empty();
+    let why = "a former membership belongs to no deleted object";
+    ensure_valid(is_valid, why)
 }
 
 pub(crate) fn put(batch: &mut TableWriteBatch<'_>, tombstone: &Tombstone) -> Result<(), Fault> {

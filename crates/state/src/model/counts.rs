@@ -15,10 +15,8 @@ const GROUPS: &str = "groups";
 
 pub(crate) fn accounts_and_groups(rows: &impl StateTableReader) -> Result<(u64, u64), Fault> {
     let groups = stored_count(rows)?.map_or_else(|| count_groups(rows), Ok)?;
-    Ok((
-        rows.count(&object::TABLE.raw)?.saturating_sub(groups),
-        groups,
-    ))
+    let objects = rows.count(&object::TABLE.raw)?;
+    Ok((objects.saturating_sub(groups), groups))
 }
 
 /// Updates the stored number of groups after a batch that has added `added` groups, or has raised

@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use quorid_directory::{AttributeNumber, DirectoryObject, ObjectId, Schema, SearchKey};
 use quorid_storage::{Fault, StateReadView, StateTable, StateTableReader, TableWriteBatch};
 
-use super::{object, schema};
+use super::{object, schema, search_source::sorted_set};
 use crate::{
-    field::{inconsistent, object_id},
+    field::{ensure_valid, inconsistent, invalid_row, object_id},
     scan::{first_with_prefix, rows_with_prefix},
     table,
 };
@@ -25,21 +25,16 @@ pub(crate) const TABLE: StateTable = StateTable {
 /// Checks a row of the index of attribute values: its object has this value. A snapshot loads the
 /// objects first.
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    let mismatch = || {
-        let why = "an index row does not match its object";
-        Fault::new("storing a received snapshot", why)
+    const MISMATCH: &str = "an index row does not match its object";
+    let id = key.last_chunk().copied().map(ObjectId::from_bytes);
+    let Some(object) = id.map_or(Ok(None), |id| object::find(batch, &id))? else {
+        return invalid_row(MISMATCH);
     };
-    let (_, id) = key.split_last_chunk::<16>().ok_or_else(mismatch)?;
-    let object = object::find(batch, &ObjectId::from_bytes(*id))?.ok_or_else(mismatch)?;
-    let schema = schema::for_object(batch, &object)?;
-    let keys = object.index_keys(&schema);
+    let keys = object.index_keys(&schema::for_object(batch, &object)?);
     let matches = keys
         .iter()
-        .any(|index_key| row_key(index_key, object.id) == key);
-    if !matches || !value.is_empty() {
-        return Err(mismatch());
-    }
-    Ok(())
+        .any(|indexed| row_key(indexed, object.id) == key);
+    ensure_valid(matches && value.is_empty(), MISMATCH)
 }
 
 /// Checks that every indexed attribute value of every object has a row in the index. `check_row`
@@ -65,9 +60,7 @@ pub(crate) fn update(
     after: Option<&DirectoryObject>,
 ) -> Result<(), Fault> {
     let keys = |object: Option<&DirectoryObject>| -> BTreeSet<SearchKey> {
-        object
-            .map(|object| object.index_keys(schema))
-            .unwrap_or_default()
+        object.map_or_else(BTreeSet::new, |object| object.index_keys(schema))
     };
     let before = keys(before);
     let after = keys(after);
@@ -97,13 +90,8 @@ pub(crate) fn all_with(
 ) -> Result<Option<Vec<ObjectId>>, Fault> {
     let prefix = attribute.0.to_be_bytes();
     let id = |key: &[u8], _: &[u8]| object_id(&key[key.len().saturating_sub(16)..]);
-    let mut ids = first_with_prefix(rows, &TABLE, &prefix, None, rows_max + 1, id)?;
-    if ids.len() > rows_max {
-        return Ok(None);
-    }
-    ids.sort_unstable();
-    ids.dedup();
-    Ok(Some(ids))
+    let ids = first_with_prefix(rows, &TABLE, &prefix, None, rows_max + 1, id)?;
+    Ok((ids.len() <= rows_max).then(|| sorted_set(ids)))
 }
 
 /// Up to `limit` objects that have a value whose key starts with `prefix`. Objects with shorter

@@ -28,7 +28,7 @@ use self::{
     signatures::Signatures,
     variants::Variants,
 };
-use super::object;
+use super::{object, search_source::sorted_set};
 use crate::engine::read_view::ReadView;
 
 /// Number of changed objects that are remembered for older readers.
@@ -391,8 +391,7 @@ impl Content {
         ids.extend(self.variants.holders(&prefilter.key_terms));
         ids.extend(self.changed_since(revision));
         ids.retain(|id| *id > after && until.is_none_or(|end| *id <= end));
-        ids.sort_unstable();
-        ids.dedup();
+        let ids = sorted_set(ids);
         Step { ids, until }
     }
 }

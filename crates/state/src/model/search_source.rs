@@ -2,7 +2,7 @@
 
 use quorid_directory::{
     AttributeNumber, GROUP_NAME, ObjectId, ObjectKind, ObjectView as _, Schema, SearchFilter,
-    SearchKey,
+    SearchKey, UniqueValueKey,
 };
 use quorid_storage::Fault;
 
@@ -96,11 +96,7 @@ impl ReadView {
         };
         let mut id_budget = IDS_MAX;
         let source = self.source_within(lookup, is_visible, &mut id_budget)?;
-        let is_unique = || {
-            lookup
-                .unique_key(self.schema())
-                .is_some_and(|key| is_visible(key.attribute))
-        };
+        let is_unique = || visible_unique_key(lookup, self.schema(), is_visible).is_some();
         // Logins take this path, and must not wait for the search index to be filled.
         if lookup.key_terms(self.schema()).is_empty() || is_unique() {
             return Ok(source);
@@ -128,9 +124,8 @@ impl ReadView {
         let mut ids = match source {
             SearchCandidateSource::All => return Ok(source),
             SearchCandidateSource::Prefiltered(prefilter) => {
-                return Ok(SearchCandidateSource::Prefiltered(
-                    prefilter.or_variants(terms),
-                ));
+                let prefilter = prefilter.or_variants(terms);
+                return Ok(SearchCandidateSource::Prefiltered(prefilter));
             }
             SearchCandidateSource::Indexed(key) => self.indexed(&key)?,
             SearchCandidateSource::Ids(ids) => ids,
@@ -140,9 +135,7 @@ impl ReadView {
             return Ok(SearchCandidateSource::Prefiltered(prefilter));
         };
         ids.extend(holders);
-        ids.sort_unstable();
-        ids.dedup();
-        Ok(SearchCandidateSource::Ids(ids))
+        Ok(SearchCandidateSource::Ids(sorted_set(ids)))
     }
 
     /// Chooses between the search index and the stored indexes.
@@ -161,17 +154,16 @@ impl ReadView {
         if let Some(ids) = self.search_index.all_if_few(self, &prefilter)? {
             return Ok(SearchCandidateSource::Ids(ids));
         }
-        Ok(
-            match self.source_within(filter, is_visible, &mut id_budget)? {
-                SearchCandidateSource::Ids(ids) if ids.len() > FEW_IDS => {
-                    SearchCandidateSource::Prefiltered(prefilter.among(ids))
-                }
-                SearchCandidateSource::All => SearchCandidateSource::Prefiltered(prefilter),
-                stored @ (SearchCandidateSource::Ids(_)
-                | SearchCandidateSource::Indexed(_)
-                | SearchCandidateSource::Prefiltered(_)) => stored,
-            },
-        )
+        let source = self.source_within(filter, is_visible, &mut id_budget)?;
+        Ok(match source {
+            SearchCandidateSource::Ids(ids) if ids.len() > FEW_IDS => {
+                SearchCandidateSource::Prefiltered(prefilter.among(ids))
+            }
+            SearchCandidateSource::All => SearchCandidateSource::Prefiltered(prefilter),
+            stored @ (SearchCandidateSource::Ids(_)
+            | SearchCandidateSource::Indexed(_)
+            | SearchCandidateSource::Prefiltered(_)) => stored,
+        })
     }
 
     /// The sorted candidates of a filter in the stored indexes; `None` if it needs a scan.
@@ -198,12 +190,9 @@ impl ReadView {
         is_visible: &dyn Fn(AttributeNumber) -> bool,
         budget: &mut usize,
     ) -> Result<SearchCandidateSource, Fault> {
-        if let Some(key) = filter.unique_key(self.schema())
-            && is_visible(key.attribute)
-        {
-            return Ok(SearchCandidateSource::Ids(
-                self.unique_value_owner(&key)?.into_iter().collect(),
-            ));
+        if let Some(key) = visible_unique_key(filter, self.schema(), is_visible) {
+            let owner = self.unique_value_owner(&key)?;
+            return Ok(SearchCandidateSource::Ids(owner.into_iter().collect()));
         }
         if let Some(ids) = filter.required_ids() {
             return Ok(SearchCandidateSource::Ids(ids.iter().copied().collect()));
@@ -223,14 +212,10 @@ impl ReadView {
             && is_visible(attribute)
         {
             let limit = HOLDERS_MAX.min(*budget);
-            let mut ids = charge_budget(
-                self.holders_with_prefix(attribute, prefix, limit + 1)?,
-                budget,
-            );
+            let holders = self.holders_with_prefix(attribute, prefix, limit + 1)?;
+            let ids = charge_budget(holders, budget);
             if ids.len() <= limit {
-                ids.sort_unstable();
-                ids.dedup();
-                return Ok(SearchCandidateSource::Ids(ids));
+                return Ok(SearchCandidateSource::Ids(sorted_set(ids)));
             }
         }
         Ok(match filter {
@@ -251,9 +236,7 @@ impl ReadView {
                         None => return Ok(SearchCandidateSource::All),
                     }
                 }
-                all.sort_unstable();
-                all.dedup();
-                SearchCandidateSource::Ids(all)
+                SearchCandidateSource::Ids(sorted_set(all))
             }
             SearchFilter::MemberOf { group, .. } if *budget > 0 => {
                 candidates_of(self.members_at_any_depth(group, *budget)?, budget)
@@ -262,11 +245,7 @@ impl ReadView {
                 candidates_of(self.holders_of_unique(GROUP_NAME, *budget)?, budget)
             }
             SearchFilter::Present { attribute }
-                if is_visible(*attribute)
-                    && self
-                        .schema()
-                        .by_number(*attribute)
-                        .is_some_and(|row| row.unique) =>
+                if is_visible(*attribute) && self.is_unique(*attribute) =>
             {
                 let ids = self.holders_of_unique(*attribute, HOLDERS_MAX.min(*budget))?;
                 ids.map_or(SearchCandidateSource::All, |ids| {
@@ -304,14 +283,9 @@ impl ReadView {
             ids.push(id);
             Ok(ids.len() <= limit)
         })?;
-        if ids.len() > limit {
-            return Ok(None);
-        }
         // The index of unique values also has earlier values and those of deleted objects, so an id
         // may be missing in the table of objects or occur twice.
-        ids.sort_unstable();
-        ids.dedup();
-        Ok(Some(ids))
+        Ok((ids.len() <= limit).then(|| sorted_set(ids)))
     }
 }
 
@@ -322,21 +296,30 @@ fn required_lookup<'f>(
     is_visible: &dyn Fn(AttributeNumber) -> bool,
 ) -> Option<&'f SearchFilter> {
     let within = |filter| required_lookup(filter, schema, is_visible);
-    let unique_key = || filter.unique_key(schema);
+    let is_unique = || visible_unique_key(filter, schema, is_visible).is_some();
     if let SearchFilter::And(filters) = filter {
         // A unique value names one object, but a set of ids may be large.
-        let is_unique = unique_key().is_some_and(|key| is_visible(key.attribute));
-        return is_unique
-            .then_some(filter)
-            .or_else(|| filters.iter().find_map(within));
+        if is_unique() {
+            return Some(filter);
+        }
+        return filters.iter().find_map(within);
     }
     let is_lookup = if let SearchFilter::Or(filters) = filter {
         filters.iter().all(|filter| within(filter).is_some())
     } else {
-        matches!(filter, SearchFilter::Ids(_) | SearchFilter::Undefined)
-            || unique_key().is_some_and(|key| is_visible(key.attribute))
+        matches!(filter, SearchFilter::Ids(_) | SearchFilter::Undefined) || is_unique()
     };
     is_lookup.then_some(filter)
+}
+
+/// The unique value that every match has, if its attribute is visible.
+fn visible_unique_key(
+    filter: &SearchFilter,
+    schema: &Schema,
+    is_visible: &dyn Fn(AttributeNumber) -> bool,
+) -> Option<UniqueValueKey> {
+    let key = filter.unique_key(schema)?;
+    is_visible(key.attribute).then_some(key)
 }
 
 /// Uses these ids as candidates. `None` means that there were too many: the search then reads all
@@ -349,6 +332,13 @@ fn candidates_of(ids: Option<Vec<ObjectId>>, budget: &mut usize) -> SearchCandid
             SearchCandidateSource::All
         }
     }
+}
+
+/// Sorts the ids and removes duplicates.
+pub(super) fn sorted_set(mut ids: Vec<ObjectId>) -> Vec<ObjectId> {
+    ids.sort_unstable();
+    ids.dedup();
+    ids
 }
 
 /// Returns the ids, and subtracts their number from `budget`, the number of ids that the search may

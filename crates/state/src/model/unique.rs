@@ -14,7 +14,7 @@ use quorid_storage::{Fault, StateReadView, StateTableReader, TableKeyValueTypes,
 use super::{object, schema};
 use crate::{
     ReadView,
-    field::{inconsistent, invalid_row, object_id},
+    field::{ensure_valid, inconsistent, object_id},
     history::{expirations, tombstone},
     scan::first_with_prefix,
     typed_table::{Table, row_bytes},
@@ -36,24 +36,16 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
     let is_permanent_number =
         |key: UniqueValueKey| key.is_never_reused(Schema::builtin()) && number_of(&key).is_some();
     let is_permanent = unique_key(key).is_some_and(is_permanent_number);
-    let is_current = match object::find(batch, &id)? {
-        Some(holder) => {
-            let schema = schema::for_object(batch, &holder)?;
-            let mut keys = holder.unique_keys(&schema);
-            keys.any(|(unique, _)| row_key(&unique) == key)
-        }
-        None => false,
+    let Some(holder) = object::find(batch, &id)? else {
+        // The object may be deleted.
+        return Ok(());
     };
-    if !is_current && !is_permanent && !may_be_retained(batch, key, &id)? {
-        return invalid_row("a unique value points to an object that does not have it");
-    }
-    Ok(())
-}
-
-/// Returns true if a unique value may belong to a deleted object, or may be a reserved username.
-fn may_be_retained(batch: &TableWriteBatch<'_>, key: &[u8], id: &ObjectId) -> Result<bool, Fault> {
-    let attribute = unique_key(key).map(|key| key.attribute);
-    Ok(attribute == Some(LOGIN_NAME) || object::find(batch, id)?.is_none())
+    let schema = schema::for_object(batch, &holder)?;
+    let mut keys = holder.unique_keys(&schema);
+    let is_current = keys.any(|(unique, _)| row_key(&unique) == key);
+    let may_be_reserved = unique_key(key).is_some_and(|key| key.attribute == LOGIN_NAME);
+    let why = "a unique value points to an object that does not have it";
+    ensure_valid(is_current || is_permanent || may_be_reserved, why)
 }
 
 /// Checks that every unique value of an object has a row in the index of unique values, and that

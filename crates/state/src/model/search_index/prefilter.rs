@@ -251,9 +251,10 @@ impl Condition {
     /// conditions are merged into one pass.
     fn add_to(self, any: &mut Vec<Self>) {
         if let Self::Any(inner) = self {
-            return inner
-                .into_iter()
-                .for_each(|condition| condition.add_to(any));
+            for condition in inner {
+                condition.add_to(any);
+            }
+            return;
         }
         for known in any.iter_mut() {
             if let (Self::Text(known), Some(text)) = (known, self.text())
