@@ -9,7 +9,7 @@ use super::{
     deferred::{self, DeferredRows, LEAF_BYTES, ROW_BYTES_MAX, RowMap},
     key_filter::{KeyFilter, KeyFilters},
     log::RaftLogPosition,
-    position::{self, APPLIED, MEMBERSHIP, RECEIVED, StatePosition},
+    position::{self, APPLIED, MEMBERSHIP},
     row_sum::{self, SUM, StateRowHashSum},
     rows::{RowCounter, StateTableReader as _, table_index},
     table::{
@@ -182,7 +182,7 @@ impl<'t> TableWriteBatch<'t> {
         } else {
             self.store(table, key, value)?
         };
-        self.changed(table, key, replaced.as_deref(), Some(value));
+        self.record_change(table, key, replaced.as_deref(), Some(value));
         Ok(replaced)
     }
 
@@ -195,7 +195,7 @@ impl<'t> TableWriteBatch<'t> {
             None => for_any!(self.opened_mut(table)?, opened => remove(opened, table, key))?,
             deferred => deferred,
         };
-        self.changed(table, key, removed.as_deref(), None);
+        self.record_change(table, key, removed.as_deref(), None);
         Ok(())
     }
 
@@ -288,7 +288,7 @@ impl<'t> TableWriteBatch<'t> {
 
     /// Updates the checksum over all rows of the state after a row was replaced, inserted or
     /// removed. `before` and `now` are its old and its new value.
-    fn changed(
+    fn record_change(
         &mut self,
         table: &StateTable,
         key: &[u8],
@@ -332,14 +332,6 @@ impl<'t> TableWriteBatch<'t> {
     pub fn record_applied(&mut self, at: RaftLogPosition) {
         self.applied = Some(at);
         self.sums.push((at.index, self.sum));
-    }
-
-    /// Records the position at which the state was received from another server as a snapshot.
-    pub(super) fn record_received(&mut self, position: &StatePosition) -> Result<(), Fault> {
-        match position.received {
-            Some(at) => self.set_value(RECEIVED, &position::encode(at)),
-            None => Ok(()),
-        }
     }
 
     /// Adds the size of an applied command, in bytes. These sizes determine when the next

@@ -110,10 +110,7 @@ impl ChecksummedFile {
         let (mut head, may_be_outdated) = if size == 0 {
             (ChecksummedFileFirstBlock::empty(), false)
         } else {
-            match read_head(&*file, size)? {
-                Ok(found) => found,
-                Err(why) => return Err(damaged(why)),
-            }
+            read_head(&*file, size, damaged)?
         };
         let mut sums = FileBlockChecksums::default();
         if size > 0 {
@@ -122,10 +119,8 @@ impl ChecksummedFile {
             })?;
             if found < head.blocks {
                 let expected = size_of_blocks(head.blocks);
-                let why = format!(
-                    "it is truncated: it has {size} bytes, but should have \
-                    {expected}"
-                );
+                let why =
+                    format!("it is truncated: it has {size} bytes, but should have {expected}");
                 return Err(damaged(&why));
             }
             head.blocks = found;
@@ -282,9 +277,8 @@ impl RandomAccessStateFile for ChecksummedFile {
 
     fn set_size(&self, size: u64) -> io::Result<()> {
         if !size.is_multiple_of(BLOCK as u64) {
-            return Err(io::Error::other(format!(
-                "{size} bytes are not a whole number of blocks"
-            )));
+            let why = format!("{size} bytes are not a whole number of blocks");
+            return Err(io::Error::other(why));
         }
         let blocks = size / BLOCK as u64;
         let mut head = self.head.lock();
@@ -432,13 +426,14 @@ impl FileBlockChecksums {
 }
 
 /// Reads the newest valid version of the file's first block. The flag is true if the other version
-/// is unreadable. The inner error is the reason why no copy is valid.
+/// is unreadable. `damaged` reports the reason why no copy is valid.
 fn read_head(
     file: &dyn RandomAccessStateFile,
     size: u64,
-) -> io::Result<Result<(ChecksummedFileFirstBlock, bool), &'static str>> {
+    damaged: impl Fn(&str) -> io::Error,
+) -> io::Result<(ChecksummedFileFirstBlock, bool)> {
     if size < HEADS * BLOCK as u64 {
-        return Ok(Err("it is truncated within its first blocks"));
+        return Err(damaged("it is truncated within its first blocks"));
     }
     let mut newest: Option<ChecksummedFileFirstBlock> = None;
     let mut is_version_valid = [false; PAIRS];
@@ -460,9 +455,9 @@ fn read_head(
         }
     }
     match (newest, read_error) {
-        (Some(head), _) => Ok(Ok((head, is_version_valid.contains(&false)))),
+        (Some(head), _) => Ok((head, is_version_valid.contains(&false))),
         (None, Some(error)) => Err(error),
-        (None, None) => Ok(Err("all copies of its first block are damaged")),
+        (None, None) => Err(damaged("all copies of its first block are damaged")),
     }
 }
 

@@ -51,17 +51,12 @@ impl DamageReporter {
 
     /// Waits until damage is found in the current state file.
     pub(crate) async fn wait(&self) -> Fault {
-        let mut found = self.found.subscribe();
-        loop {
-            if let Some(why) = found.borrow_and_update().clone() {
-                let why = io::Error::new(io::ErrorKind::InvalidData, why);
-                return Fault::new("reading the state", why);
-            }
-            // The channel is never closed, because `self` owns the sender.
-            if found.changed().await.is_err() {
-                std::future::pending::<()>().await;
-            }
-        }
+        let mut receiver = self.found.subscribe();
+        let description = receiver.wait_for(Option::is_some).await;
+        let description = description.expect("`self` owns the sender");
+        let why = description.clone().unwrap_or_default();
+        let error = io::Error::new(io::ErrorKind::InvalidData, why);
+        Fault::new("reading the state", error)
     }
 }
 

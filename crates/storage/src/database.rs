@@ -5,8 +5,8 @@ use std::{io, ops::Deref, sync::Arc};
 
 use parking_lot::Mutex;
 use redb::{
-    BackendError, Builder, CompactionMode, Database, ReadableDatabase as _, StorageBackend,
-    StorageError,
+    BackendError, Builder, CompactionMode, Database, Durability, ReadableDatabase as _,
+    StorageBackend, StorageError, WriteTransaction,
 };
 
 use super::{
@@ -52,8 +52,7 @@ impl LastDiskError {
     }
 
     fn get(&self) -> Option<io::Error> {
-        let last = self.0.lock();
-        let (kind, why) = last.clone()?;
+        let (kind, why) = self.0.lock().clone()?;
         Some(io::Error::new(kind, why))
     }
 }
@@ -91,6 +90,15 @@ impl StateDatabase {
             damage,
             readers: Arc::default(),
         })
+    }
+
+    /// Begins a transaction whose commit does not wait for the disk. Faults name `operation`.
+    pub(super) fn begin_unsynced(&self, operation: &str) -> Result<WriteTransaction, Fault> {
+        let mut transaction = self.begin_write().or_fault(operation)?;
+        transaction
+            .set_durability(Durability::None)
+            .or_fault(operation)?;
+        Ok(transaction)
     }
 
     /// Runs a synced commit in memory. It is durable once [`file`](Self::file) is drained.
@@ -158,10 +166,9 @@ pub(super) struct RedbFileBackend<F> {
 
 impl<F> RedbFileBackend<F> {
     pub(super) fn new(file: F) -> Self {
-        let disk_error = LastDiskError::default();
         Self {
             file: Arc::new(file),
-            disk_error,
+            disk_error: LastDiskError::default(),
         }
     }
 }

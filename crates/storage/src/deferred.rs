@@ -116,8 +116,10 @@ impl DeferredRows {
             let record = decode(stored.or_fault(READING)?.1.value())?;
             for change in &record.changes {
                 let key = change.key();
+                if rows.cursor.has_passed(key, &record.cursor) {
+                    continue;
+                }
                 match &change.value {
-                    _ if rows.cursor.has_passed(key, &record.cursor) => {}
                     Some(value) => rows.map.insert(key, value),
                     None => rows.map.remove(key),
                 }

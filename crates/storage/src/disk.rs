@@ -385,9 +385,14 @@ pub(super) fn create_directory(path: &Path) -> io::Result<()> {
 
 /// Removes a file if it exists.
 pub(super) fn remove_file(path: &Path) -> io::Result<()> {
-    match fs::remove_file(path) {
+    ignore_missing(fs::remove_file(path))
+}
+
+/// Treats an operation on a file that does not exist as done.
+pub(super) fn ignore_missing<T>(result: io::Result<T>) -> io::Result<()> {
+    match result {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        Ok(()) | Err(_) => Ok(()),
+        Ok(_) | Err(_) => Ok(()),
     }
 }
 
@@ -420,20 +425,12 @@ pub(super) fn lock_existing(path: &Path) -> Result<File, DataDirError> {
             .map_err(inaccessible(path, "create its lock file"))?;
     }
     let lock = OpenOptions::new().read(true).open(path.join(LOCK));
-    let is_missing = |error: &io::Error| {
-        matches!(
-            error.kind(),
-            io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
-        )
-    };
     let lock = lock.map_err(|error| {
-        if is_missing(&error) {
-            DataDirError::Foreign {
-                path: path.display().to_string(),
-            }
-        } else {
-            inaccessible(path, "open its lock file")(error)
+        if let io::ErrorKind::NotFound | io::ErrorKind::NotADirectory = error.kind() {
+            let path = path.display().to_string();
+            return DataDirError::Foreign { path };
         }
+        inaccessible(path, "open its lock file")(error)
     })?;
     lock_directory(path, &lock)?;
     replacement::complete(path).map_err(inaccessible(path, "put its new content in place"))?;
@@ -529,11 +526,8 @@ pub(super) fn write_cluster_secrets(directory: &Path, secrets: &[[u8; 32]]) -> i
         cluster_secrets::set_aside(directory)?;
         sync(directory)?;
     }
-    write_file(
-        directory,
-        CLUSTER_SECRETS,
-        &cluster_secrets::encode(secrets),
-    )
+    let content = cluster_secrets::encode(secrets);
+    write_file(directory, CLUSTER_SECRETS, &content)
 }
 
 /// Writes a file of the data directory, or replaces it atomically. The file is on disk when this
@@ -553,6 +547,7 @@ pub(super) fn write_file(directory: &Path, name: &str, content: &[u8]) -> io::Re
     sync(directory)
 }
 
+/// Options to read and write a file that, if it is new, only its owner can access.
 pub(super) fn private() -> OpenOptions {
     let mut options = OpenOptions::new();
     options.read(true).write(true).mode(0o600);
@@ -637,24 +632,23 @@ impl Disk for DataDirectory {
     }
 
     fn free_bytes(&self) -> io::Result<u64> {
-        let found = fstatvfs(&self.lock)?;
+        let space = fstatvfs(&self.lock)?;
         // Free space that is reserved for root does not count.
-        Ok(found.f_bavail.saturating_mul(found.f_frsize))
+        Ok(space.f_bavail.saturating_mul(space.f_frsize))
     }
 
     fn check_not_replaced(&self) -> io::Result<()> {
-        let gone = |what: &str, why: io::Error| {
-            let path = self.path.join(what);
+        let error_at = |name: &str, why: io::Error| {
+            let path = self.path.join(name);
             io::Error::new(why.kind(), format!("{}: {why}", path.display()))
         };
         let metadata =
-            |name: &str| fs::metadata(self.path.join(name)).map_err(|why| gone(name, why));
-        let (held, found) = (self.lock.metadata()?, metadata(LOCK)?);
-        if (held.dev(), held.ino()) != (found.dev(), found.ino()) {
-            return Err(gone(
-                "",
-                io::Error::other("it was replaced by another directory"),
-            ));
+            |name: &str| fs::metadata(self.path.join(name)).map_err(|why| error_at(name, why));
+        let open = self.lock.metadata()?;
+        let named = metadata(LOCK)?;
+        if (open.dev(), open.ino()) != (named.dev(), named.ino()) {
+            let why = io::Error::other("it was replaced by another directory");
+            return Err(error_at("", why));
         }
         metadata(LOG)?;
         // The running server keeps using the state file after it has set it aside.

@@ -116,22 +116,15 @@ fn check_version(path: &Path) -> Result<(), DataDirError> {
         let path = path.display().to_string();
         return Err(DataDirError::Foreign { path });
     };
-    match identity.format_version {
-        VERSION => Ok(()),
-        found => {
-            let why = format!(
-                "it has format version {found}, but only version {VERSION} can be restored"
-            );
-            let remedy =
-                "start a server with it, then take a backup and restore that: quorid backup FILE";
-            Err(DataDirError::io(
-                path,
-                "restore it",
-                io::Error::other(why),
-                remedy,
-            ))
-        }
+    let version = identity.format_version;
+    if version == VERSION {
+        return Ok(());
     }
+    let why =
+        format!("it has format version {version}, but only version {VERSION} can be restored");
+    let remedy = "start a server with it, then take a backup and restore that: quorid backup FILE";
+    let error = io::Error::other(why);
+    Err(DataDirError::io(path, "restore it", error, remedy))
 }
 
 fn lock(path: &Path) -> Result<Option<File>, DataDirError> {
@@ -169,13 +162,8 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
         .applied()
         .map_err(unreadable(path, "read its state"))?;
     let Some(applied) = applied else {
-        let why = "its server never joined a cluster";
-        return Err(DataDirError::io(
-            path,
-            "restore it",
-            io::Error::other(why),
-            OTHER_COPY,
-        ));
+        let why = io::Error::other("its server never joined a cluster");
+        return Err(DataDirError::io(path, "restore it", why, OTHER_COPY));
     };
     let mut unapplied = BTreeSet::new();
     let log = reader::read_each(&path.join(LOG), |_, _, record| {
@@ -197,14 +185,12 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
         Ok(())
     });
     let log = log.map_err(unreadable(path, "read its log"))?;
-    let refused = |why: String, remedy| {
+    let refused = |why: &str, remedy| {
         let why = io::Error::new(io::ErrorKind::InvalidData, why);
         Err(DataDirError::io(path, "restore it", why, remedy))
     };
     if log.last < Some(applied) || log.purged > Some(applied) {
-        let why =
-            "its log does not match its state: log files are missing, or date from a different time"
-                .to_owned();
+        let why = "its log does not match its state: log files are missing, or date from a different time";
         return refused(why, OTHER_COPY);
     }
     if !unapplied.is_empty() {
@@ -212,7 +198,7 @@ fn check_log(path: &Path, state: &StateReadView) -> Result<RaftLogPosition, Data
         let why = format!(
             "its server was killed, and its state is missing changes that are in its log ({count})"
         );
-        return refused(why, START_ONCE);
+        return refused(&why, START_ONCE);
     }
     Ok(applied)
 }

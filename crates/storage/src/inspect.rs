@@ -100,13 +100,13 @@ impl Disk for ReadOnlyDataDirectory {
             STATE => self.state.clone(),
             _ => self.path.join(name),
         };
-        let below = match File::open(path) {
+        let original = match File::open(path) {
             Ok(_) if empty => None,
             Ok(file) => Some(file),
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(error),
         };
-        Ok(Box::new(CopyOnWriteStateFile::over(below)?))
+        Ok(Box::new(CopyOnWriteStateFile::over(original)?))
     }
 
     fn rename(&self, _: &str, _: &str) -> io::Result<()> {
@@ -153,8 +153,8 @@ impl Disk for ReadOnlyDataDirectory {
 /// A state file that stays unchanged on disk: changes since it was opened are kept in memory.
 #[derive(Debug)]
 pub(super) struct CopyOnWriteStateFile {
-    below: Option<OnDiskStateFile>,
-    above: Mutex<ChangedFileBlocks>,
+    original: Option<OnDiskStateFile>,
+    overlay: Mutex<ChangedFileBlocks>,
 }
 
 #[derive(Debug)]
@@ -168,14 +168,14 @@ struct ChangedFileBlocks {
 const BLOCK: usize = 4096;
 
 impl CopyOnWriteStateFile {
-    /// Opens a state file whose changes stay in memory. `below` is the file on disk; with `None`,
-    /// the content is empty at first.
-    pub(super) fn over(below: Option<File>) -> io::Result<Self> {
-        let below = below.map(OnDiskStateFile::new).transpose()?;
-        let size = below.as_ref().map_or(Ok(0), RandomAccessStateFile::size)?;
+    /// Opens a state file whose changes stay in memory. `original` is the file on disk; with
+    /// `None`, the content is empty at first.
+    pub(super) fn over(original: Option<File>) -> io::Result<Self> {
+        let original = original.map(OnDiskStateFile::new).transpose()?;
+        let size = original.as_ref().map_or(Ok(0), |file| file.size())?;
         Ok(Self {
-            below,
-            above: Mutex::new(ChangedFileBlocks {
+            original,
+            overlay: Mutex::new(ChangedFileBlocks {
                 size,
                 blocks: BTreeMap::new(),
             }),
@@ -183,15 +183,15 @@ impl CopyOnWriteStateFile {
     }
 
     /// Reads from the original file below the overlay. Bytes after the end of the file are zeros.
-    fn read_below(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read_original(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
         out.fill(0);
-        let Some(below) = &self.below else {
+        let Some(original) = &self.original else {
             return Ok(());
         };
-        let available = below.size()?.saturating_sub(offset);
+        let available = original.size()?.saturating_sub(offset);
         let count =
             usize::try_from(available).map_or(out.len(), |available| available.min(out.len()));
-        below.read(offset, &mut out[..count])
+        original.read(offset, &mut out[..count])
     }
 }
 
@@ -210,18 +210,18 @@ fn parts(offset: u64, len: usize) -> impl Iterator<Item = (u64, std::ops::Range<
 
 impl RandomAccessStateFile for CopyOnWriteStateFile {
     fn size(&self) -> io::Result<u64> {
-        Ok(self.above.lock().size)
+        Ok(self.overlay.lock().size)
     }
 
     fn read(&self, offset: u64, mut out: &mut [u8]) -> io::Result<()> {
-        let above = self.above.lock();
-        if offset + out.len() as u64 > above.size {
+        let overlay = self.overlay.lock();
+        if offset + out.len() as u64 > overlay.size {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        self.read_below(offset, out)?;
+        self.read_original(offset, out)?;
         for (block, range) in parts(offset, out.len()) {
             let (part, rest) = out.split_at_mut(range.len());
-            if let Some(bytes) = above.blocks.get(&block) {
+            if let Some(bytes) = overlay.blocks.get(&block) {
                 part.copy_from_slice(&bytes[range]);
             }
             out = rest;
@@ -230,7 +230,7 @@ impl RandomAccessStateFile for CopyOnWriteStateFile {
     }
 
     fn set_size(&self, size: u64) -> io::Result<()> {
-        self.above.lock().size = size;
+        self.overlay.lock().size = size;
         Ok(())
     }
 
@@ -239,15 +239,15 @@ impl RandomAccessStateFile for CopyOnWriteStateFile {
     }
 
     fn write(&self, offset: u64, mut data: &[u8]) -> io::Result<()> {
-        let mut above = self.above.lock();
+        let mut overlay = self.overlay.lock();
         for (block, range) in parts(offset, data.len()) {
             let (part, rest) = data.split_at(range.len());
-            let bytes = match above.blocks.get_mut(&block) {
+            let bytes = match overlay.blocks.get_mut(&block) {
                 Some(bytes) => bytes,
                 None => {
                     let mut bytes = [0; BLOCK];
-                    self.read_below(block * BLOCK as u64, &mut bytes)?;
-                    above.blocks.entry(block).or_insert(bytes)
+                    self.read_original(block * BLOCK as u64, &mut bytes)?;
+                    overlay.blocks.entry(block).or_insert(bytes)
                 }
             };
             bytes[range].copy_from_slice(part);

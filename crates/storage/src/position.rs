@@ -78,16 +78,12 @@ pub(crate) fn read_position(rows: &impl StateTableReader) -> Result<StatePositio
     Ok(StatePosition {
         applied: read_applied(rows)?,
         membership: membership.unwrap_or_default(),
-        received: read(rows, RECEIVED)?,
+        received: rows.value(RECEIVED, decode)?,
     })
 }
 
 pub(crate) fn read_applied(rows: &impl StateTableReader) -> Result<Option<RaftLogPosition>, Fault> {
-    read(rows, APPLIED)
-}
-
-fn read(rows: &impl StateTableReader, name: &str) -> Result<Option<RaftLogPosition>, Fault> {
-    rows.value(name, decode)
+    rows.value(APPLIED, decode)
 }
 
 pub(crate) fn decode(bytes: &[u8]) -> Result<RaftLogPosition, Fault> {

@@ -49,7 +49,7 @@ impl DataDirectoryReplacement {
     /// exist.
     pub fn begin(path: &Path) -> Result<Self, DataDirError> {
         let lock = disk::make_and_lock(path)?;
-        let begun = Self {
+        let replacement = Self {
             path: path.to_owned(),
             _lock: lock,
         };
@@ -60,12 +60,12 @@ impl DataDirectoryReplacement {
             let remedy = "move that folder elsewhere, or remove it if it is no longer needed";
             return Err(DataDirError::io(path, "replace its content", error, remedy));
         }
-        disk::create_directory(&begun.partial()).map_err(|error| {
+        disk::create_directory(&replacement.partial()).map_err(|error| {
             let remedy =
                 "check that the directory belongs to this user and that its disk has free space";
             DataDirError::io(path, "create a folder for its new content", error, remedy)
         })?;
-        Ok(begun)
+        Ok(replacement)
     }
 
     /// Identity of the server in the old content of the data directory; `None` if it has none.
@@ -81,10 +81,8 @@ impl DataDirectoryReplacement {
     /// Copies the state from the old content of the data directory into the new content, if there
     /// is one.
     pub fn copy_state(&self) -> io::Result<()> {
-        match fs::copy(self.path.join(STATE), self.partial().join(STATE)) {
-            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-            Ok(_) | Err(_) => Ok(()),
-        }
+        let copied = fs::copy(self.path.join(STATE), self.partial().join(STATE));
+        disk::ignore_missing(copied)
     }
 
     /// Moves the state of another data directory on the same disk into the new content.
@@ -147,10 +145,7 @@ pub(super) fn complete(path: &Path) -> io::Result<()> {
 }
 
 fn remove_partial(path: &Path) -> io::Result<()> {
-    match fs::remove_dir_all(path.join(PARTIAL)) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        Ok(()) | Err(_) => Ok(()),
-    }
+    disk::ignore_missing(fs::remove_dir_all(path.join(PARTIAL)))
 }
 
 /// One step of the replacement of a data directory's content. The files in the directory alone
@@ -192,7 +187,8 @@ fn next_step(path: &Path) -> io::Result<Option<ReplacementStep>> {
 
 impl ReplacementStep {
     fn take(self, path: &Path) -> io::Result<()> {
-        let (next, replaced) = (path.join(NEXT), path.join(REPLACED));
+        let next = path.join(NEXT);
+        let replaced = path.join(REPLACED);
         match self {
             Self::SetAside(name) => {
                 if !replaced.exists() {
@@ -216,11 +212,12 @@ impl ReplacementStep {
 /// Changes the owner of a file or folder, with its content, to the owner of the data directory.
 /// This is needed when root runs a command for the user who runs the server.
 pub(super) fn give_to_owner_of(directory: &Path, path: &Path) -> io::Result<()> {
-    let (owner, found) = (fs::metadata(directory)?, fs::symlink_metadata(path)?);
-    if (owner.uid(), owner.gid()) != (found.uid(), found.gid()) {
+    let owner = fs::metadata(directory)?;
+    let file = fs::symlink_metadata(path)?;
+    if (owner.uid(), owner.gid()) != (file.uid(), file.gid()) {
         lchown(path, Some(owner.uid()), Some(owner.gid()))?;
     }
-    if found.is_dir() {
+    if file.is_dir() {
         for entry in fs::read_dir(path)? {
             give_to_owner_of(directory, &entry?.path())?;
         }

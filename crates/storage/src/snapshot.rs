@@ -19,7 +19,7 @@ use super::{
     disk::Disk,
     log::RaftLogPosition,
     planted::{PlantedStorageBug, is_planted},
-    position::{self, APPLIED, StatePosition},
+    position::{self, APPLIED, RECEIVED, StatePosition},
     row_sum::{self, SUM, StateRowHashSum},
     rows::{self, StateTableReader as _},
     store::StateStoreOptions,
@@ -32,6 +32,9 @@ pub(super) const INCOMING: &str = "incoming-";
 
 /// Size of a snapshot chunk in bytes. A chunk ends with the first row that reaches this size.
 const CHUNK_BYTES: usize = 256 << 10;
+
+const RECEIVING: &str = "receiving a snapshot";
+const STORING: &str = "storing a received snapshot";
 
 /// A part of a snapshot: consecutive rows of one table.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -178,7 +181,9 @@ fn read_rows(
     table: &StateTable,
     after: Option<&[u8]>,
 ) -> Result<Option<SnapshotChunk>, Fault> {
-    let (mut keys, mut values, mut bytes) = (Vec::new(), Vec::new(), 0);
+    let mut keys = Vec::new();
+    let mut values = Vec::new();
+    let mut bytes = 0;
     view.scan(table, after, |key, value| {
         keys.push(Bytes::copy_from_slice(key));
         values.push(Bytes::copy_from_slice(value));
@@ -203,22 +208,19 @@ impl ChunkChecker {
         tables: StateTableDefinitions,
         chunk: &SnapshotChunk,
     ) -> Result<&'static StateTable, Fault> {
-        let refused = |why: String| Fault::new("receiving a snapshot", why);
-        let known = |table: &&&'static StateTable| table.number == chunk.table;
-        let table = (tables.iter().find(known))
-            .ok_or_else(|| refused(format!("unknown table {}", chunk.table)))?;
+        let refused = |why: &str| Fault::new(RECEIVING, why);
+        let table = tables.iter().find(|table| table.number == chunk.table);
+        let table = table.ok_or_else(|| refused(&format!("unknown table {}", chunk.table)))?;
         if chunk.keys.len() != chunk.values.len() {
-            return Err(refused(
-                "a chunk does not have one value for each key".to_owned(),
-            ));
+            return Err(refused("a chunk does not have one value for each key"));
         }
         if SnapshotChunk::checksum(chunk.table, &chunk.keys, &chunk.values) != chunk.crc32 {
-            return Err(refused("a chunk does not match its checksum".to_owned()));
+            return Err(refused("a chunk does not match its checksum"));
         }
         for key in &chunk.keys {
             let here = (table.number, key.clone());
             if self.last.as_ref().is_some_and(|last| *last >= here) {
-                return Err(refused("rows are out of order".to_owned()));
+                return Err(refused("rows are out of order"));
             }
             self.last = Some(here);
         }
@@ -227,15 +229,13 @@ impl ChunkChecker {
     }
 
     fn check_totals(&self, expected: SnapshotTotals) -> Result<(), Fault> {
-        let found = self.totals.get();
-        if found != expected {
-            return Err(Fault::new(
-                "receiving a snapshot",
-                format!(
-                    "{} rows arrived, but {} were sent",
-                    found.rows, expected.rows
-                ),
-            ));
+        let totals = self.totals.get();
+        if totals != expected {
+            let why = format!(
+                "{} rows arrived, but {} were sent",
+                totals.rows, expected.rows
+            );
+            return Err(Fault::new(RECEIVING, why));
         }
         Ok(())
     }
@@ -301,9 +301,8 @@ impl SnapshotVerifier {
         let value = |name: &str| self.values.get(name.as_bytes());
         let sum = value(SUM).map(|bytes| StateRowHashSum::from_bytes(bytes));
         let number = |name: &str| value(name).map_or(Ok(0), |bytes| rows::number_in(bytes));
-        let digest =
-            self.digest
-                .finish(self.tables, sum.transpose()?.unwrap_or_default(), number)?;
+        let sum = sum.transpose()?.unwrap_or_default();
+        let digest = self.digest.finish(self.tables, sum, number)?;
         let applied = value(APPLIED).map(|bytes| position::decode(bytes));
         Ok(VerifiedSnapshotSummary {
             digest,
@@ -355,9 +354,7 @@ impl IncomingSnapshotWriter {
             name: format!("{INCOMING}{load}.redb"),
             in_place: false,
         };
-        let backend = disk
-            .open_state(&file.name, true)
-            .or_fault("receiving a snapshot")?;
+        let backend = disk.open_state(&file.name, true).or_fault(RECEIVING)?;
         let database = StateDatabase::open(backend, tables, options, damage)?;
         Ok(Self {
             database,
@@ -372,15 +369,7 @@ impl IncomingSnapshotWriter {
     /// this server would stop later because of the sender's mistake.
     pub fn add(&mut self, chunk: &SnapshotChunk) -> Result<(), Fault> {
         let table = self.sequence.next(self.tables, chunk)?;
-        self.store(table, chunk)
-    }
-
-    fn store(&mut self, table: &StateTable, chunk: &SnapshotChunk) -> Result<(), Fault> {
-        const STORING: &str = "storing a received snapshot";
-        let mut transaction = self.database.begin_write().or_fault(STORING)?;
-        transaction
-            .set_durability(Durability::None)
-            .or_fault(STORING)?;
+        let transaction = self.database.begin_unsynced(STORING)?;
         let mut batch = TableWriteBatch::new(&transaction, self.tables, self.sum);
         for (key, value) in chunk.keys.iter().zip(&chunk.values) {
             (table.check_row)(&batch, key, value)?;
@@ -395,12 +384,11 @@ impl IncomingSnapshotWriter {
     /// inconsistent with each other.
     pub fn finish(self, expected: SnapshotTotals) -> Result<SnapshotReadyToInstall, Fault> {
         self.sequence.check_totals(expected)?;
-        const STORING: &str = "storing a received snapshot";
         let view = StateReadView::open(&self.database, self.tables)?;
         let sum = row_sum::stored(&view)?;
         if sum != self.sum {
             let why = format!("its rows have the checksum {}, not {sum}", self.sum);
-            return Err(Fault::new("receiving a snapshot", why));
+            return Err(Fault::new(RECEIVING, why));
         }
         view.check()?;
         let mut position = view.position()?;
@@ -415,7 +403,9 @@ impl IncomingSnapshotWriter {
         }
         let mut batch = TableWriteBatch::new(&transaction, self.tables, sum);
         position.received = position.applied;
-        batch.record_received(&position)?;
+        if let Some(at) = position.received {
+            batch.set_value(RECEIVED, &position::encode(at))?;
+        }
         batch.finish_load()?;
         transaction.commit().or_fault(STORING)?;
         Ok(SnapshotReadyToInstall {

@@ -281,20 +281,16 @@ impl StateStore {
                     // readers are not blocked. A checkpoint holds that transaction while it commits
                     // in memory.
                     drop(status);
-                    let transaction = begin_batch(database)?;
+                    let transaction = database.begin_unsynced("beginning a batch")?;
                     status = self.open_batches.lock();
-                    (
-                        Box::new(transaction),
-                        PendingRows {
-                            deferred: database.deferred.lock().clone(),
-                            tails: Vec::new(),
-                        },
-                        0,
-                        0,
-                    )
+                    let pending = PendingRows {
+                        deferred: database.deferred.lock().clone(),
+                        tails: Vec::new(),
+                    };
+                    (Box::new(transaction), pending, 0, 0)
                 }
             };
-        let added = self.batch(&transaction, pending).and_then(|mut batch| {
+        let outcome = self.batch(&transaction, pending).and_then(|mut batch| {
             batch.rows_read = self.batch_reads.clone();
             batch.steps = self.batch_steps.clone();
             batch.filters = std::mem::take(&mut database.filters.lock());
@@ -303,8 +299,8 @@ impl StateStore {
             *database.filters.lock() = batch.filters;
             Ok((result, pending, batch.bytes, batch.sums))
         });
-        let (result, pending, added, sums) = match added {
-            Ok(added) => added,
+        let (result, pending, added, sums) = match outcome {
+            Ok(written) => written,
             Err(fault) => {
                 // The failed batch rolls back the whole transaction, including earlier uncommitted
                 // batches.
@@ -346,12 +342,8 @@ impl StateStore {
         transaction: &'t WriteTransaction,
         pending: PendingRows,
     ) -> Result<TableWriteBatch<'t>, Fault> {
-        TableWriteBatch::resume(
-            transaction,
-            self.tables,
-            pending,
-            self.options.cache_bytes / 2,
-        )
+        let deferred_bytes_max = self.options.cache_bytes / 2;
+        TableWriteBatch::resume(transaction, self.tables, pending, deferred_bytes_max)
     }
 
     /// Commits the open transaction, so that readers see all batches.
@@ -565,14 +557,6 @@ impl StateStore {
     pub(super) fn database(&self) -> Arc<StateDatabase> {
         Arc::clone(&self.database.read())
     }
-}
-
-fn begin_batch(database: &StateDatabase) -> Result<WriteTransaction, Fault> {
-    let mut transaction = database.begin_write().or_fault("beginning a batch")?;
-    transaction
-        .set_durability(Durability::None)
-        .or_fault("beginning a batch")?;
-    Ok(transaction)
 }
 
 fn commit(

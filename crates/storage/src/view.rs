@@ -174,9 +174,9 @@ impl StateDigestBuilder {
                     self.hash(name.as_bytes(), &number(name)?.to_be_bytes());
                 }
                 for name in once_set {
-                    match number(name)? {
-                        0 => {}
-                        number => self.hash(name.as_bytes(), &number.to_be_bytes()),
+                    let number = number(name)?;
+                    if number != 0 {
+                        self.hash(name.as_bytes(), &number.to_be_bytes());
                     }
                 }
             }
@@ -184,8 +184,7 @@ impl StateDigestBuilder {
         let sum = self.sum;
         if sum != stored_sum {
             let why = format!(
-                "the rows have the checksum {sum}, but the stored checksum is \
-                {stored_sum}"
+                "the rows have the checksum {sum}, but the stored checksum is {stored_sum}"
             );
             let why = io::Error::new(io::ErrorKind::InvalidData, why);
             return Err(Fault::new("reading the state", why));

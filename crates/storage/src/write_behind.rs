@@ -94,11 +94,8 @@ impl WriteBehindFile {
                 }
                 Ok(false) => return Ok(()),
                 Err(error) => {
-                    self.0
-                        .queue
-                        .write()
-                        .error
-                        .get_or_insert(clone_error(&error));
+                    let mut queue = self.0.queue.write();
+                    queue.error.get_or_insert(clone_error(&error));
                     return Err(error);
                 }
             }
@@ -213,27 +210,23 @@ impl OperationQueue {
 
     /// The size of the file after all queued operations, if one of them changes it.
     fn size(&self) -> Option<u64> {
-        self.operations
-            .iter()
-            .rev()
-            .find_map(|operation| match operation {
-                FileOperation::Resize { to, .. } => Some(*to),
-                FileOperation::Write(_) | FileOperation::Sync => None,
-            })
+        let mut newest_first = self.operations.iter().rev();
+        newest_first.find_map(|operation| match operation {
+            FileOperation::Resize { to, .. } => Some(*to),
+            FileOperation::Write(_) | FileOperation::Sync => None,
+        })
     }
 
     /// The content of a block after all queued operations, if one of them changes it.
     fn block(&self, offset: u64) -> Option<&[u8]> {
-        self.operations
-            .iter()
-            .rev()
-            .find_map(|operation| match operation {
-                FileOperation::Write(blocks) => blocks.get(&offset).map(|block| &**block),
-                FileOperation::Resize { from, to } => {
-                    (offset >= *from.min(to)).then_some(&[0; BLOCK][..])
-                }
-                FileOperation::Sync => None,
-            })
+        let mut newest_first = self.operations.iter().rev();
+        newest_first.find_map(|operation| match operation {
+            FileOperation::Write(blocks) => blocks.get(&offset).map(|block| &**block),
+            FileOperation::Resize { from, to } => {
+                (offset >= *from.min(to)).then_some(&[0; BLOCK][..])
+            }
+            FileOperation::Sync => None,
+        })
     }
 }
 
@@ -249,13 +242,10 @@ impl RandomAccessStateFile for WriteBehindFile {
             return self.0.file.read(offset, out);
         }
         for (offset, out) in offsets(offset).zip(out.chunks_mut(BLOCK)) {
-            let queued = self
-                .0
-                .queue
-                .read()
-                .block(offset)
-                .map(|block| out.copy_from_slice(block));
-            if queued.is_none() {
+            // The lock of the queue is released before the file is read.
+            if let Some(block) = self.0.queue.read().block(offset) {
+                out.copy_from_slice(block);
+            } else {
                 self.0.file.read(offset, out)?;
             }
         }

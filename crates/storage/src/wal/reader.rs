@@ -46,7 +46,7 @@ pub(crate) fn read_each(
 ) -> io::Result<RaftLogFilesSummary> {
     let mark = SyncMark::read(folder);
     let files = files::list(folder)?;
-    let begun = begun_files(&files)?;
+    let started_files = count_started_files(&files)?;
     let mut content = RaftLogFilesSummary::default();
     let mut summary = RaftLogSummary::default();
     let mut end = 0;
@@ -56,9 +56,9 @@ pub(crate) fn read_each(
     for (n, (start, path)) in files.iter().enumerate() {
         let file = LogFileContent::read(*start, path)?;
         let is_contiguous = if n == 0 {
-            *start == 0 || begun > 0
+            *start == 0 || started_files > 0
         } else {
-            *start == end || n >= begun
+            *start == end || n >= started_files
         };
         if !is_contiguous {
             return Err(file.refused(0, "the file before it is missing or truncated"));
@@ -72,7 +72,7 @@ pub(crate) fn read_each(
             each(*start, bytes, record)
         })?;
         if let Some(damage) = damage {
-            if n + 1 < begun {
+            if n + 1 < started_files {
                 let why = format!("files follow it: {}", damage.error);
                 return Err(file.refused(valid_bytes, &why));
             }
@@ -83,7 +83,7 @@ pub(crate) fn read_each(
     if end < mark.offset {
         return Err(end_is_missing(end, mark));
     }
-    if begun > 0 && first > after(summary.purged) {
+    if started_files > 0 && first > after(summary.purged) {
         let (from, to) = (after(summary.purged), first - 1);
         let why = format!("its oldest file is missing, which held entries {from} to {to}");
         return Err(io::Error::new(io::ErrorKind::InvalidData, why));
@@ -100,7 +100,7 @@ pub(crate) fn read_each(
 /// The number of files up to the last one that begins with a complete record. Only that one and
 /// later ones can be torn: a file gets its first record after the previous file is on disk,
 /// although version 0.1.0 creates it earlier.
-fn begun_files(files: &[(u64, PathBuf)]) -> io::Result<usize> {
+fn count_started_files(files: &[(u64, PathBuf)]) -> io::Result<usize> {
     for (n, (start, path)) in files.iter().enumerate().rev() {
         if LogRecord::decode(&LogFileContent::read(*start, path)?.bytes, 0).is_ok() {
             return Ok(n + 1);

@@ -185,7 +185,8 @@ fn run(
             callbacks.push(done);
         }
         progress.attempt("writing the last log file", || {
-            let (offset, summary) = (last.write_and_sync(flush.records)?, flush.summary);
+            let offset = last.write_and_sync(flush.records)?;
+            let summary = flush.summary;
             progress.synced.store(offset, Ordering::Release);
             SyncMark { offset, summary }.write(mark_file)
         });
@@ -246,9 +247,9 @@ impl LastLogFile {
 
     fn preallocate(&mut self) -> io::Result<()> {
         self.allocated = self.allocated.max(self.length);
-        let wanted = self.length.next_multiple_of(self.preallocated_bytes);
-        while self.allocated < wanted {
-            let end = wanted.min((self.allocated + 1).next_multiple_of(PAGE_BYTES));
+        let target = self.length.next_multiple_of(self.preallocated_bytes);
+        while self.allocated < target {
+            let end = target.min((self.allocated + 1).next_multiple_of(PAGE_BYTES));
             let zeros = &[0; PAGE_BYTES as usize][..(end - self.allocated) as usize];
             self.file.handle()?.write_all_at(zeros, self.allocated)?;
             self.allocated = end;
