@@ -67,9 +67,9 @@ impl AtomicFileWriter {
             path: shown(),
             error,
         };
-        let found = match fs::metadata(path) {
-            Ok(found) if found.is_dir() => return Err(AtomicFileError::Directory(shown())),
-            Ok(found) => Some(found.file_type()),
+        let existing = match fs::metadata(path) {
+            Ok(metadata) if metadata.is_dir() => return Err(AtomicFileError::Directory(shown())),
+            Ok(metadata) => Some(metadata.file_type()),
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(failed(error)),
         };
@@ -78,10 +78,10 @@ impl AtomicFileWriter {
         let has_content = |file_type: fs::FileType| {
             file_type.is_block_device() || (file_type.is_file() && target.is_some())
         };
-        if !replace && found.is_some_and(has_content) {
+        if !replace && existing.is_some_and(has_content) {
             return Err(AtomicFileError::Exists(shown()));
         }
-        if found.is_some_and(|file_type| !file_type.is_file()) {
+        if existing.is_some_and(|file_type| !file_type.is_file()) {
             return Err(AtomicFileError::Special(shown()));
         }
         let Some(target) = target else {
@@ -173,12 +173,10 @@ pub fn inherit_access(new: &File, replaced: &Path) -> io::Result<()> {
     }
     let chowned = fchown(new, Some(old.uid()), Some(old.gid()))
         .or_else(|_| fchown(new, None, Some(old.gid())));
-    let mode = old.mode()
-        & if chowned.is_ok() {
-            0o777
-        } else {
-            0o777 & !GROUP_PERMISSIONS
-        };
+    let mut mode = old.mode() & 0o777;
+    if chowned.is_err() {
+        mode &= !GROUP_PERMISSIONS;
+    }
     // File systems without modes, such as FAT, refuse every change.
     if new.metadata()?.mode() & 0o777 == mode {
         Ok(())
@@ -201,7 +199,9 @@ fn partial_of(target: &Path) -> PathBuf {
     partial.into()
 }
 
-fn folder_of(path: &Path) -> &Path {
+/// The folder that contains a file; `.` for a bare file name.
+#[must_use]
+pub fn folder_of(path: &Path) -> &Path {
     let folder = path.parent();
     let folder = folder.filter(|folder| !folder.as_os_str().is_empty());
     folder.unwrap_or(Path::new("."))
@@ -210,6 +210,8 @@ fn folder_of(path: &Path) -> &Path {
 /// Follows the symbolic links of a path, even if the file at the end does not exist yet. Returns
 /// none if the path leads to an open file of a process below `/proc`, which cannot be replaced.
 fn resolve_links(path: &Path) -> io::Result<Option<PathBuf>> {
+    // The errors for a path that is not a symbolic link, or does not exist.
+    const NOT_A_LINK: [io::ErrorKind; 2] = [io::ErrorKind::InvalidInput, io::ErrorKind::NotFound];
     let mut path = path.to_owned();
     for _ in 0..=LINKS_MAX {
         let folder = fs::canonicalize(folder_of(&path))?;
@@ -218,15 +220,8 @@ fn resolve_links(path: &Path) -> io::Result<Option<PathBuf>> {
         }
         match fs::read_link(&path) {
             Ok(next) => path = folder.join(next),
-            // An error means that the path is not a symbolic link, or does not exist.
-            Err(error)
-                if matches!(
-                    error.kind(),
-                    io::ErrorKind::InvalidInput | io::ErrorKind::NotFound
-                ) =>
-            {
-                return Ok(Some(path));
-            }
+
+            Err(error) if NOT_A_LINK.contains(&error.kind()) => return Ok(Some(path)),
             Err(error) => return Err(error),
         }
     }

@@ -161,13 +161,8 @@ impl AuditLineQueue {
         clock: Arc<dyn Clock>,
         health: Arc<AuditMetrics>,
     ) -> io::Result<Self> {
-        Self::begin(
-            AuditLineSink::open(to, bytes_max)?,
-            to.to_string(),
-            server,
-            clock,
-            health,
-        )
+        let sink = AuditLineSink::open(to, bytes_max)?;
+        Self::begin(sink, to.to_string(), server, clock, health)
     }
 
     fn begin(
@@ -198,19 +193,19 @@ impl AuditLineQueue {
 
     /// Queues a line for the audit log without waiting until it is written.
     pub fn add(&self, line: AuditLine) {
-        self.take(line, None);
+        self.enqueue(line, None);
     }
 
     /// Queues a line for the audit log and waits until this line and all earlier ones are written,
     /// for one second at most.
     pub async fn write(&self, line: AuditLine) {
         let (sender, receiver) = oneshot::channel();
-        self.take(line, Some(sender));
+        self.enqueue(line, Some(sender));
         // The thread that writes the audit log reports errors, so the result is ignored here.
         let _ = timeout(PATIENCE, receiver).await;
     }
 
-    fn take(&self, line: AuditLine, written: Option<oneshot::Sender<()>>) {
+    fn enqueue(&self, line: AuditLine, written: Option<oneshot::Sender<()>>) {
         let waiting = QueuedAuditLine {
             time: self.clock.now(),
             line: Box::new(line),

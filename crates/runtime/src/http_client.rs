@@ -182,12 +182,10 @@ impl Client {
     ) -> Result<(http::response::Parts, Response), Error> {
         let timeout = timeout + Duration::from_secs(body.len() as u64 / UPLOAD_BYTES_PER_SECOND);
         let url = head.uri_ref().ok_or(Error::Address)?.clone();
+        let authority = url.authority().ok_or(Error::Address)?;
         let request: Request<_> = head
             .uri(url.path_and_query().map_or("/", |path| path.as_str()))
-            .header(
-                header::HOST,
-                url.authority().ok_or(Error::Address)?.as_str(),
-            )
+            .header(header::HOST, authority.as_str())
             .body(Full::new(body))
             .map_err(|_| Error::Address)?;
         let started = Instant::now();
@@ -199,28 +197,26 @@ impl Client {
             }
             let (mut sender, driver) =
                 http1::handshake(TokioIo::new(self.connect(&url).await?)).await?;
-            let (response, mut task) = (sender.send_request(request), JoinSet::new());
+            let response = sender.send_request(request);
+            let mut task = JoinSet::new();
             task.spawn(driver);
-            Ok::<_, Error>((
-                response.await?,
-                Connection {
-                    sender,
-                    _task: task,
-                },
-            ))
+            let response = response.await?;
+            let connection = Connection {
+                sender,
+                _task: task,
+            };
+            Ok::<_, Error>((response, connection))
         };
         let exchanged = timeout_at(started + timeout, exchange).await;
         let (response, connection) = exchanged.map_err(|_| Error::TimedOut(timeout))??;
         let (head, body) = response.into_parts();
-        Ok((
-            head,
-            Response {
-                body,
-                started,
-                timeout,
-                connection,
-            },
-        ))
+        let response = Response {
+            body,
+            started,
+            timeout,
+            connection,
+        };
+        Ok((head, response))
     }
 
     async fn connect(&self, url: &Uri) -> Result<BoxedIo, Error> {
@@ -262,14 +258,10 @@ impl Session {
         body: Bytes,
         timeout: Duration,
     ) -> Result<Answer, Error> {
-        let open = self
-            .idle
-            .take()
-            .filter(|(_, since)| since.elapsed() < IDLE_MAX);
-        let (head, mut response) = self
-            .client
-            .exchange(open.map(|(connection, _)| connection), head, body, timeout)
-            .await?;
+        let idle = self.idle.take();
+        let idle = idle.filter(|(_, last_used)| last_used.elapsed() < IDLE_MAX);
+        let open = idle.map(|(connection, _)| connection);
+        let (head, mut response) = self.client.exchange(open, head, body, timeout).await?;
         let body = response.read().await;
         self.idle = body.is_ok().then(|| (response.connection, Instant::now()));
         Ok(Answer {

@@ -185,12 +185,8 @@ impl Network for TcpNetwork {
                     Err(error) => last = Some(error),
                 }
             }
-            Err(last.unwrap_or_else(|| {
-                io::Error::new(
-                    io::ErrorKind::AddrNotAvailable,
-                    "the name has no address on this machine",
-                )
-            }))
+            let why = "the name has no address on this machine";
+            Err(last.unwrap_or_else(|| io::Error::new(io::ErrorKind::AddrNotAvailable, why)))
         })
     }
 }

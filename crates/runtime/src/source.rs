@@ -2,7 +2,7 @@
 
 use std::{
     fmt,
-    net::{AddrParseError, IpAddr, SocketAddr},
+    net::{IpAddr, SocketAddr},
     str::FromStr,
 };
 
@@ -20,10 +20,8 @@ impl SourceAddress {
     /// Parses a client address with its port. Returns none if the text is not an address.
     #[must_use]
     pub fn parse(address: &str) -> Option<Self> {
-        address
-            .parse()
-            .ok()
-            .map(|socket: SocketAddr| Self::from_ip(socket.ip()))
+        let socket: SocketAddr = address.parse().ok()?;
+        Some(Self::from_ip(socket.ip()))
     }
 
     /// Converts an IP address into the client address to which limits apply.
@@ -77,20 +75,17 @@ impl FromStr for IpNetwork {
         let invalid = || InvalidIpNetwork {
             given: text.to_owned(),
         };
-        let (address, bits) = match text.split_once('/') {
-            Some((address, bits)) => (address, Some(bits)),
-            None => (text, None),
+        let (address, bits) = text.split_once('/').unzip();
+        let first: IpAddr = address.unwrap_or(text).parse().map_err(|_| invalid())?;
+        let Some(bits) = bits else {
+            return Ok(Self(first.into()));
         };
-        let first: IpAddr = address.parse().map_err(|_: AddrParseError| invalid())?;
-        let network = match bits {
-            Some(bits) => bits
-                .parse()
-                .ok()
-                .and_then(|bits| IpNet::new(first, bits).ok()),
-            None => Some(first.into()),
-        };
-        let network = network.filter(|network| network.network() == first);
-        network.map(Self).ok_or_else(invalid)
+        let bits = bits.parse().map_err(|_| invalid())?;
+        let network = IpNet::new(first, bits).map_err(|_| invalid())?;
+        if network.network() != first {
+            return Err(invalid());
+        }
+        Ok(Self(network))
     }
 }
 

@@ -122,10 +122,7 @@ impl RequestTracer {
         };
         // The task that sends traces runs on a thread for client connections, so that it does not
         // delay replication.
-        seams
-            .threads
-            .connection_runtime()
-            .spawn(exporter.run(waiting));
+        seams.threads.spawn(exporter.run(waiting));
         Self {
             one_in: settings.one_in,
             request_count: AtomicU64::new(0),
@@ -232,15 +229,10 @@ pub fn split<F: Future>(
         let done = work.await;
         let ended = Instant::now();
         let span = trace.add(name, trace.span, began, ended);
-        if let Some(TwoStageTraceSpan {
-            first,
-            second,
-            turn,
-        }) = stages(&done)
-        {
-            let turn = turn.clamp(began, ended);
-            trace.add(first, span, began, turn);
-            trace.add(second, span, turn, ended);
+        if let Some(stages) = stages(&done) {
+            let boundary = stages.turn.clamp(began, ended);
+            trace.add(stages.first, span, began, boundary);
+            trace.add(stages.second, span, boundary, ended);
         }
         done
     }))

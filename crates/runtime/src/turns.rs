@@ -108,15 +108,16 @@ pub async fn in_turns<W: Future>(
     from: Option<SourceAddress>,
     work: W,
 ) -> W::Output {
-    let (queue, steps) = (queue.with(Arc::clone), STEPS.with(Arc::clone));
+    let queue = queue.with(Arc::clone);
+    let steps = STEPS.with(Arc::clone);
     let mut work = pin!(work);
     loop {
         let mut turn = Some((queue.turn(from).await, steps.turn(None).await));
         // Lets the thread read from its sockets and run other tasks before this step of long work.
         yield_now().await;
-        let since = Instant::now();
+        let started = Instant::now();
         for _ in 0..YIELDS_PER_STEP {
-            if since.elapsed() < YIELD_TIME_MAX {
+            if started.elapsed() < YIELD_TIME_MAX {
                 yield_to_ready_tasks().await;
             }
         }

@@ -43,9 +43,10 @@ struct State {
     busy_since: Instant,
     /// Time at which a waiting request last got a permit, or `busy_since` if none has yet.
     advanced: Instant,
-    /// Average time between two permits for waiting requests, and the number of times in that
-    /// average.
-    interval: (Duration, u32),
+    /// Average time between two permits for waiting requests.
+    interval: Duration,
+    /// Number of times in that average.
+    samples: u32,
     /// Time at which the last refused client should return.
     last_retry: Instant,
 }
@@ -64,7 +65,8 @@ impl Queue {
             count: 0,
             busy_since: now,
             advanced: now,
-            interval: (Duration::ZERO, 0),
+            interval: Duration::ZERO,
+            samples: 0,
             last_retry: now,
         })))
     }
@@ -94,7 +96,10 @@ impl State {
         now: Instant,
     ) -> Result<oneshot::Receiver<Permit>, Overloaded> {
         if self.count == 0 {
-            (self.busy_since, self.advanced, self.interval) = (now, now, (Duration::ZERO, 0));
+            self.busy_since = now;
+            self.advanced = now;
+            self.interval = Duration::ZERO;
+            self.samples = 0;
         }
         if now - self.busy_since >= BURST_MAX && self.expected_wait(from, now) > WAIT_MAX {
             return Err(self.refuse(now));
@@ -110,7 +115,7 @@ impl State {
     }
 
     fn refuse(&mut self, now: Instant) -> Overloaded {
-        let next = self.last_retry + self.interval.0 * SERVED_PER_RETRY;
+        let next = self.last_retry + self.interval * SERVED_PER_RETRY;
         let wait = (next - now).clamp(*RETRY_AFTER.start(), *RETRY_AFTER.end());
         self.last_retry = now + wait;
         let retry_after = Duration::from_secs(wait.as_secs());
@@ -122,7 +127,7 @@ impl State {
         let ahead = self.count.min((own + 1) * self.turns.len());
         let ahead = u32::try_from(ahead).unwrap_or(u32::MAX);
         // If the queue is stuck, the average is too low, so use the time since it last advanced.
-        (self.interval.0 * ahead).max(now - self.advanced)
+        (self.interval * ahead).max(now - self.advanced)
     }
 
     fn next(&mut self) -> Option<oneshot::Sender<Permit>> {
@@ -143,9 +148,9 @@ impl State {
     }
 
     fn advance(&mut self, now: Instant) {
-        let (average, times) = self.interval;
-        let sum = average * times + (now - self.advanced);
-        self.interval = (sum / (times + 1), AVERAGED_OVER.min(times + 1));
+        let sum = self.interval * self.samples + (now - self.advanced);
+        self.interval = sum / (self.samples + 1);
+        self.samples = AVERAGED_OVER.min(self.samples + 1);
         self.advanced = now;
     }
 }

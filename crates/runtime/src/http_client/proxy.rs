@@ -66,10 +66,8 @@ impl Proxy {
     /// Whether a connection to this destination goes through the proxy.
     pub(super) fn takes(&self, host: &str, port: u16, has_tls: bool) -> bool {
         let host = normalized(host);
-        let is_exception = self
-            .exceptions
-            .iter()
-            .any(|exception| exception.matches(&host, port));
+        let mut exceptions = self.exceptions.iter();
+        let is_exception = exceptions.any(|exception| exception.matches(&host, port));
         !is_exception && (self.takes_all || (has_tls && !is_loopback(&host)))
     }
 
@@ -79,12 +77,8 @@ impl Proxy {
     /// for an app's response.
     pub(super) async fn connect(&self, network: &dyn Network, target: &str) -> io::Result<BoxedIo> {
         let tunnel = self.address.tunnel(network, target).await;
-        tunnel.map_err(|error| {
-            io::Error::new(
-                error.kind(),
-                format!("proxy {}: {error}", self.address.server),
-            )
-        })
+        let server = &self.address.server;
+        tunnel.map_err(|error| io::Error::new(error.kind(), format!("proxy {server}: {error}")))
     }
 }
 

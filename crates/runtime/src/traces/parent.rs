@@ -32,7 +32,8 @@ impl FromStr for ParentSpanContext {
         let mut fields = text.split('-');
         let mut next = || fields.next().ok_or(InvalidTraceparentHeader);
         let [version] = hexadecimal(next()?)?;
-        let (trace, span) = (hexadecimal(next()?)?, hexadecimal(next()?)?);
+        let trace = hexadecimal(next()?)?;
+        let span = hexadecimal(next()?)?;
         let [flags] = hexadecimal(next()?)?;
         let more = fields.next().is_some();
         if version == 0xff || (version == 0 && more) || trace == [0; 16] || span == [0; 8] {
@@ -47,10 +48,9 @@ impl FromStr for ParentSpanContext {
 }
 
 fn hexadecimal<const N: usize>(text: &str) -> Result<[u8; N], InvalidTraceparentHeader> {
-    let bytes = HEXLOWER.decode(text.as_bytes()).ok();
-    bytes
-        .and_then(|bytes| bytes.try_into().ok())
-        .ok_or(InvalidTraceparentHeader)
+    let bytes = HEXLOWER.decode(text.as_bytes());
+    let bytes = bytes.map_err(|_| InvalidTraceparentHeader)?;
+    bytes.try_into().map_err(|_| InvalidTraceparentHeader)
 }
 
 #[cfg(test)]
