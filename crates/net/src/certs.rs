@@ -25,6 +25,7 @@ use std::{
 };
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use quorid_runtime::atomic_file::{folder_of, inherit_access};
 use rcgen::{
     CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, KeyPair, SanType,
 };
@@ -129,17 +130,13 @@ pub fn make_server(
     options: &CertOptions,
 ) -> Result<CertPaths, CertError> {
     check_server_name(name)?;
-    let replaced = if options.force && hosts.is_empty() {
-        let dirs = [options.out_dir.clone(), options.ca_dir.join(ISSUED)];
-        dirs.iter()
-            .map(|dir| existing_hosts(name, dir))
-            .find(|hosts| !hosts.is_empty())
-            .unwrap_or_default()
-    } else {
-        Vec::new()
-    };
-    let hosts = if hosts.is_empty() { &replaced } else { hosts };
-    make_leaf(name, server(name, hosts)?, options)
+    let mut hosts = hosts.to_vec();
+    for dir in [&options.out_dir, &options.ca_dir.join(ISSUED)] {
+        if options.force && hosts.is_empty() {
+            hosts = existing_hosts(name, dir);
+        }
+    }
+    make_leaf(name, server(name, &hosts)?, options)
 }
 
 /// Returns an error if `name` is not a valid server name.
@@ -273,11 +270,8 @@ fn host_name(host: &str) -> Result<SanType, CertError> {
     if lower.len() > 253 || numeric || !lower.split('.').all(is_label) {
         return Err(invalid());
     }
-    lower
-        .as_str()
-        .try_into()
-        .map(SanType::DnsName)
-        .map_err(|_| invalid())
+    let name = lower.as_str().try_into().map_err(|_| invalid())?;
+    Ok(SanType::DnsName(name))
 }
 
 fn refuse_overwriting(files: &CertPaths, remedy: &'static str) -> Result<(), CertError> {
@@ -316,17 +310,14 @@ pub fn write_file(path: &Path, content: &str, mode: u32, force: bool) -> Result<
 fn write_atomically(path: &Path, content: &str, mode: u32, force: bool) -> io::Result<()> {
     use std::os::unix::fs::PermissionsExt as _;
 
-    let dir = path
-        .parent()
-        .filter(|parent| !parent.as_os_str().is_empty())
-        .unwrap_or(Path::new("."));
+    let dir = folder_of(path);
     fs::create_dir_all(dir)?;
     let mut file = tempfile::Builder::new()
         .permissions(fs::Permissions::from_mode(mode))
         .tempfile_in(dir)?;
     file.write_all(content.as_bytes())?;
     if force {
-        quorid_runtime::atomic_file::inherit_access(file.as_file(), path)?;
+        inherit_access(file.as_file(), path)?;
     }
     file.as_file().sync_all()?;
     if force {

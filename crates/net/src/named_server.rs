@@ -108,13 +108,9 @@ impl FromStr for NamedServer {
     type Err = NamedServerError;
 
     fn from_str(text: &str) -> Result<Self, NamedServerError> {
-        let parts = text.split_once('=').and_then(|(name, addresses)| {
-            let (peer_address, client_address) = addresses.split_once(',')?;
-            Some((name, peer_address, client_address))
-        });
-        let Some((name, peer_address, client_address)) = parts else {
-            return Err(NamedServerError::Form(text.to_owned()));
-        };
+        let malformed = || NamedServerError::Form(text.to_owned());
+        let (name, addresses) = text.split_once('=').ok_or_else(malformed)?;
+        let (peer_address, client_address) = addresses.split_once(',').ok_or_else(malformed)?;
         Ok(Self {
             name: name.trim().to_owned(),
             peer_address: peer_address.trim().to_owned(),

@@ -18,10 +18,7 @@ use std::{path::PathBuf, sync::Arc};
 use parking_lot::RwLock;
 use quorid_api::pem::PemError;
 use quorid_directory::{CommonName, HolderName, Time};
-use quorid_runtime::{
-    revoked::{Issuance, RevocationList},
-    seams::Clock,
-};
+use quorid_runtime::revoked::{Issuance, RevocationList};
 use rustls::{
     ClientConfig, DistinguishedName, RootCertStore, ServerConfig, SignatureScheme,
     server::danger::{ClientCertVerified, ClientCertVerifier},
@@ -30,7 +27,7 @@ use rustls_pki_types::{CertificateDer, UnixTime};
 use tokio::sync::watch;
 use x509_parser::prelude::{FromDer as _, X509Certificate, X509Name};
 
-use self::{acme::AcmeCertificate, loaded::LoadedCertificates};
+use self::{acme::AcmeCertificate, loaded::LoadedCertificates, public::Clients};
 pub use self::{
     expiry::{CertificateExpiryMonitor, CertificateExpiryTimes, PublicCertExpiry},
     explain::{handshake_failure, lacks_host},
@@ -289,9 +286,9 @@ impl ServerTls {
         let loaded = LoadedCertificates::read(files, replicated, &revoked)?;
         Ok(Self {
             files: files.clone(),
-            for_browsers: watch::Sender::new(loaded.config_for_browsers()?),
-            for_clients: watch::Sender::new(loaded.config_for_clients(&revoked)?),
-            for_ldap: watch::Sender::new(loaded.config_for_ldap(&revoked)?),
+            for_browsers: watch::Sender::new(loaded.config_for(Clients::Browsers, &revoked)?),
+            for_clients: watch::Sender::new(loaded.config_for(Clients::Any, &revoked)?),
+            for_ldap: watch::Sender::new(loaded.config_for(Clients::Ldap, &revoked)?),
             for_peers: watch::Sender::new(loaded.config_for_peers(&revoked)?),
             to_peers: watch::Sender::new(loaded.config_to_peers()?),
             denied: watch::Sender::new(None),
@@ -315,11 +312,12 @@ impl ServerTls {
         if old.check_host(own).is_ok() {
             new.check_host(own)?;
         }
-        let for_clients = new.config_for_clients(&self.revoked)?;
-        let for_ldap = new.config_for_ldap(&self.revoked)?;
+        let for_clients = new.config_for(Clients::Any, &self.revoked)?;
+        let for_ldap = new.config_for(Clients::Ldap, &self.revoked)?;
         let for_peers = new.config_for_peers(&self.revoked)?;
         let to_peers = new.config_to_peers()?;
-        self.for_browsers.send_replace(new.config_for_browsers()?);
+        let for_browsers = new.config_for(Clients::Browsers, &self.revoked)?;
+        self.for_browsers.send_replace(for_browsers);
         self.for_clients.send_replace(for_clients);
         self.for_ldap.send_replace(for_ldap);
         self.for_peers.send_replace(for_peers);
@@ -387,13 +385,6 @@ impl ServerTls {
     #[must_use]
     pub fn authorities(&self) -> usize {
         self.loaded().authorities.len()
-    }
-
-    /// Returns a monitor that reports when the server's certificates expire. They count as expiring
-    /// soon from `warning_days` before.
-    #[must_use]
-    pub fn expiry(&self, clock: Arc<dyn Clock>, warning_days: u64) -> CertificateExpiryMonitor {
-        CertificateExpiryMonitor::new(self.loaded.subscribe(), clock, warning_days)
     }
 
     /// Returns the TLS configuration of the port for clients: HTTP/2 and HTTP/1.1, with optional

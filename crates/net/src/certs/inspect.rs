@@ -72,11 +72,14 @@ pub struct InvalidCertificate(nom::Err<X509Error>);
 /// Parses a certificate in DER encoding.
 pub fn facts(der: &[u8]) -> Result<CertificateDetails, InvalidCertificate> {
     let (_, certificate) = X509Certificate::from_der(der).map_err(InvalidCertificate)?;
-    let purpose = match unit_of(certificate.subject()) {
-        _ if certificate.is_ca() => CertificatePurpose::Authority,
-        Some(SERVER_UNIT) => CertificatePurpose::Server,
-        Some(ADMIN_UNIT) => CertificatePurpose::Operator,
-        Some(_) | None => CertificatePurpose::Other,
+    let purpose = if certificate.is_ca() {
+        CertificatePurpose::Authority
+    } else {
+        match unit_of(certificate.subject()) {
+            Some(SERVER_UNIT) => CertificatePurpose::Server,
+            Some(ADMIN_UNIT) => CertificatePurpose::Operator,
+            Some(_) | None => CertificatePurpose::Other,
+        }
     };
     Ok(CertificateDetails {
         name: name_of(certificate.subject())
@@ -96,20 +99,18 @@ fn hosts(certificate: &X509Certificate<'_>) -> Vec<String> {
     let Ok(Some(alternatives)) = certificate.subject_alternative_name() else {
         return Vec::new();
     };
-    alternatives
-        .value
-        .general_names
-        .iter()
-        .map(|name| {
-            if let GeneralName::DNSName(host) = name {
-                (*host).to_owned()
-            } else if let GeneralName::IPAddress(bytes) = name {
-                address(bytes)
-            } else {
-                name.to_string()
-            }
-        })
-        .collect()
+    let names = &alternatives.value.general_names;
+    names.iter().map(host).collect()
+}
+
+fn host(name: &GeneralName<'_>) -> String {
+    if let GeneralName::DNSName(host) = name {
+        (*host).to_owned()
+    } else if let GeneralName::IPAddress(bytes) = name {
+        address(bytes)
+    } else {
+        name.to_string()
+    }
 }
 
 fn address(bytes: &[u8]) -> String {

@@ -23,9 +23,9 @@ const OTHERS_SHARE_DIVISOR: usize = 4;
 /// client may use one during the TLS handshake, but loses it after that if it has no certificate.
 /// When all of them are in use, the slowest handshake is aborted.
 const RESERVED_SLOTS: usize = 64;
-/// One client address may use at most 1/`RESERVED_SHARE_DIVISOR` (an eighth) of the reserved
-/// connection slots for concurrent TLS handshakes.
-const RESERVED_SHARE_DIVISOR: usize = 8;
+/// Number of reserved connection slots that one client address may use for concurrent TLS
+/// handshakes.
+const HANDSHAKES_PER_ADDRESS: usize = RESERVED_SLOTS / 8;
 /// Time after a flood of HTTP/2 frames during which only clients with a certificate can connect
 /// from the same address.
 const BLOCK_DURATION: Duration = Duration::from_secs(10);
@@ -35,13 +35,11 @@ const BLOCK_DURATION: Duration = Duration::from_secs(10);
 /// When all slots are in use, each address can still get an equal share: connections of addresses
 /// with more than their share are closed.
 pub struct ConnectionSlotPool {
-    table: Arc<SharedConnectionSlotTable>,
+    table: Arc<Mutex<ConnectionSlotTable>>,
     /// Number of connections to the port that are still open, including those that the server is
     /// closing.
     open_connections: watch::Sender<usize>,
 }
-
-struct SharedConnectionSlotTable(Mutex<ConnectionSlotTable>);
 
 #[derive(Default)]
 struct ConnectionSlotTable {
@@ -72,7 +70,7 @@ struct SourceSlots {
 /// Connection slot of one client. Dropping it makes the slot free for another client.
 pub(super) struct ConnectionSlot {
     source: SourceAddress,
-    table: Arc<SharedConnectionSlotTable>,
+    table: Arc<Mutex<ConnectionSlotTable>>,
     open_connections: watch::Sender<usize>,
     kind: ConnectionSlotStatus,
     number: u64,
@@ -112,7 +110,7 @@ impl ConnectionSlotPool {
             ..ConnectionSlotTable::default()
         };
         Self {
-            table: Arc::new(SharedConnectionSlotTable(Mutex::new(table))),
+            table: Arc::new(Mutex::new(table)),
             open_connections: watch::Sender::new(0),
         }
     }
@@ -120,24 +118,19 @@ impl ConnectionSlotPool {
     /// Assigns a connection slot to a new connection from this address.
     pub(super) fn take(&self, address: SocketAddr) -> Result<ConnectionSlot, SlotRefusal> {
         let source = SourceAddress::from_ip(address.ip());
-        let mut table = self.table.0.lock();
+        let mut table = self.table.lock();
         // A client address that has recently sent a flood of frames may do one TLS handshake at a
         // time, because many handshakes would be another flood.
         let (room, handshakes_max) = if table.is_blocked(source) {
             (Err(SlotRefusal::Barred), 1)
         } else {
-            (
-                table.make_room(source),
-                RESERVED_SLOTS / RESERVED_SHARE_DIVISOR,
-            )
+            (table.make_room(source), HANDSHAKES_PER_ADDRESS)
         };
         let kind = match room {
             Ok(()) => ConnectionSlotStatus::Revocable,
             Err(full) => {
-                let handshaking = table
-                    .sources
-                    .get(&source)
-                    .map_or(0, |source| source.handshaking);
+                let slots = table.sources.get(&source);
+                let handshaking = slots.map_or(0, |slots| slots.handshaking);
                 let has_too_many_handshakes = handshaking >= handshakes_max;
                 if has_too_many_handshakes
                     || (table.reserved == RESERVED_SLOTS && !table.abort_slowest_handshake())
@@ -158,7 +151,7 @@ impl ConnectionSlotPool {
         lost: Arc<Notify>,
     ) -> Result<ConnectionSlot, SlotRefusal> {
         let source = SourceAddress::from_ip(address.ip());
-        let mut table = self.table.0.lock();
+        let mut table = self.table.lock();
         if table.is_blocked(source) {
             return Err(SlotRefusal::Barred);
         }
@@ -175,19 +168,17 @@ impl ConnectionSlotPool {
     ) -> ConnectionSlot {
         table.last_number += 1;
         let number = table.last_number;
-        if kind == ConnectionSlotStatus::Revocable {
-            table.open += 1;
-        } else {
-            table.reserved += 1;
-            let handshake = (source, Arc::clone(&lost));
-            table.handshaking.insert(number, handshake);
-        }
         let counts = table.slots_mut(source);
+        let load = Arc::clone(&counts.load);
         if kind == ConnectionSlotStatus::Revocable {
             counts.open += 1;
             counts.revocable.insert(number, Arc::clone(&lost));
+            table.open += 1;
         } else {
             counts.handshaking += 1;
+            table.reserved += 1;
+            let handshake = (source, Arc::clone(&lost));
+            table.handshaking.insert(number, handshake);
         }
         self.open_connections.send_modify(|number| *number += 1);
         ConnectionSlot {
@@ -197,7 +188,7 @@ impl ConnectionSlotPool {
             kind,
             number,
             lost,
-            load: Arc::clone(&counts.load),
+            load,
         }
     }
 
@@ -285,7 +276,7 @@ impl ConnectionSlotTable {
 impl ConnectionSlot {
     /// Decides after the TLS handshake whether a connection may keep its slot.
     pub(super) fn confirm(&mut self, has_certificate: bool) -> Result<(), SlotRefusal> {
-        let mut table = self.table.0.lock();
+        let mut table = self.table.lock();
         let counts = table.slots_mut(self.source);
         match self.kind {
             ConnectionSlotStatus::Revocable
@@ -315,7 +306,7 @@ impl ConnectionSlot {
     /// Refuses clients without a certificate from this address for the time [`BLOCK_DURATION`].
     pub(super) fn block_address(&self) {
         let until = Instant::now() + BLOCK_DURATION;
-        self.table.0.lock().blocked.insert(self.source, until);
+        self.table.lock().blocked.insert(self.source, until);
     }
 
     /// Returns the counters of running requests for the client's address.
@@ -326,7 +317,7 @@ impl ConnectionSlot {
 
 impl Drop for ConnectionSlot {
     fn drop(&mut self) {
-        let mut table = self.table.0.lock();
+        let mut table = self.table.lock();
         let counts = table.slots_mut(self.source);
         let (mut open, mut reserved) = (0, 0);
         match self.kind {
@@ -386,7 +377,7 @@ mod tests {
         // Another address in the same IPv6 network counts as the same client address.
         drop(taken(&places, "[2001:db8::2]:5", 8));
         drop((one, other, third));
-        assert!(places.table.0.lock().sources.is_empty());
+        assert!(places.table.lock().sources.is_empty());
         taken(&places, "[::ffff:192.0.2.1]:5", 8 + 8);
     }
 
@@ -404,10 +395,10 @@ mod tests {
         for (place, is_lost) in other.iter().zip([false, false, false, true, true]) {
             assert_eq!(place.lost().now_or_never().is_some(), is_lost);
         }
-        assert_eq!(places.table.0.lock().open, 10);
+        assert_eq!(places.table.lock().open, 10);
         drop((one, other, third));
-        assert_eq!(places.table.0.lock().open, 0);
-        assert_eq!(places.table.0.lock().reserved, 0);
+        assert_eq!(places.table.lock().open, 0);
+        assert_eq!(places.table.lock().reserved, 0);
     }
 
     #[tokio::test]
@@ -422,8 +413,8 @@ mod tests {
         assert_eq!(admin.confirm(true), Ok(()));
         assert!(strangers[1].confirm(true).is_err());
         drop((strangers, admin));
-        assert_eq!(places.table.0.lock().reserved, 0);
-        assert!(places.table.0.lock().sources.is_empty());
+        assert_eq!(places.table.lock().reserved, 0);
+        assert!(places.table.lock().sources.is_empty());
     }
 
     #[tokio::test(start_paused = true)]

@@ -112,7 +112,7 @@ async fn serve(
     router: Router,
     mut phase: watch::Receiver<ShutdownPhase>,
 ) {
-    let (port, address) = (remote.port, remote.address);
+    let Remote { port, address, .. } = remote;
     let sent = Arc::new(WriteProgress::default());
     let opened = tokio::select! {
         opened = timeout(OPENING_TIMEOUT, opening(stream, &remote, &sent)) => opened,
@@ -130,18 +130,9 @@ async fn serve(
             return;
         }
     };
-    let (stream_window, connection_window, send_buffer_bytes) = match remote.holder {
-        Holder::Other => (
-            STREAM_WINDOW_BYTES,
-            CONNECTION_WINDOW_BYTES,
-            UNSENT_BYTES_MAX_OTHER,
-        ),
-        Holder::Server(_) | Holder::Admin(_) => {
-            (TRUSTED_WINDOW_BYTES, TRUSTED_WINDOW_BYTES, UNSENT_BYTES_MAX)
-        }
-    };
-    let has_certificate = !matches!(remote.holder, Holder::Other);
-    let (untaken, in_flight) = (Arc::clone(&remote.untaken), watch::Sender::new(0));
+    let has_certificate = remote.holder != Holder::Other;
+    let untaken = Arc::clone(&remote.untaken);
+    let in_flight = watch::Sender::new(0);
     let requests = in_flight.subscribe();
     // All HTTP connections share the router. Adding a layer for each connection would copy every
     // route.
@@ -149,12 +140,8 @@ async fn serve(
         request.extensions_mut().insert(remote.clone());
         let (request, body) = unread_body::watch(request);
         let answered = router.clone().oneshot(request);
-        counted(
-            InFlightRequestCountGuard::begin(&in_flight),
-            answered,
-            body,
-            Arc::clone(&sent),
-        )
+        let guard = InFlightRequestCountGuard::begin(&in_flight);
+        respond(guard, answered, body, Arc::clone(&sent))
     });
     let mut builder = auto::Builder::new(TokioExecutor::new());
     builder
@@ -166,19 +153,21 @@ async fn serve(
         .http2()
         .timer(TokioTimer::new())
         .max_concurrent_streams(STREAMS_MAX)
-        .initial_stream_window_size(stream_window)
-        .initial_connection_window_size(connection_window)
+        .initial_stream_window_size(STREAM_WINDOW_BYTES)
+        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_header_list_size(HEADERS_BYTES_MAX)
-        .max_send_buf_size(send_buffer_bytes)
+        .max_send_buf_size(UNSENT_BYTES_MAX_OTHER)
         .keep_alive_interval(KEEP_ALIVE)
         .keep_alive_timeout(KEEP_ALIVE);
     if has_certificate {
+        let mut http2 = builder.http2();
+        http2.initial_stream_window_size(TRUSTED_WINDOW_BYTES);
+        http2.initial_connection_window_size(TRUSTED_WINDOW_BYTES);
+        http2.max_send_buf_size(UNSENT_BYTES_MAX);
         // By default, 20 requests that are cancelled before the server has read them end the
         // connection. That protects against floods, but would fail the other calls of a known
         // client whose requests time out together.
-        builder
-            .http2()
-            .max_pending_accept_reset_streams(STREAMS_MAX as usize);
+        http2.max_pending_accept_reset_streams(STREAMS_MAX as usize);
     }
     // The connection's future is pinned where it is created. Storing it in a variable first would
     // keep two copies of it in the state of this async function.
@@ -209,15 +198,15 @@ async fn serve(
 }
 
 /// Counts an HTTP request as running until its response has been sent.
-async fn counted(
-    counted: InFlightRequestCountGuard,
+async fn respond(
+    guard: InFlightRequestCountGuard,
     answered: Oneshot<Router, http::Request<Body>>,
     body: unread_body::UnreadRequestBody,
     sent: Arc<WriteProgress>,
 ) -> Result<Response, Infallible> {
     let response = answered.await?;
     body.discard().await;
-    Ok(response.map(|body| in_pieces(until_taken(body, counted), sent)))
+    Ok(response.map(|body| in_pieces(until_taken(body, guard), sent)))
 }
 
 struct InFlightRequestCountGuard(watch::Sender<usize>);

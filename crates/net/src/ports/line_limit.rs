@@ -14,7 +14,7 @@ const LINES_MAX: u32 = 10;
 pub struct LineLimit(Mutex<Option<LogRateLimitWindow>>);
 
 struct LogRateLimitWindow {
-    since: Instant,
+    started: Instant,
     lines: u32,
     left_out: u64,
 }
@@ -38,7 +38,10 @@ impl LineLimit {
     /// message must be suppressed too.
     pub fn admit(&self, now: Instant) -> Option<SuppressedLogMessageCount> {
         let mut window = self.0.lock();
-        if let Some(window) = window.as_mut().filter(|window| now - window.since < WINDOW) {
+        if let Some(window) = window
+            .as_mut()
+            .filter(|window| now - window.started < WINDOW)
+        {
             if window.lines == LINES_MAX {
                 window.left_out += 1;
                 return None;
@@ -47,14 +50,12 @@ impl LineLimit {
             return Some(SuppressedLogMessageCount(0));
         }
         let next = LogRateLimitWindow {
-            since: now,
+            started: now,
             lines: 1,
             left_out: 0,
         };
-        let before = window.replace(next);
-        Some(SuppressedLogMessageCount(
-            before.map_or(0, |before| before.left_out),
-        ))
+        let left_out = window.replace(next).map_or(0, |ended| ended.left_out);
+        Some(SuppressedLogMessageCount(left_out))
     }
 }
 

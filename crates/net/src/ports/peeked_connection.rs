@@ -69,7 +69,8 @@ impl<I: AsyncRead + Unpin> AsyncRead for ConnectionWithPeekedBytes<I> {
             buffer.put_slice(&self.read[..count]);
             self.read.drain(..count);
             if self.read.is_empty() {
-                self.read = Vec::new(); // Frees the memory of the empty buffer, as the connection may stay open.
+                // Free the memory of the empty buffer, because the connection may stay open.
+                self.read = Vec::new();
             }
             return Poll::Ready(Ok(()));
         }

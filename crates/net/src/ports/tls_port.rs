@@ -121,53 +121,40 @@ pub struct ListeningPortConfig {
 /// Accepts and serves connections of a port until the shutdown phase `until`. Returns when all
 /// connections have ended, which they do after the phase `Closing`.
 pub async fn serve(port: ListeningPortConfig, mut phase: watch::Receiver<ShutdownPhase>) {
-    let ListeningPortConfig {
-        name,
-        mut listener,
-        tls,
-        revoked,
-        challenges,
-        protocol,
-        threads,
-        until,
-        places,
-        balancers,
-        connections,
-        refused,
-    } = port;
+    let mut listener = port.listener;
     let shared = Arc::new(ListeningPortSharedState {
-        name,
-        tls,
-        revoked,
-        challenges,
+        name: port.name,
+        tls: port.tls,
+        revoked: port.revoked,
+        challenges: port.challenges,
         handshake_timeout: HANDSHAKE_TIMEOUT,
-        protocol,
-        connections,
-        refused,
+        protocol: port.protocol,
+        connections: port.connections,
+        refused: port.refused,
         lines: LineLimit::default(),
         phase: phase.clone(),
     });
     loop {
-        let accepted = tokio::select! {
-            () = until.reached(&mut phase) => break,
-            accepted = next_connection(&mut *listener, name, &shared.lines) => accepted,
+        let (accepted, address) = tokio::select! {
+            () = port.until.reached(&mut phase) => break,
+            accepted = next_connection(&mut *listener, shared.name, &shared.lines) => accepted,
         };
-        let (accepted, address) = accepted;
-        if is_in(&balancers, address) {
-            let connection = Arc::clone(&shared).proxied(accepted, address, Arc::clone(&places));
-            drop(threads.connection_runtime().spawn(connection));
+        if is_in(&port.balancers, address) {
+            let slots = Arc::clone(&port.places);
+            let connection = Arc::clone(&shared).proxied(accepted, address, slots);
+            drop(port.threads.spawn(connection));
             continue;
         }
-        match places.take(address) {
+        match port.places.take(address) {
             Ok(slot) => {
                 let connection = Arc::clone(&shared).connection(accepted, address, slot);
-                drop(threads.connection_runtime().spawn(connection));
+                drop(port.threads.spawn(connection));
             }
             Err(full) => shared.refuse(address, &full.to_string()),
         }
     }
     drop(listener);
-    places.all_free().await;
+    port.places.all_free().await;
 }
 
 /// Accepts the next connection to a port. Errors are logged, and do not end the port.
@@ -225,7 +212,7 @@ pub(super) struct ListeningPortSharedState {
 }
 
 /// Reason why the port did not serve a connection.
-enum UnservedConnectionReason {
+enum HandshakeError {
     /// The client sent no data, as health checks do, or it was a CA that validated a challenge.
     Silent,
     Refused(String),
@@ -279,14 +266,12 @@ impl ListeningPortSharedState {
             };
             let stream = match result {
                 Ok(Ok(stream)) => stream,
-                Ok(Err(UnservedConnectionReason::Refused(reason))) => {
+                Ok(Err(HandshakeError::Refused(reason))) => {
                     return self.refuse(address, &reason);
                 }
-                Ok(Err(UnservedConnectionReason::Silent)) => {
-                    debug!(
-                        "{address} connected to the {} port and sent nothing",
-                        self.name
-                    );
+                Ok(Err(HandshakeError::Silent)) => {
+                    let port = self.name;
+                    debug!("{address} connected to the {port} port and sent nothing");
                     return;
                 }
                 Err(_) => {
@@ -331,11 +316,9 @@ impl ListeningPortSharedState {
             load: Arc::clone(slot.load()),
             flooded: Arc::default(),
         };
-        let certificate = remote.clone();
-        let (mut phase, closing) = (
-            self.phase.clone(),
-            watch::Sender::new(ShutdownPhase::Serving),
-        );
+        let client = remote.clone();
+        let mut phase = self.phase.clone();
+        let closing = watch::Sender::new(ShutdownPhase::Serving);
         let served = (self.protocol.handler)(stream, remote, closing.subscribe());
         let mut served = pin!(served);
         let mut start_tls_io = None;
@@ -347,9 +330,9 @@ impl ListeningPortSharedState {
             }
             // Revocation is also checked for new connections, because TLS resumes a session without
             // checking the client's certificate again.
-            () = certificate.until_revoked() => {
+            () = client.until_revoked() => {
                 closing.send_replace(ShutdownPhase::Closing);
-                let grace_period = match &certificate.holder {
+                let grace_period = match &client.holder {
                     Holder::Server(_) => Duration::ZERO,
                     Holder::Admin(_) | Holder::Other => REVOKED_TIMEOUT,
                 };
@@ -363,7 +346,7 @@ impl ListeningPortSharedState {
                     with fewer connections");
             }
         }
-        if certificate.flooded.load(Ordering::Relaxed) {
+        if client.flooded.load(Ordering::Relaxed) {
             slot.block_address();
         }
         if start_tls_io.is_none() {
@@ -376,21 +359,19 @@ impl ListeningPortSharedState {
         &self,
         accepted: AcceptedSocket,
         address: SocketAddr,
-    ) -> Result<MaybeTlsStream, UnservedConnectionReason> {
+    ) -> Result<MaybeTlsStream, HandshakeError> {
         let mut io = accepted().map_err(|error| {
-            UnservedConnectionReason::Refused(format!("this server cannot serve it: {error}"))
+            HandshakeError::Refused(format!("this server cannot serve it: {error}"))
         })?;
         let mut first = [0];
         match io.read(&mut first).await {
             Ok(1) => {}
-            Ok(_) | Err(_) => return Err(UnservedConnectionReason::Silent),
+            Ok(_) | Err(_) => return Err(HandshakeError::Silent),
         }
         let has_tls = first[0] == TLS_HANDSHAKE;
-        if let (false, PlaintextConnectionPolicy::Told(answer)) =
-            (has_tls, self.protocol.without_tls)
-        {
+        if !has_tls && let PlaintextConnectionPolicy::Told(answer) = self.protocol.without_tls {
             answer_plainly(io, answer).await;
-            return Err(UnservedConnectionReason::Refused("it isn't TLS".to_owned()));
+            return Err(HandshakeError::Refused("it isn't TLS".to_owned()));
         }
         let peeked = ConnectionWithPeekedBytes {
             read: first.to_vec(),
@@ -401,7 +382,7 @@ impl ListeningPortSharedState {
         }
         let config = Arc::clone(&self.tls.borrow());
         let source = Some(SourceAddress::from_ip(address.ip()));
-        let failed = |error| UnservedConnectionReason::Refused(handshake_failure(&error));
+        let failed = |error| HandshakeError::Refused(handshake_failure(&error));
         let accepted = match &self.challenges {
             None => {
                 let acceptor = TlsAcceptor::from(Arc::clone(&config));
@@ -411,16 +392,15 @@ impl ListeningPortSharedState {
                 let hello = LazyConfigAcceptor::new(Acceptor::default(), peeked);
                 let hello = Box::pin(hello).await.map_err(failed)?;
                 if let Some(host) = challenged_host(&hello.client_hello()) {
-                    let answer = challenges(host.clone()).await.ok_or_else(|| {
-                        UnservedConnectionReason::Refused(
-                            "no such ACME challenge is pending".to_owned(),
-                        )
-                    })?;
+                    let Some(answer) = challenges(host.clone()).await else {
+                        let why = "no such ACME challenge is pending".to_owned();
+                        return Err(HandshakeError::Refused(why));
+                    };
                     let config = challenge_config(&host, &answer)
-                        .map_err(|error| UnservedConnectionReason::Refused(error.to_string()))?;
+                        .map_err(|error| HandshakeError::Refused(error.to_string()))?;
                     let answered = in_turns(&HANDSHAKES, source, hello.into_stream(config));
                     drop(Box::pin(answered).await.map_err(failed)?.shutdown().await);
-                    return Err(UnservedConnectionReason::Silent);
+                    return Err(HandshakeError::Silent);
                 }
                 let accepted = hello.into_stream(Arc::clone(&config));
                 Box::pin(in_turns(&HANDSHAKES, source, accepted)).await
@@ -429,7 +409,7 @@ impl ListeningPortSharedState {
         let tls = accepted.map_err(failed)?;
         if resumes_after_expiry(tls.get_ref().1, &config) {
             let why = "its certificate has expired".to_owned();
-            return Err(UnservedConnectionReason::Refused(why));
+            return Err(HandshakeError::Refused(why));
         }
         Ok(Either::Left(Box::new(tls)))
     }

@@ -13,6 +13,7 @@ use super::{
     holder_of,
     loaded::{LoadedCertificates, refused},
     peer_server_name,
+    public::unfit,
 };
 use crate::{
     certs::{CertPaths, facts},
@@ -46,7 +47,7 @@ impl LoadedCertificates {
                 "isn't a server certificate: its subject must have the organizational unit {SERVER_UNIT}"
             ),
         };
-        Err(self.unfit(reason, self.remedy(own)))
+        Err(unfit(&self.files.cert, reason, &self.remedy(own)))
     }
 
     /// Checks that the server's certificate is valid for the host in the server's client address.
@@ -56,13 +57,14 @@ impl LoadedCertificates {
 
     /// Verifies the server's certificate as a client would that connects to `host`.
     fn check_server(&self, own: &NamedServer, host: &str) -> Result<(), TlsSetupError> {
-        let (roots, provider) = (Arc::clone(&self.roots), Arc::clone(&self.provider));
+        let roots = Arc::clone(&self.roots);
+        let provider = Arc::clone(&self.provider);
         let verifier = WebPkiServerVerifier::builder_with_provider(roots, provider);
         let verifier = verifier.build().map_err(refused)?;
         let server_name = ServerName::try_from(host).map_err(|_| {
             let reason =
                 format!("cannot be verified: `{host}` is neither a host name nor an IP address");
-            self.unfit(reason, self.remedy(own))
+            unfit(&self.files.cert, reason, &self.remedy(own))
         })?;
         let (leaf, intermediates) = (&self.chain[0], &self.chain[1..]);
         verifier
@@ -83,15 +85,7 @@ impl LoadedCertificates {
             Some(remedy) => format!("{remedy}, or {new_certificate}"),
             None => new_certificate,
         };
-        self.unfit(reason, remedy)
-    }
-
-    fn unfit(&self, reason: String, remedy: String) -> TlsSetupError {
-        TlsSetupError::Unfit {
-            path: self.files.cert.clone(),
-            reason,
-            remedy,
-        }
+        unfit(&self.files.cert, reason, &remedy)
     }
 
     pub(super) fn warnings(&self, own: &NamedServer) -> Vec<String> {
@@ -101,7 +95,7 @@ impl LoadedCertificates {
             warnings.push(format!("clients cannot connect to {address}: {error}"));
         }
         let public = self.public.as_ref();
-        let public = public.map(|public| (&public.key_file.0, public.key_file.1));
+        let public = public.map(|public| (&public.key_path, public.key_mode));
         for (key, mode) in [(&self.files.key, self.key_mode)].into_iter().chain(public) {
             if mode & READ_BY_ALL != 0 {
                 let key = key.display();

@@ -9,7 +9,7 @@ use sha2::{Digest as _, Sha256};
 use tokio::sync::watch;
 use x509_parser::prelude::X509Certificate;
 
-use super::{has_issued, loaded::LoadedCertificates, parse, time_of};
+use super::{ServerTls, has_issued, loaded::LoadedCertificates, parse, time_of};
 use crate::named_server::NamedServer;
 
 const DAY_MS: u64 = 24 * 3_600_000;
@@ -70,19 +70,20 @@ pub struct CertificateExpiryMonitor {
     warning_ms: u64,
 }
 
-impl CertificateExpiryMonitor {
-    pub(super) fn new(
-        loaded: watch::Receiver<Arc<LoadedCertificates>>,
-        clock: Arc<dyn Clock>,
-        warning_days: u64,
-    ) -> Self {
-        Self {
-            loaded,
+impl ServerTls {
+    /// Returns a monitor that reports when the server's certificates expire. They count as expiring
+    /// soon from `warning_days` before.
+    #[must_use]
+    pub fn expiry(&self, clock: Arc<dyn Clock>, warning_days: u64) -> CertificateExpiryMonitor {
+        CertificateExpiryMonitor {
+            loaded: self.loaded.subscribe(),
             clock,
             warning_ms: warning_days.saturating_mul(DAY_MS),
         }
     }
+}
 
+impl CertificateExpiryMonitor {
     /// Returns the expiry times of the certificates that the server uses now.
     #[must_use]
     pub fn now(&self) -> CertificateExpiryTimes {

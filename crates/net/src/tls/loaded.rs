@@ -23,7 +23,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use super::{
     ALPN_H2, ALPN_HTTP1, ClientCertificateVerifier, Holder, ReplicatedCertificates,
     ServerTlsFilePaths, TlsSetupError, has_issued, holder_of, issued, parse,
-    public::{Clients, PublicCert, SniCertificateResolver},
+    public::{Clients, PublicCert, SniCertificateResolver, unfit},
 };
 use crate::certs::{CLOCK_SKEW, CertPaths, have_same_original};
 
@@ -125,33 +125,24 @@ impl LoadedCertificates {
         issued(&self.chain[0])
     }
 
-    /// Creates the TLS configuration of the port for clients. Browsers get the public certificate.
-    pub(super) fn config_for_clients(
-        &self,
-        revoked: &RevocationList,
-    ) -> Result<Arc<ServerConfig>, TlsSetupError> {
-        self.config_for(Clients::Any, self.optional_verifier(revoked)?)
-    }
-
-    pub(super) fn config_for_ldap(
-        &self,
-        revoked: &RevocationList,
-    ) -> Result<Arc<ServerConfig>, TlsSetupError> {
-        self.config_for(Clients::Ldap, self.optional_verifier(revoked)?)
-    }
-
-    pub(super) fn config_for_browsers(&self) -> Result<Arc<ServerConfig>, TlsSetupError> {
-        self.config_for(Clients::Browsers, Arc::new(NoClientAuth))
-    }
-
-    fn config_for(
+    /// Creates the TLS configuration of a port for clients. They need no certificate, and the port
+    /// for browsers asks for none.
+    pub(super) fn config_for(
         &self,
         clients: Clients,
-        verifier: Arc<dyn ClientCertVerifier>,
+        revoked: &RevocationList,
     ) -> Result<Arc<ServerConfig>, TlsSetupError> {
+        let optional = self.client_verifier_builder().allow_unauthenticated();
+        let verifier: Arc<dyn ClientCertVerifier> = match clients {
+            Clients::Browsers => Arc::new(NoClientAuth),
+            Clients::Any | Clients::Ldap => Arc::new(ClientCertificateVerifier {
+                of_ca: optional.build().map_err(refused)?,
+                servers_only: false,
+                revoked: revoked.clone(),
+            }),
+        };
         let chain = self.chain_with_ca();
-        let config = self.server_config(verifier, chain, &[ALPN_H2, ALPN_HTTP1])?;
-        let mut config = Arc::unwrap_or_clone(config);
+        let mut config = self.server_config(verifier, chain, &[ALPN_H2, ALPN_HTTP1])?;
         config.cert_resolver = Arc::new(SniCertificateResolver {
             clients,
             own: self.chain[0].clone(),
@@ -160,18 +151,6 @@ impl LoadedCertificates {
             replicated: Arc::clone(&self.replicated),
         });
         Ok(Arc::new(config))
-    }
-
-    fn optional_verifier(
-        &self,
-        revoked: &RevocationList,
-    ) -> Result<Arc<dyn ClientCertVerifier>, TlsSetupError> {
-        let optional = self.client_verifier_builder().allow_unauthenticated();
-        Ok(Arc::new(ClientCertificateVerifier {
-            of_ca: optional.build().map_err(refused)?,
-            servers_only: false,
-            revoked: revoked.clone(),
-        }))
     }
 
     pub(super) fn config_for_peers(
@@ -183,8 +162,7 @@ impl LoadedCertificates {
             servers_only: true,
             revoked: revoked.clone(),
         };
-        let config = self.server_config(Arc::new(verifier), self.chain.clone(), &[ALPN_H2])?;
-        let mut config = Arc::unwrap_or_clone(config);
+        let mut config = self.server_config(Arc::new(verifier), self.chain.clone(), &[ALPN_H2])?;
         // A resumed session skips the verifier, whose alert tells a removed server to stop.
         config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});
         Ok(Arc::new(config))
@@ -208,8 +186,8 @@ impl LoadedCertificates {
     }
 
     fn client_verifier_builder(&self) -> ClientCertVerifierBuilder {
-        let (roots, provider) = (Arc::clone(&self.roots), Arc::clone(&self.provider));
-        WebPkiClientVerifier::builder_with_provider(roots, provider)
+        let provider = Arc::clone(&self.provider);
+        WebPkiClientVerifier::builder_with_provider(Arc::clone(&self.roots), provider)
     }
 
     /// Begins the TLS configuration of a client that trusts these CAs.
@@ -250,7 +228,7 @@ impl LoadedCertificates {
         verifier: Arc<dyn ClientCertVerifier>,
         chain: Vec<CertificateDer<'static>>,
         protocols: &[&[u8]],
-    ) -> Result<Arc<ServerConfig>, TlsSetupError> {
+    ) -> Result<ServerConfig, TlsSetupError> {
         let mut config = ServerConfig::builder_with_provider(Arc::clone(&self.provider))
             .with_safe_default_protocol_versions()
             .map_err(refused)?
@@ -258,7 +236,7 @@ impl LoadedCertificates {
             .with_single_cert(chain, self.key.clone_key())
             .map_err(|error| self.key_refused(&error))?;
         config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
-        Ok(Arc::new(config))
+        Ok(config)
     }
 
     fn key_refused(&self, error: &rustls::Error) -> TlsSetupError {
@@ -268,14 +246,10 @@ impl LoadedCertificates {
             }
             Holder::Admin(_) | Holder::Other => String::new(),
         };
-        TlsSetupError::Unfit {
-            path: self.files.cert.clone(),
-            reason: format!(
-                "and private key {} don't match: {error}",
-                self.files.key.display()
-            ),
-            remedy: format!("the key that was generated with the certificate{another}"),
-        }
+        let key = self.files.key.display();
+        let reason = format!("and private key {key} don't match: {error}");
+        let remedy = format!("the key that was generated with the certificate{another}");
+        unfit(&self.files.cert, reason, &remedy)
     }
 }
 
@@ -284,8 +258,8 @@ pub(super) fn mode_of(file: &Path) -> u32 {
     std::fs::metadata(file).map_or(0, |found| found.permissions().mode())
 }
 
-fn is_issuer(ca: &CertificateDer<'_>, of: &CertificateDer<'_>) -> bool {
-    let both = parse(ca).zip(parse(of));
+fn is_issuer(ca: &CertificateDer<'_>, certificate: &CertificateDer<'_>) -> bool {
+    let both = parse(ca).zip(parse(certificate));
     both.is_some_and(|(ca, issued)| has_issued(&ca, &issued))
 }
 

@@ -48,8 +48,9 @@ pub(super) struct PublicCert {
     chain: Vec<CertificateDer<'static>>,
     key: PrivateKeyDer<'static>,
     certified: Arc<CertifiedKey>,
-    /// Path of the private key, and permission bits of that file.
-    pub(super) key_file: (PathBuf, u32),
+    pub(super) key_path: PathBuf,
+    /// Permission bits of the file with the private key.
+    pub(super) key_mode: u32,
     /// Host names in the certificate. Never empty.
     pub(super) hosts: Vec<String>,
     /// Start of the certificate's validity.
@@ -75,10 +76,8 @@ impl PublicCert {
         let key = pem::private_key(&files.key)?;
         let certified = CertifiedKey::from_der(chain.clone(), key.clone_key(), provider);
         let certified = certified.map_err(|error| {
-            let reason = format!(
-                "and private key {} don't match: {error}",
-                files.key.display()
-            );
+            let key = files.key.display();
+let reason = format!("and private key {key} don't match: {error}");
             let remedy = "the key that belongs to the certificate; the settings are tls.public_cert and tls.public_key";
             unfit(&files.cert, reason, remedy)
         })?;
@@ -90,18 +89,16 @@ impl PublicCert {
         let leaf = &facts[0];
         if leaf.hosts.is_empty() {
             let remedy = "a certificate for the domain that browsers use";
-            return Err(unfit(
-                &files.cert,
-                "contains no host name".to_owned(),
-                remedy,
-            ));
+            let reason = "contains no host name".to_owned();
+            return Err(unfit(&files.cert, reason, remedy));
         }
         Ok(Self {
             certified: Arc::new(certified),
             hosts: leaf.hosts.clone(),
             begins: time_of(leaf.not_before),
             expires: time_of(facts.iter().map(|facts| facts.not_after).min().unwrap_or(0)),
-            key_file: (files.key.clone(), mode_of(&files.key)),
+            key_path: files.key.clone(),
+            key_mode: mode_of(&files.key),
             chain,
             key,
         })
@@ -112,7 +109,8 @@ impl PublicCert {
     }
 }
 
-fn unfit(path: &Path, reason: String, remedy: &str) -> TlsSetupError {
+/// The error for an unsuitable certificate file. `reason` completes a sentence about it.
+pub(super) fn unfit(path: &Path, reason: String, remedy: &str) -> TlsSetupError {
     TlsSetupError::Unfit {
         path: path.to_owned(),
         reason,

@@ -5,6 +5,7 @@ mod renewals;
 
 use std::{fs::Permissions, io, os::unix::fs::PermissionsExt as _, path::PathBuf};
 
+use quorid_runtime::seams::Clock;
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     SanType, date_time_ymd,

@@ -46,19 +46,14 @@ pub(super) fn client_address(
 
 /// Returns true if a proxy reports that the client used `http://`, without TLS.
 pub(super) fn is_without_tls(headers: &HeaderMap) -> bool {
-    let scheme = match headers.get(X_FORWARDED_PROTO) {
-        Some(schemes) => {
-            let first = schemes
-                .to_str()
-                .ok()
-                .and_then(|value| value.split(',').next());
-            first.map(|scheme| scheme.trim().to_owned())
-        }
-        None => forwarded(headers)
-            .into_iter()
-            .find_map(|element| element?.proto),
-    };
-    scheme.is_some_and(|scheme| scheme.eq_ignore_ascii_case("http"))
+    let is_http = |scheme: &str| scheme.eq_ignore_ascii_case("http");
+    if let Some(schemes) = headers.get(X_FORWARDED_PROTO) {
+        let first = schemes.to_str().unwrap_or_default().split(',').next();
+        return first.map(str::trim).is_some_and(is_http);
+    }
+    let mut elements = forwarded(headers).into_iter();
+    let scheme = elements.find_map(|element| element?.proto);
+    scheme.as_deref().is_some_and(is_http)
 }
 
 /// Returns the rightmost address in a forwarding header that is not a trusted proxy. If all are
@@ -69,11 +64,16 @@ fn first_untrusted(list: &[Option<SocketAddr>], proxies: &[IpNetwork]) -> Option
     for entry in list.iter().rev() {
         let Some(address) = entry else { break };
         client = Some(*address);
-        if !proxies.iter().any(|proxy| proxy.contains(address.ip())) {
+        if !is_trusted(*address, proxies) {
             break;
         }
     }
     client
+}
+
+/// Whether this is the address of a trusted proxy.
+pub(super) fn is_trusted(address: SocketAddr, proxies: &[IpNetwork]) -> bool {
+    proxies.iter().any(|proxy| proxy.contains(address.ip()))
 }
 
 fn x_forwarded_for(headers: &HeaderMap) -> Vec<Option<SocketAddr>> {

@@ -126,19 +126,13 @@ impl<I> ThrottledStream<I> {
     }
 
     fn wrote(&mut self, bytes: &[u8]) {
-        let Self {
-            written,
-            sent,
-            idle,
-            ..
-        } = self;
-        written.over(bytes, |header| {
+        self.written.over(bytes, |header| {
             let frame = Http2FrameHeader::from_bytes(header);
             if frame.has_content() {
-                *idle = 0;
+                self.idle = 0;
             }
             if frame.kind == DATA {
-                sent.wrote(frame.payload);
+                self.sent.wrote(frame.payload);
             }
             (frame.payload, true)
         });
@@ -148,7 +142,8 @@ impl<I> ThrottledStream<I> {
 impl<I> Drop for ThrottledStream<I> {
     fn drop(&mut self) {
         if let Some(turn) = &self.turn {
-            turn.abort(); // The connection and its held-back requests are dropped, so they need not wait any more.
+            // The held-back requests are dropped too, so they need not wait any more.
+            turn.abort();
         }
     }
 }

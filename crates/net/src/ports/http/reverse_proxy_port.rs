@@ -28,7 +28,7 @@ use tracing::{debug, warn};
 
 use super::{
     BUFFER_BYTES_MAX, CLOSING_TIMEOUT, IDLE, InFlightRequestCountGuard,
-    forwarded::{client_address, is_without_tls},
+    forwarded::{client_address, is_trusted, is_without_tls},
     unread_responses::{UnreadResponseLimits, in_pieces, until_taken},
 };
 use crate::{
@@ -97,23 +97,14 @@ pub async fn serve_reverse_proxies(
     config: ReverseProxyPortConfig,
     mut phase: watch::Receiver<ShutdownPhase>,
 ) {
-    let ReverseProxyPortConfig {
-        mut listener,
-        router,
-        proxies,
-        threads,
-        places,
-        requests_max,
-        connections,
-        refused,
-    } = config;
-    let connections_max = requests_max + SPARE_CONNECTIONS;
+    let mut listener = config.listener;
+    let connections_max = config.requests_max + SPARE_CONNECTIONS;
     let port = Arc::new(PortState {
-        router,
-        proxies,
-        places,
-        connections,
-        refused,
+        router: config.router,
+        proxies: config.proxies,
+        places: config.places,
+        connections: config.connections,
+        refused: config.refused,
         lines: LineLimit::default(),
         room: Arc::new(Semaphore::new(connections_max)),
         crowded: Notify::new(),
@@ -130,12 +121,8 @@ pub async fn serve_reverse_proxies(
             () = ShutdownPhase::Draining.reached(&mut phase) => break,
             next = next => next,
         };
-        let runtime = threads.connection_runtime();
-        if port
-            .proxies
-            .iter()
-            .any(|proxy| proxy.contains(address.ip()))
-        {
+        let runtime = config.threads.connection_runtime();
+        if is_trusted(address, &port.proxies) {
             let served = Arc::clone(&port).connection(accepted, address);
             drop(runtime.spawn(async move {
                 served.await;
@@ -144,10 +131,8 @@ pub async fn serve_reverse_proxies(
             continue;
         }
         let lost = Arc::new(Notify::new());
-        match port
-            .untrusted_slots
-            .take_for_request(address, Arc::clone(&lost))
-        {
+        let slots = &port.untrusted_slots;
+        match slots.take_for_request(address, Arc::clone(&lost)) {
             Ok(slot) => {
                 let served = Arc::clone(&port).serve_untrusted(accepted, address, lost);
                 drop(runtime.spawn(async move {
@@ -216,7 +201,8 @@ impl PortState {
             untaken: Arc::default(),
         });
         let in_flight = watch::Sender::new(0);
-        let (requests, mut phase) = (in_flight.subscribe(), self.phase.clone());
+        let requests = in_flight.subscribe();
+        let mut phase = self.phase.clone();
         let service = service_fn(|request| {
             let running = InFlightRequestCountGuard::begin(&in_flight);
             Arc::clone(&self).answer(request, Arc::clone(&connection), running)
@@ -231,7 +217,7 @@ impl PortState {
             .header_read_timeout(IDLE);
         let mut serving = pin!(builder.serve_connection(TokioIo::new(io), service));
         let grace_period = tokio::select! {
-            ended = serving.as_mut() => return self.ended(proxy, ended),
+            ended = serving.as_mut() => return self.log_end(proxy, ended),
             () = ShutdownPhase::Closing.reached(&mut phase) => CLOSING_TIMEOUT,
             () = self.crowded_while_idle(requests) => CLOSING_TIMEOUT,
             () = connection.lost.notified() => LEAVING_TIMEOUT,
@@ -278,7 +264,7 @@ impl PortState {
         self.refuse(address, why);
     }
 
-    fn ended(&self, proxy: SocketAddr, ended: hyper::Result<()>) {
+    fn log_end(&self, proxy: SocketAddr, ended: hyper::Result<()>) {
         match ended {
             Err(error) if error.is_parse() => {
                 let reason = format!(
@@ -310,7 +296,8 @@ impl PortState {
         connection: Arc<ProxyConnection>,
         running: InFlightRequestCountGuard,
     ) -> Result<Response, Infallible> {
-        let (headers, proxy) = (request.headers(), connection.proxy);
+        let headers = request.headers();
+        let proxy = connection.proxy;
         if is_without_tls(headers) {
             return Ok((StatusCode::FORBIDDEN, NEEDS_TLS).into_response());
         }

@@ -126,12 +126,13 @@ impl Remote {
     /// reads nothing for one to two minutes, its connection is closed.
     pub fn answer_in_stream(&self, body: Body, slot: Option<OwnedSemaphorePermit>) -> Body {
         let parts = Arc::new(AtomicUsize::new(0));
-        let (seen, untaken) = (Arc::clone(&parts), Arc::clone(&self.untaken));
-        let watched = async move {
+        let progress = Arc::clone(&parts);
+        let untaken = Arc::clone(&self.untaken);
+        let watchdog = async move {
             loop {
-                let before = seen.load(Ordering::Relaxed);
+                let before = progress.load(Ordering::Relaxed);
                 sleep(READ_TIMEOUT).await;
-                if before % 2 == 1 && before == seen.load(Ordering::Relaxed) {
+                if before % 2 == 1 && before == progress.load(Ordering::Relaxed) {
                     untaken.given_up.notify_one();
                 }
             }
@@ -139,7 +140,7 @@ impl Remote {
         Body::new(ReadTrackingResponseBody {
             body,
             parts,
-            _deadline: slot.as_ref().map(|_| ReadDeadline(tokio::spawn(watched))),
+            _deadline: slot.as_ref().map(|_| ReadDeadline(tokio::spawn(watchdog))),
             _slot: slot,
         })
     }
@@ -156,11 +157,8 @@ impl Remote {
         };
         if self.holder == Holder::Other {
             room._of_address = Arc::clone(&self.load.long).acquire_owned().await.ok();
-            room._shared = Some(
-                all.0
-                    .turn(Some(SourceAddress::from_ip(self.address.ip())))
-                    .await,
-            );
+            let source = SourceAddress::from_ip(self.address.ip());
+            room._shared = Some(all.0.turn(Some(source)).await);
         }
         room
     }
