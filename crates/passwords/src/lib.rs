@@ -163,8 +163,11 @@ impl HashPool {
             None,
         )
         .or_fault("reading the Argon2id settings")?;
-        within_bounds(&params)?;
-        let nobody = random_hash(&params, entropy.as_ref())?;
+        if let Some((what, value, limit)) = over_bounds(&params, MEMORY_KIB_MAX) {
+            let why = format!("{what}: {value} is more than {limit}");
+            return Err(Fault::new("reading the Argon2id parameters", why));
+        }
+        let dummy_hash = random_hash(&params, entropy.as_ref())?;
         // A semaphore has fewer permits than a `u32` on machines with 32 bits.
         let permits_max = u32::try_from(Semaphore::MAX_PERMITS).unwrap_or(u32::MAX);
         let server_memory_kib = settings.server_memory_kib;
@@ -182,7 +185,7 @@ impl HashPool {
             server_memory_kib,
             length_min: settings.length_min,
             shared_networks: settings.shared_networks,
-            dummy_hash: nobody,
+            dummy_hash,
         })
     }
 
@@ -243,24 +246,22 @@ impl HashPool {
         let is_outdated = !self.is_up_to_date(&verifier);
         let memory_kib = memory_kib_of(&verifier).max(self.params.m_cost());
         let key = self.key(scope, verifier.as_str(), &password);
-        let matches = part(
-            "password",
-            self.on_pool(&self.checks, key, priority, memory_kib, move |workspace| {
-                for text in password.spellings() {
-                    if verify(text.as_bytes(), &verifier, workspace)? {
-                        return Ok(true);
-                    }
-                    if is_outdated {
-                        // Verifying a cheap imported hash is faster than verifying the dummy hash
-                        // for an unknown account. So the dummy hash is verified too, or the
-                        // duration would reveal that the account exists.
-                        verify(text.as_bytes(), &dummy, workspace)?;
-                    }
+        let job = move |workspace: &mut Workspace| -> Result<bool, Fault> {
+            for text in password.spellings() {
+                if verify(text.as_bytes(), &verifier, workspace)? {
+                    return Ok(true);
                 }
-                Ok::<_, Fault>(false)
-            }),
-        );
-        Ok(matches.await? && has_verifier)
+                if is_outdated {
+                    // Verifying a cheap imported hash is faster than verifying the dummy hash for
+                    // an unknown account. So the dummy hash is verified too, or the duration would
+                    // reveal that the account exists.
+                    verify(text.as_bytes(), &dummy, workspace)?;
+                }
+            }
+            Ok(false)
+        };
+        let matches = self.on_pool(&self.checks, key, priority, memory_kib, job);
+        Ok(part("password", matches).await? && has_verifier)
     }
 
     /// Returns true if a stored password hash has the algorithm and the parameters that this server
@@ -426,16 +427,6 @@ fn verify(
     let scheme = ParsedPasswordHash::parse(verifier.as_str());
     let scheme = scheme.or_fault("using a stored password verifier")?;
     Ok(scheme.verify(password, workspace))
-}
-
-fn within_bounds(params: &Params) -> Result<(), Fault> {
-    match over_bounds(params, MEMORY_KIB_MAX) {
-        None => Ok(()),
-        Some((what, value, limit)) => {
-            let why = format!("{what}: {value} is more than {limit}");
-            Err(Fault::new("reading the Argon2id parameters", why))
-        }
-    }
 }
 
 /// Returns the first Argon2 parameter that exceeds its limit: name, value and limit.

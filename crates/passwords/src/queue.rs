@@ -38,31 +38,31 @@ pub enum PasswordHashPriority {
 /// Priority queue of requests that wait for a thread to hash a password.
 #[derive(Debug)]
 pub(super) struct PasswordHashQueue {
-    state: Mutex<PasswordHashQueueState>,
+    state: Mutex<State>,
     turns_max: usize,
     waiting_max: usize,
 }
 
 #[derive(Debug)]
-struct PasswordHashQueueState {
+struct State {
     free: usize,
-    waiting: BTreeMap<PasswordHashQueuePosition, QueuedPasswordHashRequest>,
+    waiting: BTreeMap<Position, Waiter>,
     next: u64,
 }
 
 /// Position in the queue for password hashing: priority (lower is earlier), then order of arrival.
-type PasswordHashQueuePosition = (u32, u64);
+type Position = (u32, u64);
 
 #[derive(Debug)]
-struct QueuedPasswordHashRequest {
+struct Waiter {
     from: Option<SourceAddress>,
-    turn: oneshot::Sender<PasswordHashingPermit>,
+    turn: oneshot::Sender<Permit>,
 }
 
 /// Permission to hash one password on the thread pool. Dropping it passes the slot to the next
 /// request in the queue.
 #[derive(Debug)]
-pub(super) struct PasswordHashingPermit {
+pub(super) struct Permit {
     queue: Arc<PasswordHashQueue>,
     /// Memory that the previous hash in this slot has left.
     pub(super) workspace: Workspace,
@@ -71,12 +71,12 @@ pub(super) struct PasswordHashingPermit {
 /// Error for a refused login or password change: the queue for password hashing is full of requests
 /// with a higher priority.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct PasswordHashQueueFull;
+pub(super) struct QueueFull;
 
 impl PasswordHashQueue {
     pub(super) fn new(turns_max: usize, waiting_max: usize) -> Arc<Self> {
         Arc::new(Self {
-            state: Mutex::new(PasswordHashQueueState {
+            state: Mutex::new(State {
                 free: turns_max,
                 waiting: BTreeMap::new(),
                 next: 0,
@@ -90,15 +90,22 @@ impl PasswordHashQueue {
     pub(super) async fn turn(
         self: &Arc<Self>,
         priority: PasswordHashPriority,
-    ) -> Result<PasswordHashingPermit, PasswordHashQueueFull> {
-        let (place, turn) = match self.enter(priority)? {
-            Admission::Turn(turn) => return Ok(turn),
-            Admission::Waits(place, turn) => (place, turn),
+    ) -> Result<Permit, QueueFull> {
+        let (place, turn) = {
+            let mut state = self.state.lock();
+            if state.free > 0 {
+                state.free -= 1;
+                return Ok(Permit {
+                    queue: Arc::clone(self),
+                    workspace: Workspace::default(),
+                });
+            }
+            state.enqueue(priority, self.waiting_max)?
         };
-        let _guard = QueuedHashRequestGuard { queue: self, place };
+        let _guard = WaiterGuard { queue: self, place };
         // The sender is dropped if a request with a higher priority has removed this one from the
         // full queue.
-        turn.await.map_err(|_| PasswordHashQueueFull)
+        turn.await.map_err(|_| QueueFull)
     }
 
     /// Number of passwords that are being hashed or wait to be hashed.
@@ -110,38 +117,6 @@ impl PasswordHashQueue {
     /// Maximum number of passwords that wait to be hashed.
     pub(super) fn waiting_max(&self) -> usize {
         self.waiting_max
-    }
-
-    fn enter(
-        self: &Arc<Self>,
-        priority: PasswordHashPriority,
-    ) -> Result<Admission, PasswordHashQueueFull> {
-        let mut state = self.state.lock();
-        if state.free > 0 {
-            state.free -= 1;
-            return Ok(Admission::Turn(PasswordHashingPermit {
-                queue: Arc::clone(self),
-                workspace: Workspace::default(),
-            }));
-        }
-        let place = (state.rank(priority), state.next);
-        if state.waiting.len() >= self.waiting_max {
-            let last = state.waiting.last_entry().ok_or(PasswordHashQueueFull)?;
-            if *last.key() < place {
-                return Err(PasswordHashQueueFull);
-            }
-            last.remove();
-        }
-        state.next += 1;
-        let from = match priority {
-            PasswordHashPriority::Known => None,
-            PasswordHashPriority::Unknown { from, .. } => from,
-        };
-        let (turn, receiver) = oneshot::channel();
-        state
-            .waiting
-            .insert(place, QueuedPasswordHashRequest { from, turn });
-        Ok(Admission::Waits(place, receiver))
     }
 }
 
@@ -156,39 +131,55 @@ impl PasswordHashPriority {
     }
 }
 
-impl PasswordHashQueueState {
+impl State {
+    /// Adds a waiting request. If the queue is full, refuses the request with the lowest priority.
+    fn enqueue(
+        &mut self,
+        priority: PasswordHashPriority,
+        waiting_max: usize,
+    ) -> Result<(Position, oneshot::Receiver<Permit>), QueueFull> {
+        let place = (self.rank(priority), self.next);
+        if self.waiting.len() >= waiting_max {
+            let last = self.waiting.last_entry().ok_or(QueueFull)?;
+            if *last.key() < place {
+                return Err(QueueFull);
+            }
+            last.remove();
+        }
+        self.next += 1;
+        let from = match priority {
+            PasswordHashPriority::Known => None,
+            PasswordHashPriority::Unknown { from, .. } => from,
+        };
+        let (turn, receiver) = oneshot::channel();
+        self.waiting.insert(place, Waiter { from, turn });
+        Ok((place, receiver))
+    }
+
     fn rank(&self, priority: PasswordHashPriority) -> u32 {
         let PasswordHashPriority::Unknown { from, failures } = priority else {
             return 0;
         };
-        let same = |waiting: &&QueuedPasswordHashRequest| from.is_some() && waiting.from == from;
+        let same = |waiting: &&Waiter| from.is_some() && waiting.from == from;
         let ahead = self.waiting.values().filter(same).count();
         let ahead = u32::try_from(ahead).unwrap_or(u32::MAX);
         failures.saturating_add(ahead).saturating_add(1)
     }
 }
 
-enum Admission {
-    Turn(PasswordHashingPermit),
-    Waits(
-        PasswordHashQueuePosition,
-        oneshot::Receiver<PasswordHashingPermit>,
-    ),
-}
-
 /// Removes a request from the queue for password hashing when its caller stops waiting.
-struct QueuedHashRequestGuard<'a> {
+struct WaiterGuard<'a> {
     queue: &'a PasswordHashQueue,
-    place: PasswordHashQueuePosition,
+    place: Position,
 }
 
-impl Drop for QueuedHashRequestGuard<'_> {
+impl Drop for WaiterGuard<'_> {
     fn drop(&mut self) {
         self.queue.state.lock().waiting.remove(&self.place);
     }
 }
 
-impl Drop for PasswordHashingPermit {
+impl Drop for Permit {
     fn drop(&mut self) {
         let next = {
             let mut state = self.queue.state.lock();
@@ -224,9 +215,8 @@ mod tests {
         }
     }
 
-    type WaitingHashRequest<'a> = Pin<
-        Box<dyn Future<Output = Result<PasswordHashingPermit, PasswordHashQueueFull>> + Send + 'a>,
-    >;
+    type WaitingHashRequest<'a> =
+        Pin<Box<dyn Future<Output = Result<Permit, QueueFull>> + Send + 'a>>;
 
     async fn waits(
         queue: &Arc<PasswordHashQueue>,
@@ -280,9 +270,9 @@ mod tests {
         let running = queue.turn(PasswordHashPriority::Known).await.expect("free");
         let guesser = waits(&queue, stranger("10.0.0.1:1", 7)).await;
         let worse = queue.turn(stranger("10.0.0.2:1", 8)).await;
-        assert_eq!(worse.map(drop), Err(PasswordHashQueueFull));
+        assert_eq!(worse.map(drop), Err(QueueFull));
         let known = waits(&queue, PasswordHashPriority::Known).await;
-        assert_eq!(guesser.await.map(drop), Err(PasswordHashQueueFull));
+        assert_eq!(guesser.await.map(drop), Err(QueueFull));
         drop(running);
         assert!(known.await.is_ok());
         assert_eq!(queue.len(), 0);

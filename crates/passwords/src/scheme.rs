@@ -153,7 +153,7 @@ pub fn has_hash_scheme(text: &str) -> bool {
 
 /// Password hash, parsed into the parameters that are needed to check a password.
 pub(super) enum ParsedPasswordHash<'t> {
-    Argon2(Box<(PasswordHash, Params)>),
+    Argon2(Box<PasswordHash>, Params),
     Bcrypt {
         key: BcryptKeyDerivation,
         cost: u32,
@@ -237,47 +237,47 @@ impl ShaVariant {
     }
 }
 
-const ARGON2: PasswordHashSchemeExample = PasswordHashSchemeExample {
+const ARGON2: SchemeSyntax = SchemeSyntax {
     scheme: "Argon2",
     example: "$argon2id$v=19$m=19456,t=2,p=1$SALT$HASH",
 };
-const BCRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
+const BCRYPT: SchemeSyntax = SchemeSyntax {
     scheme: "bcrypt",
     example: "$2b$12$ followed by 53 characters (letters, digits, `.` and `/`)",
 };
-const SHA512_CRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
+const SHA512_CRYPT: SchemeSyntax = SchemeSyntax {
     scheme: "sha512-crypt",
     example: "$6$SALT$HASH or $6$rounds=5000$SALT$HASH, where HASH has 86 characters",
 };
-const SHA256_CRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
+const SHA256_CRYPT: SchemeSyntax = SchemeSyntax {
     scheme: "sha256-crypt",
     example: "$5$SALT$HASH or $5$rounds=5000$SALT$HASH, where HASH has 43 characters",
 };
-const YESCRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
+const YESCRYPT: SchemeSyntax = SchemeSyntax {
     scheme: "yescrypt",
     example: "$y$j9T$SALT$HASH, where HASH has 43 characters",
 };
-const PBKDF2: PasswordHashSchemeExample = PasswordHashSchemeExample {
+const PBKDF2: SchemeSyntax = SchemeSyntax {
     scheme: "PBKDF2",
     example: "$pbkdf2-sha256$i=600000,l=32$SALT$HASH, $pbkdf2-sha256$600000$SALT$HASH or \
               {PBKDF2-SHA256}600000$SALT$HASH",
 };
-const SCRYPT: PasswordHashSchemeExample = PasswordHashSchemeExample {
+const SCRYPT: SchemeSyntax = SchemeSyntax {
     scheme: "scrypt",
     example: "$scrypt$ln=17,r=8,p=1$SALT$HASH",
 };
-const PLAIN: PasswordHashSchemeExample = PasswordHashSchemeExample {
+const PLAIN: SchemeSyntax = SchemeSyntax {
     scheme: "LDAP",
     example: "{SSHA} followed by the base64-encoded hash and salt",
 };
 
 /// Name and example of a password hash scheme, for error messages.
-struct PasswordHashSchemeExample {
+struct SchemeSyntax {
     scheme: &'static str,
     example: &'static str,
 }
 
-impl PasswordHashSchemeExample {
+impl SchemeSyntax {
     fn malformed(&self) -> UnsupportedHash {
         UnsupportedHash::Malformed {
             scheme: self.scheme,
@@ -382,10 +382,9 @@ impl<'t> ParsedPasswordHash<'t> {
     /// Returns true if the password hash is an Argon2id hash of the current version with exactly
     /// these parameters.
     pub(super) fn is_argon2id_of(&self, own: &Params) -> bool {
-        let Self::Argon2(argon2) = self else {
+        let Self::Argon2(phc, params) = self else {
             return false;
         };
-        let (phc, params) = argon2.as_ref();
         let cost = |params: &Params| (params.m_cost(), params.t_cost(), params.p_cost());
         phc.algorithm == Algorithm::Argon2id.ident()
             && phc.version == Some(Version::V0x13.into())
@@ -398,7 +397,7 @@ impl<'t> ParsedPasswordHash<'t> {
         // The table of scrypt and yescrypt has `n` blocks of 128 times `r` bytes.
         let table_kib = |n: u64, r: u32| u32::try_from(n * u64::from(r) / 8).unwrap_or(u32::MAX);
         match self {
-            Self::Argon2(argon2) => argon2.1.m_cost(),
+            Self::Argon2(_, params) => params.m_cost(),
             Self::Scrypt { params, .. } => table_kib(1 << params.log_n(), params.r()),
             Self::Yescrypt { params, .. } => table_kib(params.n(), params.r()),
             Self::Bcrypt { .. }
@@ -412,13 +411,12 @@ impl<'t> ParsedPasswordHash<'t> {
 
     /// Returns true if the password matches this stored hash.
     pub(super) fn verify(&self, password: &[u8], workspace: &mut Workspace) -> bool {
-        if !matches!(self, Self::Argon2(_)) {
+        if !matches!(self, Self::Argon2(..)) {
             // Only the memory of this hash was reserved.
             workspace.free();
         }
         match self {
-            Self::Argon2(argon2) => {
-                let (phc, params) = argon2.as_ref();
+            Self::Argon2(phc, params) => {
                 let mut matches = || {
                     let algorithm = Algorithm::try_from(phc.algorithm.as_str()).ok()?;
                     let version = Version::try_from(phc.version?).ok()?;
@@ -466,18 +464,13 @@ impl<'t> ParsedPasswordHash<'t> {
                 salt,
                 hash,
             } => {
+                let pbkdf2 = match function {
+                    ShaVariant::Sha1 => pbkdf2_hmac::<Sha1>,
+                    ShaVariant::Sha256 => pbkdf2_hmac::<Sha256>,
+                    ShaVariant::Sha512 => pbkdf2_hmac::<Sha512>,
+                };
                 let mut computed = vec![0; hash.len()];
-                match function {
-                    ShaVariant::Sha1 => {
-                        pbkdf2_hmac::<Sha1>(password, salt, *iterations, &mut computed)
-                    }
-                    ShaVariant::Sha256 => {
-                        pbkdf2_hmac::<Sha256>(password, salt, *iterations, &mut computed);
-                    }
-                    ShaVariant::Sha512 => {
-                        pbkdf2_hmac::<Sha512>(password, salt, *iterations, &mut computed);
-                    }
-                }
+                pbkdf2(password, salt, *iterations, &mut computed);
                 same(&computed, hash)
             }
             Self::Scrypt { params, salt, hash } => {
@@ -525,20 +518,20 @@ fn without_prefix<'t>(text: &'t str, prefix: &str) -> Option<&'t str> {
 fn argon2(text: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || ARGON2.malformed();
     let mut phc = PasswordHash::new(text).map_err(|_| malformed())?;
-    let known = Algorithm::try_from(phc.algorithm.as_str()).is_ok();
+    let is_known_algorithm = Algorithm::try_from(phc.algorithm.as_str()).is_ok();
     // The reference implementation wrote no version before 0x13. The crate `argon2` would assume
     // the newest one.
     let version = *phc.version.get_or_insert(Version::V0x10.into());
-    let version = Version::try_from(version).is_ok();
+    let is_known_version = Version::try_from(version).is_ok();
     let long_enough = phc.hash.is_some_and(|hash| hash.len() >= HASH_BYTES_MIN);
-    if !known || !version || phc.salt.is_none() || !long_enough {
+    if !is_known_algorithm || !is_known_version || phc.salt.is_none() || !long_enough {
         return Err(malformed());
     }
     let params = Params::try_from(&phc).map_err(|_| malformed())?;
     if let Some((what, value, most)) = over_bounds(&params, IMPORTED_MEMORY_KIB_MAX) {
         ARGON2.bounded(what, value.into(), most.into())?;
     }
-    Ok(ParsedPasswordHash::Argon2(Box::new((phc, params))))
+    Ok(ParsedPasswordHash::Argon2(Box::new(phc), params))
 }
 
 /// Parses a bcrypt hash without its first `$`.
@@ -619,12 +612,14 @@ fn is_crypt_base64(text: &str) -> bool {
 fn yescrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let malformed = || YESCRYPT.malformed();
     let parts: Vec<_> = rest.split('$').collect();
-    // Three characters encode the flavour, `N` and `r`, as libxcrypt writes them. Additional
-    // characters could set an unbounded time cost.
-    let (&[cost, salt, hash], Some(3)) = (parts.as_slice(), parts.first().map(|part| part.len()))
-    else {
+    let &[cost, salt, hash] = parts.as_slice() else {
         return Err(malformed());
     };
+    // Three characters encode the flavour, `N` and `r`, as libxcrypt writes them. Additional
+    // characters could set an unbounded time cost.
+    if cost.len() != 3 {
+        return Err(malformed());
+    }
     let params: yescrypt::Params = cost.parse().map_err(|_| malformed())?;
     let bytes = params.n().saturating_mul(128 * u64::from(params.r()));
     YESCRYPT.bounded("number of bytes", bytes, SCRYPT_BYTES_MAX)?;
@@ -653,11 +648,8 @@ fn pbkdf2(rest: &str, function: ShaVariant) -> Result<ParsedPasswordHash<'_>, Un
         return Err(malformed());
     }
     let iterations = PBKDF2.number(iterations)?;
-    PBKDF2.bounded(
-        "number of iterations",
-        iterations,
-        PBKDF2_ITERATIONS_MAX.into(),
-    )?;
+    let iterations_max = PBKDF2_ITERATIONS_MAX.into();
+    PBKDF2.bounded("number of iterations", iterations, iterations_max)?;
     let iterations = u32::try_from(iterations).map_err(|_| malformed())?;
     if iterations == 0 {
         return Err(malformed());
@@ -681,11 +673,9 @@ fn scrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
         .and_then(|rest| rest.split_once(",r="));
     let (ln, cost) = cost.ok_or_else(malformed)?;
     let (r, p) = cost.split_once(",p=").ok_or_else(malformed)?;
-    let (ln, r, p) = (
-        SCRYPT.number::<u8>(ln)?,
-        SCRYPT.number::<u32>(r)?,
-        SCRYPT.number::<u32>(p)?,
-    );
+    let ln: u8 = SCRYPT.number(ln)?;
+    let r: u32 = SCRYPT.number(r)?;
+    let p: u32 = SCRYPT.number(p)?;
     let n = 1_u64.checked_shl(ln.into()).unwrap_or(u64::MAX);
     let bytes = 128_u64.saturating_mul(n).saturating_mul(r.into());
     let bytes = bytes.saturating_mul(p.into());

@@ -3,7 +3,7 @@
 use base64ct::{Base64ShaCrypt, Encoding as _};
 use md5::{Digest as _, Md5};
 
-use super::{PasswordHashSchemeExample, UnsupportedHash, is_crypt_base64, same};
+use super::{SchemeSyntax, UnsupportedHash, is_crypt_base64, same};
 
 const SALT_BYTES_MAX: usize = 8;
 const HASH_CHARS: usize = 22;
@@ -11,7 +11,7 @@ const ROUNDS: usize = 1_000;
 /// Order in which the bytes of the digest are encoded.
 const ORDER: [usize; 16] = [12, 6, 0, 13, 7, 1, 14, 8, 2, 15, 9, 3, 5, 10, 4, 11];
 
-const APR1: PasswordHashSchemeExample = PasswordHashSchemeExample {
+const APR1: SchemeSyntax = SchemeSyntax {
     scheme: "apr1",
     example: "$apr1$SALT$HASH, where HASH has 22 characters",
 };

@@ -3,9 +3,9 @@
 
 use base64::Engine as _;
 
-use super::{ANY_BASE64, PasswordHashSchemeExample, UnsupportedHash};
+use super::{ANY_BASE64, SchemeSyntax, UnsupportedHash};
 
-const DJANGO: PasswordHashSchemeExample = PasswordHashSchemeExample {
+const DJANGO: SchemeSyntax = SchemeSyntax {
     scheme: "Django",
     example: "pbkdf2_sha256$600000$SALT$HASH or scrypt$16384$SALT$8$1$HASH",
 };

@@ -5,7 +5,7 @@ use base64ct::{Base64ShaCrypt, Encoding as _};
 use md5::Md5;
 use sha2::Sha512;
 
-use super::{PasswordHashSchemeExample, UnsupportedHash, digest, is_crypt_base64, same};
+use super::{SchemeSyntax, UnsupportedHash, digest, is_crypt_base64, same};
 
 /// Maximum cost of an accepted hash. The number of rounds is 2 to the power of the cost.
 const COST_MAX: u64 = 20;
@@ -13,7 +13,7 @@ const SALT_CHARS: usize = 8;
 /// Digits of the cost, which is one character.
 const COST_DIGITS: &str = "./0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
-const PHPASS: PasswordHashSchemeExample = PasswordHashSchemeExample {
+const PHPASS: SchemeSyntax = SchemeSyntax {
     scheme: "phpass",
     example: "$P$ or $H$ followed by 31 characters, or $S$ followed by 52 (letters, digits, `.` \
         and `/`)",
