@@ -78,7 +78,7 @@ pub struct Remote {
     pub certificate: Option<Issuance>,
     /// List of revoked TLS certificates.
     pub revoked: RevocationList,
-    untaken: Arc<UnreadResponseLimits>,
+    unread: Arc<UnreadResponseLimits>,
     load: Arc<SourceLoad>,
     /// True once the client has flooded the connection with HTTP/2 frames.
     flooded: Arc<AtomicBool>,

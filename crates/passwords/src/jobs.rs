@@ -79,7 +79,8 @@ impl<T: Clone> Jobs<T> {
     /// Registers a job, and returns it with the sender for its result. Evicts the oldest job if the
     /// table is full.
     pub(super) fn insert(&self, key: Key) -> (watch::Sender<Outcome<T>>, Job<T>) {
-        let (mut jobs, now) = (self.0.lock(), Instant::now());
+        let mut jobs = self.0.lock();
+        let now = Instant::now();
         jobs.retain(|_, job| now < job.until);
         if jobs.len() >= KEPT_MAX {
             let oldest = jobs.values().map(|job| job.until).min();

@@ -543,8 +543,9 @@ fn bcrypt(text: &str, key: BcryptKeyDerivation) -> Result<ParsedPasswordHash<'_>
     let (cost, salt_and_hash) = rest.split_once('$').ok_or_else(malformed)?;
     let cost: u32 = BCRYPT.number(cost)?;
     let (salt, hash) = salt_and_hash.split_at_checked(22).ok_or_else(malformed)?;
-    let decoded = |text| BCRYPT_BASE64.decode(text).map_err(|_| malformed());
-    let (salt, hash) = (decoded(salt)?, decoded(hash)?);
+    let decode = |text| BCRYPT_BASE64.decode(text).map_err(|_| malformed());
+    let salt = decode(salt)?;
+    let hash = decode(hash)?;
     let salt = <[u8; 16]>::try_from(salt).map_err(|_| malformed())?;
     if cost < 4 || hash.len() != BCRYPT_HASH_BYTES {
         return Err(malformed());
@@ -623,8 +624,9 @@ fn yescrypt(rest: &str) -> Result<ParsedPasswordHash<'_>, UnsupportedHash> {
     let params: yescrypt::Params = cost.parse().map_err(|_| malformed())?;
     let bytes = params.n().saturating_mul(128 * u64::from(params.r()));
     YESCRYPT.bounded("number of bytes", bytes, SCRYPT_BYTES_MAX)?;
-    let decoded = |text| Base64ShaCrypt::decode_vec(text).map_err(|_| malformed());
-    let (salt, hash) = (decoded(salt)?, decoded(hash)?);
+    let decode = |text| Base64ShaCrypt::decode_vec(text).map_err(|_| malformed());
+    let salt = decode(salt)?;
+    let hash = decode(hash)?;
     if hash.len() == 32 && salt.len() <= SALT_BYTES_MAX {
         Ok(ParsedPasswordHash::Yescrypt { params, salt, hash })
     } else {

@@ -42,7 +42,7 @@ const BATCH_MAX: usize = 1024;
 const BATCH_DELAY: Duration = Duration::from_millis(5);
 /// Time-out for sending an audit log line to syslog, and for writing the last line when the server
 /// stops.
-const PATIENCE: Duration = Duration::from_secs(1);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause before a failed write to the audit log is repeated.
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// Value of the setting `audit_log` that selects syslog instead of a file.
@@ -202,7 +202,7 @@ impl AuditLineQueue {
         let (sender, receiver) = oneshot::channel();
         self.enqueue(line, Some(sender));
         // The thread that writes the audit log reports errors, so the result is ignored here.
-        let _ = timeout(PATIENCE, receiver).await;
+        let _ = timeout(WRITE_TIMEOUT, receiver).await;
     }
 
     fn enqueue(&self, line: AuditLine, written: Option<oneshot::Sender<()>>) {

@@ -40,7 +40,7 @@ pub(super) const TABLE: Table<TargetId, ProvisioningTarget> =
 /// Copies at SCIM targets. Key: the target's `since` (8 bytes, big-endian) and the item. An item is
 /// the id of the object, and the id of the group or zeros (16 bytes each). Value: `RemoteCopy`.
 pub(super) const COPIES: StateTable = table(38, "remote_copies", |_, key, value| {
-    item_in(key, 8)?;
+    decode_item(key, 8)?;
     decode_copy(value).map(drop)
 });
 
@@ -62,7 +62,7 @@ impl ReadView {
     pub fn due_copies(&self, since: Revision, limit: usize) -> Result<Vec<(Time, Item)>, Fault> {
         let prefix = since.0.to_be_bytes();
         first_with_prefix(self.rows(), &DUE, &prefix, None, limit, |key, _| {
-            let item = item_in(key, 16)?;
+            let item = decode_item(key, 16)?;
             let due = key[8..16].try_into().or_fault("reading a stored time")?;
             Ok((Time(u64::from_be_bytes(due)), item))
         })
@@ -111,7 +111,7 @@ pub(super) fn copies_of(
 ) -> Result<BTreeMap<Item, RemoteCopy>, Fault> {
     let prefix = [&since.0.to_be_bytes()[..], object.as_bytes()].concat();
     let copies = rows_with_prefix(rows, &COPIES, &prefix, |key, value| {
-        Ok((item_in(key, 8)?, decode_copy(value)?))
+        Ok((decode_item(key, 8)?, decode_copy(value)?))
     })?;
     Ok(copies.into_iter().collect())
 }
@@ -124,7 +124,7 @@ pub(super) fn items(
 ) -> Result<Vec<Item>, Fault> {
     let prefix = since.0.to_be_bytes();
     let after = after.map(|item| copy_key(since, None, &item));
-    let item = |key: &[u8], _: &[u8]| item_in(key, 8);
+    let item = |key: &[u8], _: &[u8]| decode_item(key, 8);
     first_with_prefix(rows, &COPIES, &prefix, after.as_deref(), limit, item)
 }
 
@@ -158,7 +158,7 @@ fn copy_key(since: Revision, due: Option<Time>, item: &Item) -> Vec<u8> {
 }
 
 /// Decodes the item with which a key ends, from the byte `start` on.
-fn item_in(key: &[u8], start: usize) -> Result<Item, Fault> {
+fn decode_item(key: &[u8], start: usize) -> Result<Item, Fault> {
     let (object, group) = key
         .get(start..)
         .and_then(|rest| rest.split_at_checked(16))
@@ -177,7 +177,7 @@ fn check_target(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result
 }
 
 fn check_due(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    item_in(key, 16)?;
+    decode_item(key, 16)?;
     let copy = batch.get(&COPIES, &[&key[..8], &key[16..]].concat(), decode_copy)?;
     let due = copy.and_then(|copy| copy.due);
     let is_valid = due.is_some_and(|due| due.0.to_be_bytes() == key[8..16]) && value.is_empty();

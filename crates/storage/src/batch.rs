@@ -300,10 +300,10 @@ impl<'t> TableWriteBatch<'t> {
             return;
         }
         if let Some(value) = before {
-            self.sum.subtract(row_sum::of_row(table, key, value));
+            self.sum.subtract(row_sum::hash_row(table, key, value));
         }
         if let Some(value) = now {
-            self.sum.add(row_sum::of_row(table, key, value));
+            self.sum.add(row_sum::hash_row(table, key, value));
         }
     }
 

@@ -53,7 +53,7 @@ pub(crate) struct ChecksummedFile {
     file: Box<dyn RandomAccessStateFile>,
     damage: DamageReporter,
     head: Mutex<Head>,
-    sums: RwLock<FileBlockChecksums>,
+    sums: RwLock<Checksums>,
     /// Whether one version of the first content block is unreadable, so that the other version may
     /// be outdated.
     may_be_outdated: bool,
@@ -63,7 +63,7 @@ pub(crate) struct ChecksummedFile {
 #[derive(Debug)]
 struct Head {
     /// The block as of the last call of `sync_data`. Only this version is ever written.
-    committed: ChecksummedFileFirstBlock,
+    committed: FirstBlock,
     /// Content that was written since that call.
     uncommitted: Option<[u8; HEAD_BYTES]>,
     is_coalescing: bool,
@@ -78,7 +78,7 @@ impl Head {
 
 /// The first content block of a file with checksums, and the metadata that is stored with it.
 #[derive(Debug)]
-struct ChecksummedFileFirstBlock {
+struct FirstBlock {
     content: [u8; HEAD_BYTES],
     /// Number of blocks in the file's content, including the first block.
     blocks: u64,
@@ -90,10 +90,10 @@ struct ChecksummedFileFirstBlock {
 
 /// Checksums of all blocks of the file, in memory.
 #[derive(Debug, Default)]
-struct FileBlockChecksums {
+struct Checksums {
     /// Checksum of each block; 0 for a block that was never written. The item for the first block
     /// is unused.
-    of: Vec<u32>,
+    by_block: Vec<u32>,
     /// Groups of blocks whose checksums have changed since they were last written to the file.
     changed: BTreeSet<u64>,
 }
@@ -105,26 +105,26 @@ impl ChecksummedFile {
         file: Box<dyn RandomAccessStateFile>,
         damage: DamageReporter,
     ) -> io::Result<Self> {
-        let damaged = |why: &str| damage.found(format!("the state file: {why}"));
+        let damaged = |why: &str| damage.report(format!("the state file: {why}"));
         let size = file.size()?;
         let (mut head, may_be_outdated) = if size == 0 {
-            (ChecksummedFileFirstBlock::empty(), false)
+            (FirstBlock::empty(), false)
         } else {
             read_head(&*file, size, damaged)?
         };
-        let mut sums = FileBlockChecksums::default();
+        let mut sums = Checksums::default();
         if size > 0 {
-            let found = blocks_of(size).ok_or_else(|| {
+            let blocks = blocks_of(size).ok_or_else(|| {
                 damaged(&format!("{size} bytes are not a whole number of blocks"))
             })?;
-            if found < head.blocks {
+            if blocks < head.blocks {
                 let expected = size_of_blocks(head.blocks);
                 let why =
                     format!("it is truncated: it has {size} bytes, but should have {expected}");
                 return Err(damaged(&why));
             }
-            head.blocks = found;
-            sums.of = read_sums(&*file, found)?;
+            head.blocks = blocks;
+            sums.by_block = read_sums(&*file, blocks)?;
         }
         Ok(Self {
             file,
@@ -195,7 +195,7 @@ impl ChecksummedFile {
                 let why = format!(
                     "the state file: the data at byte {offset} is not what was written there"
                 );
-                return Err(self.damage.found(why));
+                return Err(self.damage.report(why));
             }
         }
         Ok(())
@@ -208,7 +208,7 @@ impl ChecksummedFile {
         }
         let offset = block_offset(block);
         let why = format!("the state file: the data at byte {offset} cannot be read: {error}");
-        self.damage.found(why)
+        self.damage.report(why)
     }
 
     /// Writes consecutive whole blocks, whose checksums are stored in the same block, and updates
@@ -235,7 +235,7 @@ impl ChecksummedFile {
     }
 
     /// Writes the first block if it has changed.
-    fn write_head(&self, head: &mut ChecksummedFileFirstBlock) -> io::Result<()> {
+    fn write_head(&self, head: &mut FirstBlock) -> io::Result<()> {
         if head.changed {
             head.changed = false;
             head.version += 1;
@@ -257,7 +257,7 @@ impl RandomAccessStateFile for ChecksummedFile {
     }
 
     fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        for FileBlockIoRange { block, skip, range } in io_ranges(offset, out.len()) {
+        for IoRange { block, skip, range } in io_ranges(offset, out.len()) {
             let out = &mut out[range];
             if block == 0 {
                 let content = self.head.lock().content();
@@ -299,7 +299,7 @@ impl RandomAccessStateFile for ChecksummedFile {
             head.changed = true;
         }
         let mut sums = self.sums.write();
-        sums.of
+        sums.by_block
             .resize(usize::try_from(blocks).map_err(io::Error::other)?, 0);
         if shrinks {
             // Remove the checksums of blocks beyond the new end of the file. Otherwise blocks that
@@ -331,7 +331,7 @@ impl RandomAccessStateFile for ChecksummedFile {
 
     fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
         let mut head = self.head.lock();
-        for FileBlockIoRange { block, skip, range } in io_ranges(offset, data.len()) {
+        for IoRange { block, skip, range } in io_ranges(offset, data.len()) {
             let data = &data[range];
             if block == 0 {
                 let mut content = head.content();
@@ -361,7 +361,7 @@ impl RandomAccessStateFile for ChecksummedFile {
     }
 }
 
-impl ChecksummedFileFirstBlock {
+impl FirstBlock {
     fn empty() -> Self {
         Self {
             content: [0; HEAD_BYTES],
@@ -406,13 +406,13 @@ impl ChecksummedFileFirstBlock {
     }
 }
 
-impl FileBlockChecksums {
+impl Checksums {
     fn get(&self, block: u64) -> Option<u32> {
-        self.of.get(usize::try_from(block).ok()?).copied()
+        self.by_block.get(usize::try_from(block).ok()?).copied()
     }
 
     fn get_mut(&mut self, block: u64) -> Option<&mut u32> {
-        self.of.get_mut(usize::try_from(block).ok()?)
+        self.by_block.get_mut(usize::try_from(block).ok()?)
     }
 
     fn bytes_of(&self, group: u64) -> [u8; BLOCK] {
@@ -431,11 +431,11 @@ fn read_head(
     file: &dyn RandomAccessStateFile,
     size: u64,
     damaged: impl Fn(&str) -> io::Error,
-) -> io::Result<(ChecksummedFileFirstBlock, bool)> {
+) -> io::Result<(FirstBlock, bool)> {
     if size < HEADS * BLOCK as u64 {
         return Err(damaged("it is truncated within its first blocks"));
     }
-    let mut newest: Option<ChecksummedFileFirstBlock> = None;
+    let mut newest: Option<FirstBlock> = None;
     let mut is_version_valid = [false; PAIRS];
     let mut read_error = None;
     for copy in 0..HEADS {
@@ -444,7 +444,7 @@ fn read_head(
             read_error = Some(error);
             continue;
         }
-        if let Some(head) = ChecksummedFileFirstBlock::decode(&bytes) {
+        if let Some(head) = FirstBlock::decode(&bytes) {
             is_version_valid[usize::from(head.version % 2 == 1)] = true;
             if newest
                 .as_ref()
@@ -481,7 +481,7 @@ fn read_sums(file: &dyn RandomAccessStateFile, blocks: u64) -> io::Result<Vec<u3
 
 /// Part of a file read or write: either whole blocks that share a block of checksums, or a part of
 /// one block.
-struct FileBlockIoRange {
+struct IoRange {
     block: u64,
     /// Offset at which this part of a read or write begins, relative to the start of the part's
     /// first block.
@@ -490,7 +490,7 @@ struct FileBlockIoRange {
     range: std::ops::Range<usize>,
 }
 
-fn io_ranges(offset: u64, len: usize) -> impl Iterator<Item = FileBlockIoRange> {
+fn io_ranges(offset: u64, len: usize) -> impl Iterator<Item = IoRange> {
     let mut done = 0;
     std::iter::from_fn(move || {
         if done == len {
@@ -508,7 +508,7 @@ fn io_ranges(offset: u64, len: usize) -> impl Iterator<Item = FileBlockIoRange> 
         };
         let range = done..done + take;
         done += take;
-        Some(FileBlockIoRange { block, skip, range })
+        Some(IoRange { block, skip, range })
     })
 }
 

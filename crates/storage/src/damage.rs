@@ -18,7 +18,7 @@ use super::Fault;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DamageReporter {
     /// Description of the last damage that was found in the current state file.
-    found: watch::Sender<Option<String>>,
+    description: watch::Sender<Option<String>>,
     /// Whether the file whose damage this reporter reports is the file of the current state.
     in_use: Arc<AtomicBool>,
 }
@@ -26,9 +26,9 @@ pub(crate) struct DamageReporter {
 impl DamageReporter {
     /// Creates a damage reporter for another state file, such as a received snapshot that may
     /// replace the current state.
-    pub(crate) fn of_another_file(&self) -> Self {
+    pub(crate) fn for_another_file(&self) -> Self {
         Self {
-            found: self.found.clone(),
+            description: self.description.clone(),
             in_use: Arc::default(),
         }
     }
@@ -42,16 +42,16 @@ impl DamageReporter {
     /// Converts a description of damage into an error. If the damaged file is the current state,
     /// also reports the damage to the server. Damage in a snapshot that is still being received, or
     /// in a replaced state, concerns only the reader of that file.
-    pub(crate) fn found(&self, why: String) -> io::Error {
+    pub(crate) fn report(&self, why: String) -> io::Error {
         if self.in_use.load(Ordering::Acquire) {
-            self.found.send_replace(Some(why.clone()));
+            self.description.send_replace(Some(why.clone()));
         }
         io::Error::new(io::ErrorKind::InvalidData, why)
     }
 
     /// Waits until damage is found in the current state file.
     pub(crate) async fn wait(&self) -> Fault {
-        let mut receiver = self.found.subscribe();
+        let mut receiver = self.description.subscribe();
         let description = receiver.wait_for(Option::is_some).await;
         let description = description.expect("`self` owns the sender");
         let why = description.clone().unwrap_or_default();

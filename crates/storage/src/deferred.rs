@@ -139,8 +139,9 @@ pub(crate) struct Writer<'t> {
     transaction: &'t WriteTransaction,
     pub(crate) rows: DeferredRows,
     journal: Option<Table<'t, u64, &'static [u8]>>,
-    /// Changes that are not in the journal yet, and their size in bytes.
-    unwritten: (Vec<Change>, usize),
+    /// Changes that are not in the journal yet.
+    unwritten: Vec<Change>,
+    unwritten_bytes: usize,
     /// Whether the cursor's position has yet to be written to the journal.
     has_moved: bool,
 }
@@ -151,7 +152,8 @@ impl<'t> Writer<'t> {
             transaction,
             rows,
             journal: None,
-            unwritten: (Vec::new(), 0),
+            unwritten: Vec::new(),
+            unwritten_bytes: 0,
             has_moved: false,
         }
     }
@@ -171,10 +173,9 @@ impl<'t> Writer<'t> {
     }
 
     fn append(&mut self, change: Change, record_bytes: usize) -> Result<(), Fault> {
-        let (changes, bytes) = &mut self.unwritten;
-        *bytes += change.encoded_len() + FRAMING_BYTES;
-        changes.push(change);
-        if *bytes >= record_bytes {
+        self.unwritten_bytes += change.encoded_len() + FRAMING_BYTES;
+        self.unwritten.push(change);
+        if self.unwritten_bytes >= record_bytes {
             self.write_record()?;
         }
         Ok(())
@@ -183,7 +184,7 @@ impl<'t> Writer<'t> {
     /// Takes some rows that follow the cursor, at least one if any is deferred. The caller stores
     /// them in their tables.
     pub(crate) fn take_next(&mut self) -> Result<RowMap, Fault> {
-        if !self.unwritten.0.is_empty() {
+        if !self.unwritten.is_empty() {
             self.write_record()?;
         }
         let DeferredRows { map, cursor, .. } = &mut self.rows;
@@ -203,8 +204,10 @@ impl<'t> Writer<'t> {
     /// Removes the records whose rows were all merged.
     pub(crate) fn trim_journal(&mut self) -> Result<(), Fault> {
         if self.rows.map.is_empty() {
-            (self.journal, self.unwritten, self.has_moved) = (None, (Vec::new(), 0), false);
-            if std::mem::take(&mut self.rows).next_record > 0 {
+            let had_journal = self.rows.next_record > 0;
+            // This also closes the journal, which cannot be deleted while it is open.
+            *self = Self::new(self.transaction, DeferredRows::default());
+            if had_journal {
                 self.transaction.delete_table(JOURNAL).or_fault(WRITING)?;
             }
             return Ok(());
@@ -246,7 +249,7 @@ impl<'t> Writer<'t> {
 
     /// Writes pending changes and the cursor to the journal. Called at the end of each batch.
     pub(crate) fn flush(&mut self) -> Result<(), Fault> {
-        if self.has_moved || !self.unwritten.0.is_empty() {
+        if self.has_moved || !self.unwritten.is_empty() {
             self.write_record()?;
         }
         Ok(())
@@ -255,10 +258,12 @@ impl<'t> Writer<'t> {
     fn write_record(&mut self) -> Result<(), Fault> {
         let record = Record {
             cursor: self.rows.cursor.clone(),
-            changes: std::mem::take(&mut self.unwritten).0,
+            changes: std::mem::take(&mut self.unwritten),
         };
         let number = self.rows.next_record;
-        (self.rows.next_record, self.has_moved) = (number + 1, false);
+        self.rows.next_record += 1;
+        self.unwritten_bytes = 0;
+        self.has_moved = false;
         let encoded = record.encode_to_vec();
         let inserted = self.journal()?.insert(number, encoded.as_slice());
         inserted.map(drop).or_fault(WRITING)

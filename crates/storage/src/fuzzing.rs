@@ -7,7 +7,7 @@ pub mod records;
 use super::{
     StateRowHashSum, StateTable,
     batch::counts_in_row_sum,
-    row_sum::{SUM, of_row},
+    row_sum::{SUM, hash_row},
 };
 
 pub use memory_disk::InMemoryFuzzDisk;
@@ -25,6 +25,6 @@ pub fn add_rows<'r>(
     rows: impl Iterator<Item = (&'r [u8], &'r [u8])>,
 ) {
     if counts_in_row_sum(table) {
-        rows.for_each(|(key, value)| sum.add(of_row(table, key, value)));
+        rows.for_each(|(key, value)| sum.add(hash_row(table, key, value)));
     }
 }

@@ -103,7 +103,7 @@ impl KeyFilter {
     /// The index of a key's word, and its bits in that word.
     fn locate(&self, key: &[u8]) -> (usize, u64) {
         let hash = XxHash3_64::oneshot(key);
-        let bits = (0..BITS_PER_KEY).fold(0, |bits, turn| bits | 1 << ((hash >> (6 * turn)) % 64));
+        let bits = (0..BITS_PER_KEY).fold(0, |bits, n| bits | 1 << ((hash >> (6 * n)) % 64));
         ((hash >> 32) as usize % self.words.len(), bits)
     }
 }

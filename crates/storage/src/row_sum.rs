@@ -55,7 +55,7 @@ impl fmt::Display for StateRowHashSum {
 }
 
 /// Hash of a table row, which is added to the checksum over all rows.
-pub(crate) fn of_row(table: &StateTable, key: &[u8], value: &[u8]) -> u128 {
+pub(crate) fn hash_row(table: &StateTable, key: &[u8], value: &[u8]) -> u128 {
     let seed = XxHash3_64::oneshot_with_seed(u64::from(table.number), key);
     XxHash3_128::oneshot_with_seed(seed, value)
 }
@@ -73,9 +73,9 @@ const RECENT_SUMS_MAX: usize = 8192;
 /// The checksum over all rows of the state after each of the last applied log entries, for
 /// comparison with other servers.
 #[derive(Debug, Default)]
-pub(crate) struct RecentStateRowHashSums(VecDeque<(u64, StateRowHashSum)>);
+pub(crate) struct RecentSums(VecDeque<(u64, StateRowHashSum)>);
 
-impl RecentStateRowHashSums {
+impl RecentSums {
     /// Adds the checksums over all rows after further log entries, in the order of the log. The
     /// oldest checksums are dropped.
     pub(crate) fn extend(&mut self, sums: impl IntoIterator<Item = (u64, StateRowHashSum)>) {

@@ -31,7 +31,7 @@ use super::{
     disk::Disk,
     planted::{PlantedStorageBug, is_planted},
     position::{StatePosition, read_position},
-    row_sum::{self, RecentStateRowHashSums, StateRowHashSum},
+    row_sum::{self, RecentSums, StateRowHashSum},
     rows::RowCounter,
     snapshot::{IncomingSnapshotWriter, SnapshotReader, SnapshotReadyToInstall, SnapshotTotals},
     table::StateTableDefinitions,
@@ -102,7 +102,7 @@ pub struct StateStore {
     open_batches: Mutex<WriteTransactionStatus>,
     /// Log position of the last checkpoint.
     durable: Mutex<StatePosition>,
-    sums: Mutex<RecentStateRowHashSums>,
+    sums: Mutex<RecentSums>,
     /// Number of snapshot loads so far. Each load uses it in the name of its file.
     loads: AtomicU64,
     /// Total size of the commands that were applied since the last checkpoint, in bytes.
@@ -168,7 +168,7 @@ impl StateStore {
         damage.set_in_use(true);
         let view = StateReadView::open(&database, tables)?;
         let durable = view.position()?;
-        let mut sums = RecentStateRowHashSums::default();
+        let mut sums = RecentSums::default();
         let at = durable.applied.map(|at| at.index);
         sums.restart(at, row_sum::stored(&view)?);
         if durable.applied.is_some() {
@@ -510,7 +510,7 @@ impl StateStore {
     pub fn loader(&self) -> Result<IncomingSnapshotWriter, Fault> {
         blocking::assert_allowed();
         let load = self.loads.fetch_add(1, Ordering::Relaxed);
-        let damage = self.damage.of_another_file();
+        let damage = self.damage.for_another_file();
         IncomingSnapshotWriter::new(&self.disk, load, self.tables, &self.options, damage)
     }
 

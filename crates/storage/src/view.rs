@@ -149,7 +149,7 @@ pub(crate) struct StateDigestBuilder {
 impl StateDigestBuilder {
     /// Adds the next row of a table to the digest.
     pub(crate) fn add(&mut self, table: &StateTable, key: &[u8], value: &[u8]) {
-        self.sum.add(row_sum::of_row(table, key, value));
+        self.sum.add(row_sum::hash_row(table, key, value));
         self.hash(key, value);
     }
 

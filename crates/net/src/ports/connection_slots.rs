@@ -97,7 +97,7 @@ pub(super) enum SlotRefusal {
     Share(usize),
     /// The client's address has recently flooded a connection with HTTP/2 frames.
     #[error("its address sent a flood of frames less than {} s ago", BLOCK_DURATION.as_secs())]
-    Barred,
+    Blocked,
 }
 
 impl ConnectionSlotPool {
@@ -122,7 +122,7 @@ impl ConnectionSlotPool {
         // A client address that has recently sent a flood of frames may do one TLS handshake at a
         // time, because many handshakes would be another flood.
         let (room, handshakes_max) = if table.is_blocked(source) {
-            (Err(SlotRefusal::Barred), 1)
+            (Err(SlotRefusal::Blocked), 1)
         } else {
             (table.make_room(source), HANDSHAKES_PER_ADDRESS)
         };
@@ -153,7 +153,7 @@ impl ConnectionSlotPool {
         let source = SourceAddress::from_ip(address.ip());
         let mut table = self.table.lock();
         if table.is_blocked(source) {
-            return Err(SlotRefusal::Barred);
+            return Err(SlotRefusal::Blocked);
         }
         table.make_room(source)?;
         Ok(self.assign(&mut table, source, ConnectionSlotStatus::Revocable, lost))
@@ -202,12 +202,11 @@ impl ConnectionSlotPool {
 
 impl ConnectionSlotTable {
     fn slots_mut(&mut self, source: SourceAddress) -> &mut SourceSlots {
-        let (loads, max) = (&self.loads, self.max);
         self.sources.entry(source).or_insert_with(|| SourceSlots {
             open: 0,
             revocable: BTreeMap::new(),
             handshaking: 0,
-            load: Arc::new(SourceLoad::new(loads, max)),
+            load: Arc::new(SourceLoad::new(&self.loads, self.max)),
         })
     }
 
@@ -319,7 +318,8 @@ impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         let mut table = self.table.lock();
         let counts = table.slots_mut(self.source);
-        let (mut open, mut reserved) = (0, 0);
+        let mut open = 0;
+        let mut reserved = 0;
         match self.kind {
             // A connection slot that is missing from `revocable` was already given to another
             // connection, so there is nothing to release.
@@ -423,8 +423,8 @@ mod tests {
         let address = "192.0.2.1:5".parse().expect("an address");
         places.take(address).expect("a place").block_address();
         let mut stranger = places.take(address).expect("a kept place");
-        assert_eq!(places.take(address).err(), Some(SlotRefusal::Barred));
-        assert_eq!(stranger.confirm(false), Err(SlotRefusal::Barred));
+        assert_eq!(places.take(address).err(), Some(SlotRefusal::Blocked));
+        assert_eq!(stranger.confirm(false), Err(SlotRefusal::Blocked));
         drop(stranger);
         let mut admin = places.take(address).expect("a kept place");
         assert_eq!(admin.confirm(true), Ok(()));

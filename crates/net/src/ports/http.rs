@@ -40,7 +40,7 @@ pub use self::{
 };
 use super::{
     MaybeTlsStream, PlaintextConnectionPolicy, PortProtocolConfig, Remote, ShutdownPhase,
-    peeked_connection::ConnectionWithPeekedBytes,
+    peeked_connection::PeekedConnection,
 };
 use crate::tls::Holder;
 
@@ -101,7 +101,7 @@ impl PortProtocolConfig {
                 let served = serve(stream, remote, router.clone(), phase);
                 Box::pin(served.map(|()| None))
             }),
-            without_tls: PlaintextConnectionPolicy::Told(PLAIN_ANSWER),
+            without_tls: PlaintextConnectionPolicy::Reject(PLAIN_ANSWER),
         }
     }
 }
@@ -131,7 +131,7 @@ async fn serve(
         }
     };
     let has_certificate = remote.holder != Holder::Other;
-    let untaken = Arc::clone(&remote.untaken);
+    let unread = Arc::clone(&remote.unread);
     let in_flight = watch::Sender::new(0);
     let requests = in_flight.subscribe();
     // All HTTP connections share the router. Adding a layer for each connection would copy every
@@ -140,7 +140,7 @@ async fn serve(
         request.extensions_mut().insert(remote.clone());
         let (request, body) = unread_body::watch(request);
         let answered = router.clone().oneshot(request);
-        let guard = InFlightRequestCountGuard::begin(&in_flight);
+        let guard = InFlightGuard::begin(&in_flight);
         respond(guard, answered, body, Arc::clone(&sent))
     });
     let mut builder = auto::Builder::new(TokioExecutor::new());
@@ -187,7 +187,7 @@ async fn serve(
     };
     let ended = tokio::select! {
         ended = serving => ended,
-        () = untaken.given_up() => {
+        () = unread.timed_out() => {
             debug!("{address} is not reading its responses from the {port} port");
             return;
         }
@@ -199,7 +199,7 @@ async fn serve(
 
 /// Counts an HTTP request as running until its response has been sent.
 async fn respond(
-    guard: InFlightRequestCountGuard,
+    guard: InFlightGuard,
     answered: Oneshot<Router, http::Request<Body>>,
     body: unread_body::UnreadRequestBody,
     sent: Arc<WriteProgress>,
@@ -209,16 +209,16 @@ async fn respond(
     Ok(response.map(|body| in_pieces(until_taken(body, guard), sent)))
 }
 
-struct InFlightRequestCountGuard(watch::Sender<usize>);
+struct InFlightGuard(watch::Sender<usize>);
 
-impl InFlightRequestCountGuard {
+impl InFlightGuard {
     fn begin(requests: &watch::Sender<usize>) -> Self {
         requests.send_modify(|number| *number += 1);
         Self(requests.clone())
     }
 }
 
-impl Drop for InFlightRequestCountGuard {
+impl Drop for InFlightGuard {
     fn drop(&mut self) {
         self.0.send_modify(|number| *number -= 1);
     }
@@ -252,16 +252,16 @@ async fn opening<I: AsyncRead + Unpin>(
     } else {
         usize::MAX
     };
-    let at_once = match remote.holder {
+    let requests_per_turn = match remote.holder {
         Holder::Other => REQUESTS_PER_TURN,
         Holder::Server(_) | Holder::Admin(_) => usize::MAX,
     };
     let flooded = Arc::clone(&remote.flooded);
     Ok(ThrottledStream::new(
-        ConnectionWithPeekedBytes { read, io },
+        PeekedConnection { read, io },
         SourceAddress::from_ip(remote.address.ip()),
         frames_after,
-        at_once,
+        requests_per_turn,
         Arc::clone(sent),
         flooded,
     ))

@@ -22,9 +22,9 @@ struct LogRateLimitWindow {
 /// Number of suppressed log messages. It is displayed as a suffix of the next message, or not at
 /// all if it is zero.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct SuppressedLogMessageCount(u64);
+pub struct SuppressedCount(u64);
 
-impl fmt::Display for SuppressedLogMessageCount {
+impl fmt::Display for SuppressedCount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             0 => Ok(()),
@@ -36,7 +36,7 @@ impl fmt::Display for SuppressedLogMessageCount {
 impl LineLimit {
     /// Returns the number of log messages that were suppressed before this one, or none if this
     /// message must be suppressed too.
-    pub fn admit(&self, now: Instant) -> Option<SuppressedLogMessageCount> {
+    pub fn admit(&self, now: Instant) -> Option<SuppressedCount> {
         let mut window = self.0.lock();
         if let Some(window) = window
             .as_mut()
@@ -47,7 +47,7 @@ impl LineLimit {
                 return None;
             }
             window.lines += 1;
-            return Some(SuppressedLogMessageCount(0));
+            return Some(SuppressedCount(0));
         }
         let next = LogRateLimitWindow {
             started: now,
@@ -55,7 +55,7 @@ impl LineLimit {
             left_out: 0,
         };
         let left_out = window.replace(next).map_or(0, |ended| ended.left_out);
-        Some(SuppressedLogMessageCount(left_out))
+        Some(SuppressedCount(left_out))
     }
 }
 
@@ -68,17 +68,11 @@ mod tests {
         let now = Instant::now();
         let limit = LineLimit::default();
         let passed = (0..100).filter_map(|_| limit.admit(now));
-        assert!(passed.eq([SuppressedLogMessageCount(0); 10]));
+        assert!(passed.eq([SuppressedCount(0); 10]));
+        assert_eq!(limit.admit(now + WINDOW), Some(SuppressedCount(90)));
+        assert_eq!(limit.admit(now + WINDOW), Some(SuppressedCount(0)));
         assert_eq!(
-            limit.admit(now + WINDOW),
-            Some(SuppressedLogMessageCount(90))
-        );
-        assert_eq!(
-            limit.admit(now + WINDOW),
-            Some(SuppressedLogMessageCount(0))
-        );
-        assert_eq!(
-            SuppressedLogMessageCount(90).to_string(),
+            SuppressedCount(90).to_string(),
             " (and 90 more before that)"
         );
     }

@@ -10,20 +10,20 @@ use quorid_runtime::seams::{BoxedIo, has_hung_up};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// Connection that returns some buffered bytes before it reads from the network.
-pub struct ConnectionWithPeekedBytes<I> {
+pub struct PeekedConnection<I> {
     /// Buffered bytes that the next reads from the connection return.
     pub(super) read: Vec<u8>,
     pub(super) io: I,
 }
 
-impl<I> ConnectionWithPeekedBytes<I> {
+impl<I> PeekedConnection<I> {
     /// Puts bytes back to the front of the connection's buffer, so that the next read returns them.
     pub(super) fn unread(&mut self, bytes: &[u8]) {
         drop(self.read.splice(..0, bytes.iter().copied()));
     }
 }
 
-impl<I: AsyncRead + Unpin> ConnectionWithPeekedBytes<I> {
+impl<I: AsyncRead + Unpin> PeekedConnection<I> {
     /// Buffers data that has already arrived on the connection, up to about `bytes_max` bytes. This
     /// frees the buffers of the TLS library, which hold whole records until they are read.
     pub(super) fn read_ahead(&mut self, context: &mut Context<'_>, bytes_max: usize) {
@@ -42,7 +42,7 @@ impl<I: AsyncRead + Unpin> ConnectionWithPeekedBytes<I> {
     }
 }
 
-impl ConnectionWithPeekedBytes<BoxedIo> {
+impl PeekedConnection<BoxedIo> {
     /// Returns true if the other end has closed the connection.
     pub fn has_hung_up(&self) -> bool {
         has_hung_up(&self.io)
@@ -58,7 +58,7 @@ impl ConnectionWithPeekedBytes<BoxedIo> {
     }
 }
 
-impl<I: AsyncRead + Unpin> AsyncRead for ConnectionWithPeekedBytes<I> {
+impl<I: AsyncRead + Unpin> AsyncRead for PeekedConnection<I> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -78,7 +78,7 @@ impl<I: AsyncRead + Unpin> AsyncRead for ConnectionWithPeekedBytes<I> {
     }
 }
 
-impl<I: AsyncWrite + Unpin> AsyncWrite for ConnectionWithPeekedBytes<I> {
+impl<I: AsyncWrite + Unpin> AsyncWrite for PeekedConnection<I> {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,

@@ -430,7 +430,7 @@ async fn a_port_uses_the_protocol_of_its_handler() {
                 None
             })
         }),
-        without_tls: PlaintextConnectionPolicy::Told(b"plainly not"),
+        without_tls: PlaintextConnectionPolicy::Reject(b"plainly not"),
     });
     let (mut client, served) = shaken(&port).await;
     let mut heard = String::new();
@@ -494,7 +494,7 @@ fn says_where_from() -> PortProtocolConfig {
                 None
             })
         }),
-        without_tls: PlaintextConnectionPolicy::Told(b"plainly not"),
+        without_tls: PlaintextConnectionPolicy::Reject(b"plainly not"),
     }
 }
 

@@ -32,7 +32,7 @@ use super::{
     Remote, ShutdownPhase,
     connection_slots::{ConnectionSlot, ConnectionSlotPool},
     line_limit::LineLimit,
-    peeked_connection::ConnectionWithPeekedBytes,
+    peeked_connection::PeekedConnection,
     proxy_protocol::{ProxyProtocolHeaderError, origin},
 };
 use crate::tls::{
@@ -56,7 +56,7 @@ const TLS_HANDSHAKE: u8 = 0x16;
 /// Stream of an accepted connection: `Left` with TLS, `Right` without. The TLS state is boxed,
 /// because it has more than 1 KiB and would enlarge every future that holds a connection.
 pub type MaybeTlsStream =
-    Either<Box<TlsStream<ConnectionWithPeekedBytes<BoxedIo>>>, ConnectionWithPeekedBytes<BoxedIo>>;
+    Either<Box<TlsStream<PeekedConnection<BoxedIo>>>, PeekedConnection<BoxedIo>>;
 
 /// Function that serves a connection until it ends. After the shutdown phase `Closing`, it only
 /// completes the current requests. If the client asks for StartTLS, it returns the connection; it
@@ -84,7 +84,7 @@ pub struct PortProtocolConfig {
 #[derive(Debug, Clone, Copy)]
 pub enum PlaintextConnectionPolicy {
     /// The port sends these bytes, which explain that it needs TLS, and closes the connection.
-    Told(&'static [u8]),
+    Reject(&'static [u8]),
     /// The port serves the connection without TLS. The protocol of the port decides what is allowed
     /// then.
     Served,
@@ -305,14 +305,14 @@ impl ListeningPortSharedState {
         }
         let holder = client_certificate.map_or(Holder::Other, holder_of);
         debug!("{address} connected to the {} port as {holder}", self.name);
-        let _counted = self.connections.as_ref().map(OpenConnectionCountGuard::one);
+        let _counted = self.connections.as_ref().map(ConnectionGauge::increment);
         let remote = Remote {
             port: self.name,
             address,
             holder,
             certificate: client_certificate.and_then(issued),
             revoked: self.revoked.clone(),
-            untaken: Arc::default(),
+            unread: Arc::default(),
             load: Arc::clone(slot.load()),
             flooded: Arc::default(),
         };
@@ -369,11 +369,11 @@ impl ListeningPortSharedState {
             Ok(_) | Err(_) => return Err(HandshakeError::Silent),
         }
         let has_tls = first[0] == TLS_HANDSHAKE;
-        if !has_tls && let PlaintextConnectionPolicy::Told(answer) = self.protocol.without_tls {
+        if !has_tls && let PlaintextConnectionPolicy::Reject(answer) = self.protocol.without_tls {
             answer_plainly(io, answer).await;
             return Err(HandshakeError::Refused("it isn't TLS".to_owned()));
         }
-        let peeked = ConnectionWithPeekedBytes {
+        let peeked = PeekedConnection {
             read: first.to_vec(),
             io,
         };
@@ -451,16 +451,16 @@ pub(super) fn log_refusal(
 }
 
 /// Counts a connection in the metric of open connections until this value is dropped.
-pub(super) struct OpenConnectionCountGuard(IntGauge);
+pub(super) struct ConnectionGauge(IntGauge);
 
-impl OpenConnectionCountGuard {
-    pub(super) fn one(gauge: &IntGauge) -> Self {
+impl ConnectionGauge {
+    pub(super) fn increment(gauge: &IntGauge) -> Self {
         gauge.inc();
         Self(gauge.clone())
     }
 }
 
-impl Drop for OpenConnectionCountGuard {
+impl Drop for ConnectionGauge {
     fn drop(&mut self) {
         self.0.dec();
     }

@@ -66,7 +66,8 @@ impl LoadedCertificates {
                 format!("cannot be verified: `{host}` is neither a host name nor an IP address");
             unfit(&self.files.cert, reason, &self.remedy(own))
         })?;
-        let (leaf, intermediates) = (&self.chain[0], &self.chain[1..]);
+        let leaf = &self.chain[0];
+        let intermediates = &self.chain[1..];
         verifier
             .verify_server_cert(leaf, intermediates, &server_name, &[], UnixTime::now())
             .map(drop)

@@ -11,7 +11,7 @@ use std::{
     process,
 };
 
-use super::{AuditLogDestination, PATIENCE};
+use super::{AuditLogDestination, WRITE_TIMEOUT};
 
 /// Path of the Unix socket of syslog or journald.
 const SYSLOG_SOCKET: &str = "/dev/log";
@@ -41,7 +41,7 @@ impl AuditLineSink {
 
     pub(super) fn syslog(path: &Path) -> io::Result<Self> {
         let socket = UnixDatagram::unbound()?;
-        socket.set_write_timeout(Some(PATIENCE))?;
+        socket.set_write_timeout(Some(WRITE_TIMEOUT))?;
         let path = path.to_owned();
         // The socket is connected once at startup, so that a missing syslog daemon is reported then
         // and not with the first line.
@@ -138,7 +138,8 @@ impl AuditLogFile {
             self.file.write_all(b"\n")?;
             self.torn = false;
         }
-        let (mut written, mut result) = (0, Ok(()));
+        let mut written = 0;
+        let mut result = Ok(());
         while written < lines.len() && result.is_ok() {
             match self.file.write(&lines[written..]) {
                 Ok(0) => result = Err(ErrorKind::WriteZero.into()),

@@ -41,7 +41,7 @@ pub(crate) const MENTIONS: StateTable = StateTable {
 };
 
 fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    revision_of(key)?;
+    decode_revision(key)?;
     decode(value)?;
     Ok(())
 }
@@ -49,7 +49,7 @@ fn check_row(_: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fa
 /// Checks a row of the index `mentions`, which lists the changes that concern an object: the change
 /// exists and concerns this object. A snapshot loads the changes first.
 fn check_mention(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    let (id, revision) = mention_of(key)?;
+    let (id, revision) = decode_mention(key)?;
     let record = TABLE.get(batch, &revision)?;
     let mentions = record.is_some_and(|record| record.mentions().any(|mentioned| mentioned == id));
     let why = "a change is listed for an object that it does not concern";
@@ -64,7 +64,7 @@ fn check_whole(view: &StateReadView) -> Result<(), Fault> {
     let mut bytes = 0;
     let mut first = None;
     view.scan(&TABLE.raw, None, |key, record| {
-        let revision = revision_of(key)?;
+        let revision = decode_revision(key)?;
         first.get_or_insert(revision);
         bytes += decode(record)?.bytes();
         Ok(true)
@@ -136,7 +136,7 @@ pub(crate) fn last_until(
     let mut upper = until.0;
     while last < upper {
         let after = last + (upper - last) / 2;
-        let key = |key: &[u8], _: &[u8]| revision_of(key);
+        let key = |key: &[u8], _: &[u8]| decode_revision(key);
         match first_rows(rows, &TABLE.raw, Some(&after.to_be_bytes()), 1, key)?.pop() {
             Some(Revision(found)) if found <= upper => last = found,
             Some(_) | None => upper = after,
@@ -174,7 +174,7 @@ pub(crate) fn scan(
     mut row: impl FnMut(Revision, HistoryRecord) -> Result<bool, Fault>,
 ) -> Result<(), Fault> {
     rows.scan(&TABLE.raw, Some(&after.0.to_be_bytes()), |key, record| {
-        let revision = revision_of(key)?;
+        let revision = decode_revision(key)?;
         row(revision, redaction::apply_deferred(rows, decode(record)?)?)
     })
 }
@@ -190,7 +190,7 @@ pub(crate) fn mentions(
 ) -> Result<Vec<Revision>, Fault> {
     let after = before.map(|before| mention_key(id, before));
     let after = after.as_deref();
-    let revision = |key: &[u8], _: &[u8]| Ok(mention_of(key)?.1);
+    let revision = |key: &[u8], _: &[u8]| Ok(decode_mention(key)?.1);
     first_with_prefix(rows, &MENTIONS, id.as_bytes(), after, limit, revision)
 }
 
@@ -200,7 +200,7 @@ pub(crate) fn oldest(
     limit: usize,
 ) -> Result<Vec<HistoryRecordSummary>, Fault> {
     first_rows(rows, &TABLE.raw, Some(&[0; 8]), limit, |key, value| {
-        let revision = revision_of(key)?;
+        let revision = decode_revision(key)?;
         let record = decode(value)?;
         Ok(HistoryRecordSummary {
             revision,
@@ -245,7 +245,7 @@ pub(crate) fn redact(
     Ok(record.bytes().saturating_sub(redacted.bytes()))
 }
 
-pub(crate) fn revision_of(key: &[u8]) -> Result<Revision, Fault> {
+pub(crate) fn decode_revision(key: &[u8]) -> Result<Revision, Fault> {
     let key = key.try_into().map(u64::from_be_bytes);
     key.map(Revision).or_fault("reading a stored revision")
 }
@@ -255,9 +255,9 @@ fn mention_key(id: &ObjectId, revision: Revision) -> Vec<u8> {
     [id.as_bytes().as_slice(), &inverted.to_be_bytes()].concat()
 }
 
-fn mention_of(key: &[u8]) -> Result<(ObjectId, Revision), Fault> {
+fn decode_mention(key: &[u8]) -> Result<(ObjectId, Revision), Fault> {
     let (id, inverted) = key.split_at_checked(16).unwrap_or_default();
-    let Revision(inverted) = revision_of(inverted)?;
+    let Revision(inverted) = decode_revision(inverted)?;
     Ok((object_id(id)?, Revision(u64::MAX - inverted)))
 }
 

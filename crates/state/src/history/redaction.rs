@@ -4,7 +4,7 @@
 use quorid_directory::{HistoryRecord, ObjectId, Revision};
 use quorid_storage::{Fault, StateTableReader, TableWriteBatch};
 
-use super::change::revision_of;
+use super::change::decode_revision;
 use crate::{
     field::{ensure_valid, object_id},
     model::object,
@@ -15,10 +15,10 @@ use crate::{
 /// Deferred redactions. Key: object id (16 bytes). Value: revision at which the redaction continues
 /// (8 bytes, big-endian).
 pub(crate) const TABLE: Table<ObjectId, Revision> =
-    Table::new(22, "redactions", revision_of, check_row);
+    Table::new(22, "redactions", decode_revision, check_row);
 
 fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    revision_of(value)?;
+    decode_revision(value)?;
     let is_valid = !object::TABLE.contains(batch, &object_id(key)?)?;
     let why = "the history of an existing object is being redacted";
     ensure_valid(is_valid, why)
@@ -26,7 +26,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 
 /// The deferred redaction with the lowest object id. Usually there is none.
 pub(crate) fn first(rows: &impl StateTableReader) -> Result<Option<(ObjectId, Revision)>, Fault> {
-    let row = |key: &[u8], value: &[u8]| Ok((object_id(key)?, revision_of(value)?));
+    let row = |key: &[u8], value: &[u8]| Ok((object_id(key)?, decode_revision(value)?));
     Ok(first_rows(rows, &TABLE.raw, None, 1, row)?.pop())
 }
 

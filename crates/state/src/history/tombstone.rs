@@ -63,7 +63,7 @@ fn check_row(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<()
 /// Checks that a stored former membership belongs to a deleted object. A snapshot loads the
 /// tombstones first.
 fn check_former(batch: &TableWriteBatch<'_>, key: &[u8], value: &[u8]) -> Result<(), Fault> {
-    let (deleted_id, membership) = former_of(key)?;
+    let (deleted_id, membership) = decode_former(key)?;
     let involves_deleted = [membership.group, membership.member].contains(&deleted_id);
     let is_valid = involves_deleted && TABLE.get(batch, &deleted_id)?.is_some() && value.is_empty();
     let why = "a former membership belongs to no deleted object";
@@ -116,11 +116,11 @@ pub(crate) fn former(
     deleted_id: &ObjectId,
 ) -> Result<Vec<GroupMembership>, Fault> {
     rows_with_prefix(rows, &FORMER.raw, deleted_id.as_bytes(), |key, _| {
-        Ok(former_of(key)?.1)
+        Ok(decode_former(key)?.1)
     })
 }
 
-fn former_of(key: &[u8]) -> Result<(ObjectId, GroupMembership), Fault> {
+fn decode_former(key: &[u8]) -> Result<(ObjectId, GroupMembership), Fault> {
     let (deleted_id, membership) = key.split_at_checked(16).unwrap_or_default();
     Ok((object_id(deleted_id)?, member::membership(membership)?))
 }

@@ -73,7 +73,7 @@ pub(crate) const FIRST_BLOCKS: usize = HEADS as usize * BLOCK;
 pub(crate) fn damage_last_pair(file: &mut [u8]) -> bool {
     let version = |copy: usize, file: &[u8]| {
         let bytes = file[copy * BLOCK..][..BLOCK].try_into();
-        ChecksummedFileFirstBlock::decode(bytes.expect("a block")).map(|head| head.version)
+        FirstBlock::decode(bytes.expect("a block")).map(|head| head.version)
     };
     let (even, odd) = (version(0, file), version(1, file));
     let last = usize::from(odd > even);

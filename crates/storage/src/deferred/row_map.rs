@@ -106,8 +106,8 @@ impl RowMap {
             index = self.leaf_for(key);
         }
         self.change(index, |leaf| {
-            let (found, slot) = (leaf.find(key), leaf.append((key, value)));
-            match found {
+            let slot = leaf.append((key, value));
+            match leaf.find(key) {
                 Ok(at) => leaf.slots[at] = slot,
                 Err(at) => leaf.slots.insert(at, slot),
             }
@@ -140,9 +140,10 @@ impl RowMap {
 
     /// Index of the leaf that has a key or would get it; 0 if the map is empty.
     fn leaf_for(&self, key: RowKey<'_>) -> usize {
-        let sought = prefix(key);
+        let key_prefix = prefix(key);
         let before = self.leaves.partition_point(|entry| {
-            entry.prefix < sought || (entry.prefix == sought && entry.leaf.first_key() <= key)
+            entry.prefix < key_prefix
+                || (entry.prefix == key_prefix && entry.leaf.first_key() <= key)
         });
         before.saturating_sub(1)
     }
@@ -170,7 +171,8 @@ impl RowMap {
 
 /// The table and the first bytes of a key as a number. A lower key never has a higher number.
 fn prefix((table, key): RowKey<'_>) -> u128 {
-    let (mut bytes, length) = ([0; 16], key.len().min(15));
+    let mut bytes = [0; 16];
+    let length = key.len().min(15);
     bytes[0] = u8::try_from(table).expect("a state has few tables");
     bytes[1..1 + length].copy_from_slice(&key[..length]);
     u128::from_be_bytes(bytes)

@@ -162,14 +162,14 @@ fn damage_in_another_file_is_not_reported_for_the_state() {
     loader
         .database
         .damage
-        .found("while it is received".to_owned());
+        .report("while it is received".to_owned());
     assert!(!is_damaged(&store));
     store
         .install(loader.finish(totals).expect("whole"))
         .expect("installed");
-    before.damage.found("once it was replaced".to_owned());
+    before.damage.report("once it was replaced".to_owned());
     assert!(!is_damaged(&store));
-    store.database().damage.found("of the state".to_owned());
+    store.database().damage.report("of the state".to_owned());
     assert!(is_damaged(&store));
 }
 

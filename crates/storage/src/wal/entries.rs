@@ -61,15 +61,16 @@ impl LogEntryIndex {
             self.locations.push_back(location);
             return Ok(());
         }
-        let after = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index.saturating_add(1));
-        while self.next() > after(summary.last)
+        let next_index =
+            |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index.saturating_add(1));
+        while self.next() > next_index(summary.last)
             && let Some(truncated) = self.locations.pop_back()
         {
             if self.cache.pop_back().is_some() {
                 self.cached_bytes -= truncated.size();
             }
         }
-        while self.first < after(summary.purged) && !self.locations.is_empty() {
+        while self.first < next_index(summary.purged) && !self.locations.is_empty() {
             if self.cache.len() == self.locations.len() {
                 self.evict();
             }

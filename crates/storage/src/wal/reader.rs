@@ -52,7 +52,7 @@ pub(crate) fn read_each(
     let mut end = 0;
     // Index of the first entry that the files can provide.
     let mut first = u64::MAX;
-    let after = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index.saturating_add(1));
+    let next_index = |at: Option<RaftLogPosition>| at.map_or(0, |at| at.index.saturating_add(1));
     for (n, (start, path)) in files.iter().enumerate() {
         let file = LogFileContent::read(*start, path)?;
         let is_contiguous = if n == 0 {
@@ -67,7 +67,7 @@ pub(crate) fn read_each(
         content.bytes += file.bytes.len() as u64;
         let (valid_bytes, damage) = file.read_records(0, |bytes, record| {
             record.apply_to(&mut summary)?;
-            first = first.min(after(summary.last));
+            first = first.min(next_index(summary.last));
             end = bytes.end;
             each(*start, bytes, record)
         })?;
@@ -83,8 +83,9 @@ pub(crate) fn read_each(
     if end < mark.offset {
         return Err(end_is_missing(end, mark));
     }
-    if started_files > 0 && first > after(summary.purged) {
-        let (from, to) = (after(summary.purged), first - 1);
+    if started_files > 0 && first > next_index(summary.purged) {
+        let from = next_index(summary.purged);
+        let to = first - 1;
         let why = format!("its oldest file is missing, which held entries {from} to {to}");
         return Err(io::Error::new(io::ErrorKind::InvalidData, why));
     }

@@ -39,7 +39,8 @@ impl LogTail {
             checkpoint,
             ..Self::default()
         };
-        let (mark, files) = (SyncMark::read(folder), files::list(folder)?);
+        let mark = SyncMark::read(folder);
+        let files = files::list(folder)?;
         tail.is_end_proven = mark.offset > 0;
         let mut end = 0;
         for (n, (start, path)) in files.iter().enumerate() {

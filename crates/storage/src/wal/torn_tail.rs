@@ -148,8 +148,9 @@ impl LogFileContent {
         let checksum = crc32fast::hash(content);
         let name = format!("cut-{}-{checksum:08x}", self.start + offset as u64);
         disk::write_file(folder, &name, content)?;
-        let kept = folder.join(name);
-        let (file, kept) = (self.path.display(), kept.display());
+        let copy = folder.join(name);
+        let file = self.path.display();
+        let kept = copy.display();
         tracing::warn!(
             event = "log_tail_cut",
             %file,

@@ -132,7 +132,8 @@ fn forwarded(headers: &HeaderMap) -> Vec<Option<ForwardedHeaderElement>> {
 
 fn elements(line: &str) -> Option<Vec<ForwardedHeaderElement>> {
     let mut elements: Vec<ForwardedHeaderElement> = Vec::new();
-    let (mut rest, mut starts_element) = (line.trim(), true);
+    let mut rest = line.trim();
+    let mut starts_element = true;
     while !rest.is_empty() {
         if let Some(next) = rest.strip_prefix(',') {
             (rest, starts_element) = (next.trim_start(), true);

@@ -29,7 +29,7 @@ use tokio::{
 };
 
 use super::{frame_boundaries::FrameBoundaryTracker, unread_responses::WriteProgress};
-use crate::ports::peeked_connection::ConnectionWithPeekedBytes;
+use crate::ports::peeked_connection::PeekedConnection;
 
 /// Maximum number of HTTP/2 frames without a request that a client may send in `PERIOD`, if the
 /// server sends no response meanwhile.
@@ -45,14 +45,14 @@ const HEADERS: u8 = 1;
 /// HTTP/2 connection that fails if the client floods it with frames. If the client sends many
 /// requests, other connections are served in between.
 pub(super) struct ThrottledStream<I> {
-    io: ConnectionWithPeekedBytes<I>,
+    io: PeekedConnection<I>,
     from: SourceAddress,
     read: FrameBoundaryTracker<HEADER_BYTES>,
     written: FrameBoundaryTracker<HEADER_BYTES>,
     sent: Arc<WriteProgress>,
     /// Maximum number of requests that are passed to the HTTP library before other connections are
     /// served.
-    at_once: usize,
+    requests_per_turn: usize,
     /// Number of requests that were passed to the HTTP library since this connection last had
     /// nothing to read, or last waited for other connections.
     requests_passed: usize,
@@ -88,20 +88,20 @@ impl Http2FrameHeader {
 
 impl<I> ThrottledStream<I> {
     /// Limits the HTTP/2 frames that a client sends. `frames_after` is the number of bytes before
-    /// the first frame. `at_once` is the maximum number of requests that are passed to the HTTP
-    /// library before other connections are served.
+    /// the first frame. `requests_per_turn` is the maximum number of requests that are passed to
+    /// the HTTP library before other connections are served.
     pub(super) fn new(
-        io: ConnectionWithPeekedBytes<I>,
+        io: PeekedConnection<I>,
         from: SourceAddress,
         frames_after: usize,
-        at_once: usize,
+        requests_per_turn: usize,
         sent: Arc<WriteProgress>,
         flooded: Arc<AtomicBool>,
     ) -> Self {
         Self {
             io,
             from,
-            at_once,
+            requests_per_turn,
             requests_passed: 0,
             turn: None,
             read: FrameBoundaryTracker::after(frames_after),
@@ -176,9 +176,10 @@ impl<I: AsyncRead + Unpin> AsyncRead for ThrottledStream<I> {
             if frame.kind == HEADERS {
                 this.requests_passed += 1;
             }
-            (frame.payload, this.requests_passed <= this.at_once)
+            let has_room = this.requests_passed <= this.requests_per_turn;
+            (frame.payload, has_room)
         });
-        if this.requests_passed > this.at_once {
+        if this.requests_passed > this.requests_per_turn {
             this.io.unread(rest);
             let end = buffer.filled().len() - rest.len();
             buffer.set_filled(end);
@@ -286,8 +287,8 @@ mod tests {
     }
 
     /// Creates a connection that returns these bytes and discards everything that is written.
-    fn only(sent: Vec<u8>) -> ConnectionWithPeekedBytes<impl AsyncRead + AsyncWrite + Unpin> {
-        ConnectionWithPeekedBytes {
+    fn only(sent: Vec<u8>) -> PeekedConnection<impl AsyncRead + AsyncWrite + Unpin> {
+        PeekedConnection {
             read: Vec::new(),
             io: tokio::io::join(io::Cursor::new(sent), tokio::io::sink()),
         }
@@ -310,12 +311,12 @@ mod tests {
     async fn a_connection_with_many_requests_alternates_with_others() {
         let request = frame(HEADERS, &[6; 100]);
         let sent = [PREFACE, &request.repeat(1_000)].concat();
-        for (at_once, turns) in [(8, 1_000 / 8 - 1), (usize::MAX, 0)] {
+        for (requests_per_turn, turns) in [(8, 1_000 / 8 - 1), (usize::MAX, 0)] {
             let mut io = ThrottledStream::new(
                 only(sent.clone()),
                 here(),
                 PREFACE.len(),
-                at_once,
+                requests_per_turn,
                 Arc::default(),
                 Arc::default(),
             );
@@ -327,9 +328,9 @@ mod tests {
                     given.extend(&buffer[..read.expect("read")]);
                     continue;
                 }
-                if given.len() / request.len() > waited * at_once {
+                if given.len() / request.len() > waited * requests_per_turn {
                     waited += 1;
-                    assert_eq!(given.len() / request.len(), waited * at_once);
+                    assert_eq!(given.len() / request.len(), waited * requests_per_turn);
                 }
                 yield_now().await;
             }

@@ -117,7 +117,7 @@ mod tests {
             holder: Holder::Other,
             certificate: None,
             revoked: RevocationList::default(),
-            untaken: Arc::default(),
+            unread: Arc::default(),
             load: Arc::new(SourceLoad::new(&ActiveClientAddressCount::default(), 16)),
             flooded: Arc::default(),
         }

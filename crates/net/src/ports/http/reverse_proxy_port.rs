@@ -27,7 +27,7 @@ use tower::ServiceExt as _;
 use tracing::{debug, warn};
 
 use super::{
-    BUFFER_BYTES_MAX, CLOSING_TIMEOUT, IDLE, InFlightRequestCountGuard,
+    BUFFER_BYTES_MAX, CLOSING_TIMEOUT, IDLE, InFlightGuard,
     forwarded::{client_address, is_trusted, is_without_tls},
     unread_responses::{UnreadResponseLimits, in_pieces, until_taken},
 };
@@ -37,8 +37,7 @@ use crate::{
         connection_slots::ConnectionSlotPool,
         line_limit::LineLimit,
         tls_port::{
-            HANDSHAKE_TIMEOUT, LEAVING_TIMEOUT, OpenConnectionCountGuard, log_refusal,
-            next_connection,
+            ConnectionGauge, HANDSHAKE_TIMEOUT, LEAVING_TIMEOUT, log_refusal, next_connection,
         },
     },
     tls::Holder,
@@ -172,7 +171,7 @@ struct ProxyConnection {
     proxy: SocketAddr,
     /// Signal that the connection slot of the running request was given to another client.
     lost: Arc<Notify>,
-    untaken: Arc<UnreadResponseLimits>,
+    unread: Arc<UnreadResponseLimits>,
 }
 
 impl PortState {
@@ -194,17 +193,17 @@ impl PortState {
                 return self.refuse(proxy, &format!("this server cannot serve it: {error}"));
             }
         };
-        let _counted = OpenConnectionCountGuard::one(&self.connections);
+        let _counted = ConnectionGauge::increment(&self.connections);
         let connection = Arc::new(ProxyConnection {
             proxy,
             lost: Arc::default(),
-            untaken: Arc::default(),
+            unread: Arc::default(),
         });
         let in_flight = watch::Sender::new(0);
         let requests = in_flight.subscribe();
         let mut phase = self.phase.clone();
         let service = service_fn(|request| {
-            let running = InFlightRequestCountGuard::begin(&in_flight);
+            let running = InFlightGuard::begin(&in_flight);
             Arc::clone(&self).answer(request, Arc::clone(&connection), running)
         });
         let mut builder = http1::Builder::new();
@@ -221,13 +220,13 @@ impl PortState {
             () = ShutdownPhase::Closing.reached(&mut phase) => CLOSING_TIMEOUT,
             () = self.crowded_while_idle(requests) => CLOSING_TIMEOUT,
             () = connection.lost.notified() => LEAVING_TIMEOUT,
-            () = connection.untaken.given_up() => Duration::ZERO,
+            () = connection.unread.timed_out() => Duration::ZERO,
         };
         serving.as_mut().graceful_shutdown();
         tokio::select! {
             ended = timeout(grace_period, serving) => debug!("closed a connection from the proxy \
                 {proxy}: {ended:?}"),
-            () = connection.untaken.given_up() => debug!("a client of the proxy {proxy} is not \
+            () = connection.unread.timed_out() => debug!("a client of the proxy {proxy} is not \
                 reading its response"),
         }
     }
@@ -294,7 +293,7 @@ impl PortState {
         self: Arc<Self>,
         mut request: Request<Incoming>,
         connection: Arc<ProxyConnection>,
-        running: InFlightRequestCountGuard,
+        running: InFlightGuard,
     ) -> Result<Response, Infallible> {
         let headers = request.headers();
         let proxy = connection.proxy;
@@ -331,7 +330,7 @@ impl PortState {
             holder: Holder::Other,
             certificate: None,
             revoked: RevocationList::default(),
-            untaken: Arc::clone(&connection.untaken),
+            unread: Arc::clone(&connection.unread),
             load: Arc::clone(slot.load()),
             flooded: Arc::default(),
         });

@@ -74,7 +74,7 @@ pub(in crate::ports) struct UnreadResponseLimits {
     long: Arc<Semaphore>,
     streams: Arc<Semaphore>,
     watches: Arc<Semaphore>,
-    given_up: Notify,
+    timed_out: Notify,
 }
 
 impl Default for UnreadResponseLimits {
@@ -83,15 +83,15 @@ impl Default for UnreadResponseLimits {
             long: Arc::new(Semaphore::new(LONG_PER_CONNECTION)),
             streams: Arc::new(Semaphore::new(STREAMS_PER_CONNECTION)),
             watches: Arc::new(Semaphore::new(WATCHES_PER_CONNECTION)),
-            given_up: Notify::new(),
+            timed_out: Notify::new(),
         }
     }
 }
 
 impl UnreadResponseLimits {
     /// Waits until the client has failed to read a response in the allowed time.
-    pub(super) async fn given_up(&self) {
-        self.given_up.notified().await;
+    pub(super) async fn timed_out(&self) {
+        self.timed_out.notified().await;
     }
 }
 
@@ -109,9 +109,9 @@ impl Remote {
     /// The error value is the maximum number of such streams on one connection.
     pub fn begin_stream(&self, is_watch: bool) -> Result<Option<OwnedSemaphorePermit>, usize> {
         let (slots, max) = if is_watch {
-            (&self.untaken.watches, WATCHES_PER_CONNECTION)
+            (&self.unread.watches, WATCHES_PER_CONNECTION)
         } else {
-            (&self.untaken.streams, STREAMS_PER_CONNECTION)
+            (&self.unread.streams, STREAMS_PER_CONNECTION)
         };
         match self.holder {
             Holder::Other => {
@@ -127,13 +127,13 @@ impl Remote {
     pub fn answer_in_stream(&self, body: Body, slot: Option<OwnedSemaphorePermit>) -> Body {
         let parts = Arc::new(AtomicUsize::new(0));
         let progress = Arc::clone(&parts);
-        let untaken = Arc::clone(&self.untaken);
+        let unread = Arc::clone(&self.unread);
         let watchdog = async move {
             loop {
                 let before = progress.load(Ordering::Relaxed);
                 sleep(READ_TIMEOUT).await;
                 if before % 2 == 1 && before == progress.load(Ordering::Relaxed) {
-                    untaken.given_up.notify_one();
+                    unread.timed_out.notify_one();
                 }
             }
         };
@@ -149,7 +149,7 @@ impl Remote {
     pub async fn room(&self, all: &LargeResponseLimit) -> LargeResponsePermits {
         // `acquire_owned` fails only if a semaphore is closed, and the semaphore of a connection is
         // never closed.
-        let own = Arc::clone(&self.untaken.long).acquire_owned().await.ok();
+        let own = Arc::clone(&self.unread.long).acquire_owned().await.ok();
         let mut room = LargeResponsePermits {
             _own: own,
             _of_address: None,
@@ -192,10 +192,10 @@ impl Remote {
     }
 
     fn deadline(&self) -> ReadDeadline {
-        let untaken = Arc::clone(&self.untaken);
+        let unread = Arc::clone(&self.unread);
         ReadDeadline(tokio::spawn(async move {
             sleep(READ_TIMEOUT).await;
-            untaken.given_up.notify_one();
+            unread.timed_out.notify_one();
         }))
     }
 }
@@ -245,15 +245,15 @@ impl HttpBody for ReadTrackingResponseBody {
 /// Wraps a response body so that a value, such as a slot, is kept until the last chunk of the
 /// response has been sent.
 pub fn until_taken<K: Send + Unpin + 'static>(body: Body, kept: K) -> Body {
-    Body::new(PermitHoldingResponseBody { body, _kept: kept })
+    Body::new(GuardedBody { body, _kept: kept })
 }
 
-struct PermitHoldingResponseBody<K> {
+struct GuardedBody<K> {
     body: Body,
     _kept: K,
 }
 
-impl<K: Unpin> HttpBody for PermitHoldingResponseBody<K> {
+impl<K: Unpin> HttpBody for GuardedBody<K> {
     type Data = Bytes;
     type Error = Error;
 

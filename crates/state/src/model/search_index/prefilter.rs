@@ -151,7 +151,7 @@ impl Condition {
                 })
             }
             SearchFilter::Equal { .. } | SearchFilter::Like { .. } => {
-                Self::of_text(filter, is_visible)
+                Self::from_text_filter(filter, is_visible)
             }
             SearchFilter::Created(times) | SearchFilter::Changed(times) => {
                 (times.start().0 > 0).then(|| Self::ChangedSince(*times.start()))
@@ -165,7 +165,7 @@ impl Condition {
                     text,
                     position: TermPosition::Whole,
                 };
-                Some(Self::of_term(term, position, is_visible))
+                Some(Self::from_term(term, position, is_visible))
             }
             SearchFilter::Not(_)
             | SearchFilter::Between { .. }
@@ -181,7 +181,7 @@ impl Condition {
         })
     }
 
-    fn of_text(
+    fn from_text_filter(
         filter: &SearchFilter,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
     ) -> Option<Self> {
@@ -193,12 +193,12 @@ impl Condition {
             .find(|(_, indexed)| *indexed == attribute)?;
         let conditions = terms
             .into_iter()
-            .map(|term| Self::of_term(term, position, is_visible));
+            .map(|term| Self::from_term(term, position, is_visible));
         Self::all(conditions.collect())
     }
 
     /// `attribute` is the position of the term's attribute in the index.
-    fn of_term(
+    fn from_term(
         Term { text, position }: Term<'_>,
         attribute: u8,
         is_visible: &dyn Fn(AttributeNumber) -> bool,
