@@ -1,13 +1,12 @@
 //! `quorid acme`: the public certificate that the cluster orders from an ACME CA.
 
-use std::{fs::File, path::PathBuf, process::ExitCode, time::Duration};
+use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::{Args, Subcommand};
 use quorid_api::{
     Client,
     proto::{AcmeSettings, CertificateStatus, ChangeCertificatesRequest},
 };
-use quorid_formats::text::read_text;
 use quorid_outbound::acme::LETS_ENCRYPT;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -15,6 +14,7 @@ use tokio::time::{Instant, sleep};
 use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _},
+    files::read_file,
     options::ConnectionOptions,
     password,
     record::{Fields, now_ms, time_of_ms},
@@ -151,24 +151,14 @@ impl AcmeOptions {
         } else {
             stored
         };
-        let root = self.root.as_ref().map(|path| {
-            let text = File::open(path).and_then(read_text);
-            text.or_failure(
-                CommandFailure::input,
-                format!("cannot read {}", path.display()),
-            )
-        });
-        let root = root.transpose()?;
+        let read = |path: &PathBuf| read_file(path).or_cannot_read(path.display());
+        let root = self.root.as_ref().map(read).transpose()?;
         if root.as_ref().is_some_and(|root| root.trim().is_empty()) {
             return Err(CommandFailure::input(
                 "the ACME root certificate file is empty",
             ));
         }
-        let eab_key = self
-            .eab_key_file
-            .as_deref()
-            .map(password::from_file)
-            .transpose()?;
+        let eab_key = password::from_optional_file(self.eab_key_file.as_deref())?;
         if is_new_ca && !self.agree_tos {
             ask_for_consent(&directory)?;
         }

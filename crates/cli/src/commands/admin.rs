@@ -18,7 +18,7 @@ use crate::{
         installation::{SYSTEM_DIR, admin::ClientDirOption},
         options::ConnectionOptions,
         run::{ClientArgs, OfflineCommandArgs, client, offline},
-        terminal::{CliOutputWriter, escape},
+        terminal::{CliOutputWriter, escape_path},
     },
 };
 
@@ -128,7 +128,7 @@ fn recover(args: &RecoverArgs, out: CliOutputWriter) -> CommandResult {
     let path = folder.dir.join("client.toml");
     let text = format!(
         "saved the credentials of {name} to {}; try: quorid doctor",
-        escape(&path.display().to_string())
+        escape_path(&path)
     );
     out.result(&json!({ "admin": name, "config": path }), text)
 }
@@ -136,10 +136,7 @@ fn recover(args: &RecoverArgs, out: CliOutputWriter) -> CommandResult {
 fn take_backup_key(admin: &ClientDirOption, out: CliOutputWriter) -> CommandResult {
     let path = admin.begin_or_replace(true)?.dir.join(BACKUP_KEY_FILE);
     let key = fs::read_to_string(&path).map(zeroize::Zeroizing::new);
-    let key = key.or_failure(
-        CommandFailure::input,
-        format!("cannot read {}", path.display()),
-    )?;
+    let key = key.or_cannot_read(path.display())?;
     out.result(&json!({ "backup_key": key.trim() }), key.trim())?;
     out.flush()?;
     fs::remove_file(&path).or_failure(CommandFailure::io, path.display())

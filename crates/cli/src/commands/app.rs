@@ -17,7 +17,7 @@ use std::process::ExitCode;
 use add::AddAppArgs;
 use apply::ApplyAppsArgs;
 use clap::{Args, Subcommand};
-use futures_util::{TryStreamExt as _, stream};
+use futures_util::TryStreamExt as _;
 use icon::IconArgs;
 use preview::PreviewArgs;
 use quorid_api::{AccountKinds, DeleteAccount, Read};
@@ -206,22 +206,17 @@ async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
         names.normalize(&mut service.attributes);
     }
     let apps = services.iter().filter(|service| stored::is_client(service));
-    for warning in apps
-        .clone()
-        .flat_map(|app| warnings::of_stored(app, &services))
-    {
-        context.out.warn(&warning);
+    for app in apps.clone() {
+        context.out.warn_all(warnings::of_stored(app, &services));
     }
     let level = feature_level(&context.client).await;
-    let apps = apps.map(|app| Ok(SsoAppCliOutput::new(app.clone(), &access, &services, level)));
-    context.out.table(stream::iter(apps), COLUMNS).await
+    let apps = apps.map(|app| SsoAppCliOutput::new(app.clone(), &access, &services, level));
+    context.out.rows(&apps.collect::<Vec<_>>(), COLUMNS)
 }
 
 async fn remove(args: RemoveAppArgs, context: &Context) -> CommandResult {
     let account = find(&args.name, Read::Linearizable, &context.client).await?;
-    for warning in warnings::of_stored(&account, &[]) {
-        context.out.warn(&warning);
-    }
+    context.out.warn_all(warnings::of_stored(&account, &[]));
     let client = context.client(args.dry_run);
     let removal = DeleteAccount::of(stored::account_name(&account));
     client.delete_account(removal).await?;

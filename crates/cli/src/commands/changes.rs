@@ -23,7 +23,7 @@ use crate::shared::{
     consistency::ConsistencyOptions,
     context::Context,
     errors::{CommandFailure, CommandResult},
-    record::{author, if_empty, time, with_remark},
+    record::{author, if_empty, prefixed, time, with_remark},
     terminal::{STRONG, escape},
 };
 
@@ -294,11 +294,7 @@ pub(crate) fn line(change: &Change, context: &Context) -> CommandResult {
     if context.out.is_json() {
         return context.out.json(&DirectoryChangeJson::new(change));
     }
-    let details = details(change).join("; ");
-    let details = match details.as_str() {
-        "" => String::new(),
-        details => format!(": {details}"),
-    };
+    let details = prefixed(": ", &details(change).join("; "));
     context.out.line(format!(
         "{}  {}  {}  {}{details}",
         change.revision,
@@ -325,11 +321,7 @@ fn to_text_block(change: &Change) -> String {
 }
 
 pub(crate) fn by(change: &Change) -> String {
-    let actor = author(&change.actor, &change.actor_login_name);
-    match change.address.as_str() {
-        "" => actor,
-        address => format!("{actor} from {address}"),
-    }
+    author(&change.actor, &change.actor_login_name) + &prefixed(" from ", &change.address)
 }
 
 pub(crate) fn what(change: &Change) -> String {

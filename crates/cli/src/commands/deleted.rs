@@ -123,13 +123,13 @@ pub(crate) async fn purge(args: PurgeObjectArgs, context: &Context) -> CommandRe
         client.purge(of, None).await
     })
     .await?;
-    context.report("purged", &args.of, format!("purged {}", escape(&args.of)))
+    context.report("purged", &args.of, format!("purged {}", args.of))
 }
 
 pub(crate) async fn free_name(args: ReleaseArgs, context: &Context) -> CommandResult {
     let name = &args.login_name;
     context.client.free_name(name, None).await?;
-    context.report("freed", name, format!("freed {}", escape(name)))
+    context.report("freed", name, format!("freed {name}"))
 }
 
 /// Sends a request about an account or a group. If a UUID is not that of an account, the request is

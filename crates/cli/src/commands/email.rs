@@ -124,11 +124,7 @@ impl EmailCliCommand {
 }
 
 async fn set(args: SetArgs, context: &Context) -> CommandResult {
-    let secret = args
-        .secret_file
-        .as_deref()
-        .map(password::from_file)
-        .transpose()?;
+    let secret = password::from_optional_file(args.secret_file.as_deref())?;
     let stored = context.client.site().await?.mail.unwrap_or_default();
     let email = MailSettings {
         server: args.host.unwrap_or(stored.server),

@@ -27,7 +27,7 @@ use crate::{
         context::Context,
         errors::{CommandFailure, CommandResult},
         options::ConnectionOptions,
-        record::{self, Fields},
+        record::{self, Fields, Stamps},
         run::{ClientArgs, client},
         terminal::escape,
     },
@@ -438,16 +438,9 @@ pub(crate) struct GroupCliOutput {
     /// Names of the groups that this group is a member of, if they were requested.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     groups: Vec<String>,
-    /// Accounts that created the group and last changed it.
-    #[serde(skip)]
-    actors: Vec<ReferencedAccount>,
     id: String,
-    create_time: String,
-    create_address: String,
-    create_actor: String,
-    update_time: String,
-    update_address: String,
-    update_actor: String,
+    #[serde(flatten)]
+    stamps: Stamps,
     etag: String,
 }
 
@@ -503,13 +496,15 @@ impl From<Group> for GroupCliOutput {
             referenced: group.referenced,
             groups: group.groups,
             id: group.id,
-            create_time: record::time(group.create_time),
-            create_address: group.create_address,
-            create_actor: group.create_actor,
-            update_time: record::time(group.update_time),
-            update_address: group.update_address,
-            update_actor: group.update_actor,
-            actors: group.actors,
+            stamps: Stamps {
+                create_time: record::time(group.create_time),
+                create_address: group.create_address,
+                create_actor: group.create_actor,
+                update_time: record::time(group.update_time),
+                update_address: group.update_address,
+                update_actor: group.update_actor,
+                actors: group.actors,
+            },
             etag: group.etag,
         }
     }
@@ -523,28 +518,17 @@ impl GroupCliOutput {
         rows.push("group name", &self.group_name);
         rows.attributes(&self.attributes, &self.referenced);
         rows.all("member of", &self.groups);
-        rows.stamps(
-            [
-                [&self.create_time, &self.create_actor, &self.create_address],
-                [&self.update_time, &self.update_actor, &self.update_address],
-            ],
-            &self.actors,
-        );
+        self.stamps.add_to(&mut rows);
         rows.push("etag", &self.etag);
         for member in members.into_iter().flatten() {
-            let until = member
-                .end_time
-                .map(|_| format!("until {}", record::time(member.end_time)));
+            let until = member.end_time.map(|end| format!("until {end}"));
             let remarks = automatic_origins(member).iter().cloned().chain(until);
             let remark = remarks.collect::<Vec<_>>().join(", ");
-            if member.group_name.is_empty() {
-                rows.push("member", &record::with_remark(&member.login_name, &remark));
-            } else {
-                rows.push(
-                    "member group",
-                    &record::with_remark(&member.group_name, &remark),
-                );
-            }
+            let (label, name) = match member.group_name.as_str() {
+                "" => ("member", member.login_name.as_str()),
+                name => ("member group", name),
+            };
+            rows.push(label, &record::with_remark(name, &remark));
         }
         rows.to_text()
     }

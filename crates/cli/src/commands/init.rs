@@ -12,19 +12,17 @@ use std::net::Ipv4Addr;
 
 use clap::{Args, builder::PossibleValuesParser};
 use quorid_api::{
-    Client, ClientConfig, ClientTlsFiles,
+    Client,
     proto::{ChangeCertificatesRequest, ChangeSiteRequest, SharedFallback, SharedSettings},
-    tls,
 };
 use quorid_directory::Time;
 use quorid_languages::Language;
 use quorid_ldap::LdapTreeLayout;
-use quorid_net::certs::{self, CertPaths, LEAF_DAYS};
+use quorid_net::certs::{self, LEAF_DAYS};
 use quorid_node::RaftTimingPreset;
 use quorid_oidc::OidcIssuerUrl;
 use quorid_runtime::access::AccessMode;
 use quorid_server::first_server::begin_cluster;
-use tokio::runtime::Runtime;
 
 use self::{
     ca::ClusterCa,
@@ -44,6 +42,7 @@ use crate::{
             keepalived::FloatingIp,
         },
         record::now_ms,
+        run::runtime,
         terminal::CliOutputWriter,
     },
 };
@@ -279,7 +278,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     if args.unattended {
         report.write_key_file()?;
     }
-    let runtime = Runtime::new().or_failure(CommandFailure::io, "cannot start")?;
+    let runtime = runtime()?;
     let setup = Setup {
         args,
         ca: &ca,
@@ -373,13 +372,7 @@ impl Setup<'_> {
         let mut running = None;
         if !self.args.place.no_start {
             report.started = Some(report.installed.start()?);
-            let files = admin.certificate(ADMIN);
-            let tls = tls::load(&ClientTlsFiles {
-                ca: CertPaths::authority(&admin.dir).certificate,
-                cert: Some(files.certificate),
-                key: Some(files.key),
-            })?;
-            let client = Client::new(ClientConfig::new(&servers).with_tls(tls))?;
+            let client = admin.client(ADMIN, &servers)?;
             let done = self.configure(&client, report, out).await;
             done.map_err(|failure| failure.hint(report.installed.log_command()))?;
             running = Some(client);

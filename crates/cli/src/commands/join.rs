@@ -22,20 +22,18 @@ use quorid_net::{
     named_server::NamedServer,
 };
 use serde_json::json;
-use tokio::{
-    runtime::Runtime,
-    time::{Instant, sleep},
-};
+use tokio::time::{Instant, sleep};
 
 use crate::{
     commands::health::{is_ready, wait_ready_for_browsers},
     shared::{
-        errors::{Cause, CommandFailure, IntoCommandFailure as _},
+        errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _},
         installation::{
             LaunchMethod, LocalServerInstallation, ServerInstallOptions, admin::ClientDirOption,
             keepalived::FloatingIp,
         },
-        terminal::{CliOutputWriter, escape},
+        run::runtime,
+        terminal::{CliOutputWriter, escape, escape_path},
     },
 };
 
@@ -72,7 +70,7 @@ pub(crate) struct JoinClusterArgs {
     operator: ClientDirOption,
 }
 
-pub(crate) fn run(args: &JoinClusterArgs, out: CliOutputWriter) -> Result<(), CommandFailure> {
+pub(crate) fn run(args: &JoinClusterArgs, out: CliOutputWriter) -> CommandResult {
     let token = match &args.token {
         Some(token) => token.clone(),
         None => read_token()?,
@@ -81,8 +79,7 @@ pub(crate) fn run(args: &JoinClusterArgs, out: CliOutputWriter) -> Result<(), Co
         CommandFailure::usage(error.to_string())
             .hint("copy the whole line that the invite command printed")
     })?;
-    let runtime = Runtime::new().or_failure(CommandFailure::io, "cannot start")?;
-    runtime.block_on(async {
+    runtime()?.block_on(async {
         tokio::select! {
             biased;
             done = join(&invitation, args, out) => done,
@@ -91,13 +88,12 @@ pub(crate) fn run(args: &JoinClusterArgs, out: CliOutputWriter) -> Result<(), Co
     })
 }
 
-fn read_token() -> Result<String, CommandFailure> {
+fn read_token() -> CommandResult<String> {
     if io::stdin().is_terminal() {
         return Err(CommandFailure::usage("the token is missing")
             .hint("quorid cluster invite NAME, as an admin, to get a token"));
     }
-    quorid_formats::text::read_text(io::stdin())
-        .or_failure(CommandFailure::input, "cannot read the token")
+    quorid_formats::text::read_text(io::stdin()).or_cannot_read("the token")
 }
 
 /// Fails if the name of the invited server or admin cannot be in a certificate. This is checked
@@ -113,7 +109,7 @@ async fn join(
     invitation: &Invitation,
     args: &JoinClusterArgs,
     out: CliOutputWriter,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     if let Some(invited) = &invitation.invited {
         check_invited(invited)?;
     }
@@ -137,7 +133,7 @@ async fn join_as_server(
     name: &str,
     args: &JoinClusterArgs,
     out: CliOutputWriter,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let hosts = if args.hosts.is_empty() {
         vec![invitee.own_address()?]
     } else {
@@ -184,7 +180,7 @@ async fn join_as_server(
     out.line(match started {
         None => format!(
             "{name} has its certificate; start it with: quorid serve --config {}",
-            escape(&file.display().to_string())
+            escape_path(&file)
         ),
         Some(started) => format!(
             "{name} is a member of cluster {}, and serves clients at {}{}",
@@ -204,7 +200,7 @@ async fn become_member(
     hosts: Vec<String>,
     starts_later: bool,
     out: CliOutputWriter,
-) -> Result<Option<LaunchMethod>, CommandFailure> {
+) -> CommandResult<Option<LaunchMethod>> {
     let request = InvitedRequest {
         public_key: certs::key_of(&installed.certificate().key)?,
         hosts,
@@ -284,7 +280,7 @@ fn share_floating_ip(
 async fn resume(
     installed: &LocalServerInstallation,
     starts_later: bool,
-) -> Result<Option<LaunchMethod>, CommandFailure> {
+) -> CommandResult<Option<LaunchMethod>> {
     if starts_later {
         return Ok(None);
     }
@@ -294,7 +290,7 @@ async fn resume(
 }
 
 /// Waits until the server can serve logins.
-async fn wait_ready(installed: &LocalServerInstallation) -> Result<(), CommandFailure> {
+async fn wait_ready(installed: &LocalServerInstallation) -> CommandResult {
     let deadline = Instant::now() + READY_TIMEOUT;
     while !is_ready(&installed.config()).await {
         if Instant::now() >= deadline {
@@ -313,7 +309,7 @@ async fn join_as_admin(
     name: &str,
     args: &JoinClusterArgs,
     out: CliOutputWriter,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let folder = args.operator.begin()?;
     let files = folder.certificate(name);
     let request = InvitedRequest {
@@ -334,14 +330,9 @@ async fn join_as_admin(
     // All files are written, so it does not matter if this message to the inviter is lost.
     let _ = invitee.ask(&settled).await;
     let config = folder.dir.join("client.toml");
-    if out.is_json() {
-        out.json(&json!({ "operator": name, "config": config }))
-    } else {
-        out.line(format!(
-            "credentials for admin {name} saved to {}; try: quorid cluster status",
-            escape(&config.display().to_string())
-        ))
-    }
+    let path = escape_path(&config);
+    let text = format!("credentials for admin {name} saved to {path}; try: quorid cluster status");
+    out.result(&json!({ "operator": name, "config": config }), text)
 }
 
 /// Client with which an invitee sends requests to the command that invited it.
@@ -358,7 +349,7 @@ impl InviteeClient<'_> {
     async fn ask(
         &self,
         request: &InvitedRequest,
-    ) -> Result<Option<(InvitedAnswer, SharedSettings)>, CommandFailure> {
+    ) -> CommandResult<Option<(InvitedAnswer, SharedSettings)>> {
         let sealed = self.invitation.seal_request(request);
         let mut inviter_last_seen = Instant::now();
         loop {
@@ -383,7 +374,7 @@ impl InviteeClient<'_> {
         }
     }
 
-    async fn is_member(&self, server: &NamedServer) -> Result<bool, CommandFailure> {
+    async fn is_member(&self, server: &NamedServer) -> CommandResult<bool> {
         let cluster = self.client.cluster().await.map_err(connection_failure)?;
         Ok(cluster
             .servers
@@ -393,7 +384,7 @@ impl InviteeClient<'_> {
 
     /// Returns this host's IP address on the route to the cluster. Connecting a UDP socket finds it
     /// without sending anything.
-    fn own_address(&self) -> Result<String, CommandFailure> {
+    fn own_address(&self) -> CommandResult<String> {
         let local_ip_for = |server: &String| {
             let any = if server.starts_with('[') {
                 "[::]:0"

@@ -4,12 +4,12 @@ use std::{net::Ipv4Addr, path::PathBuf};
 
 use clap::Args;
 use serde_json::json;
-use tokio::runtime::Runtime;
 
 use crate::commands::health::wait_ready_for_browsers;
 use crate::shared::{
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     installation::{SYSTEM_DIR, keepalived::FloatingIp},
+    run::runtime,
     terminal::CliOutputWriter,
 };
 
@@ -52,8 +52,7 @@ pub(crate) fn run(args: &KeepalivedArgs, out: CliOutputWriter) -> CommandResult 
         return Err(CommandFailure::usage(why).hint("--dir DIR"));
     }
     floating.install(&config)?;
-    let runtime = Runtime::new().or_failure(CommandFailure::io, "cannot start")?;
-    let checked = runtime.block_on(wait_ready_for_browsers(&config, true));
+    let checked = runtime()?.block_on(wait_ready_for_browsers(&config, true));
     checked.map_err(|failure| failure.after("keepalived is configured"))?;
     out.result(
         &json,

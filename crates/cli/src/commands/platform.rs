@@ -18,12 +18,12 @@ use std::{path::PathBuf, process::ExitCode, time::Duration};
 
 use clap::{Args, Command, FromArgMatches as _, Subcommand};
 use quorid_server::config::{ServeArgs, ValidatedServerConfig};
-use tokio::{runtime::Runtime, time::sleep};
+use tokio::time::sleep;
 
 use crate::shared::{
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     options::ConnectionOptions,
-    run::{ClientArgs, OfflineCommandArgs, client, offline},
+    run::{ClientArgs, OfflineCommandArgs, client, offline, runtime},
     terminal::CliOutputWriter,
 };
 
@@ -85,10 +85,6 @@ impl ServerOption {
         serve.config = self.server_config.clone().or(serve.config);
         Ok(ValidatedServerConfig::load(&serve)?)
     }
-}
-
-fn runtime() -> CommandResult<Runtime> {
-    Runtime::new().or_failure(CommandFailure::io, "cannot start")
 }
 
 /// Delays a polling loop, and logs its status whenever that changes.

@@ -16,7 +16,7 @@ use crate::shared::{
     errors::{Cause, CommandFailure, CommandResult},
     expectation::Expectation,
     options::ConnectionOptions,
-    run::{ClientArgs, client},
+    run::{ClientArgs, NoArgs, client},
     terminal::escape,
 };
 
@@ -71,7 +71,7 @@ pub(crate) enum ProviderCommand {
     Modify(Box<ClientArgs<add::AddArgs>>),
     /// Lists the identity providers with their state
     #[command(after_help = LIST_EXAMPLES)]
-    List(ClientArgs<show::ListArgs>),
+    List(ClientArgs<NoArgs>),
     /// Shows a provider's settings and who can log in without it
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<NameArgs>),
@@ -107,7 +107,7 @@ pub(crate) struct UnlinkArgs {
     /// Name of the identity provider, or its UUID if it was deleted
     provider: String,
     #[command(flatten)]
-    person: UserArgs,
+    user: UserArgs,
 }
 
 impl ProviderCommand {
@@ -164,28 +164,16 @@ async fn remove(NameArgs { name }: NameArgs, context: &Context) -> CommandResult
             provider.links
         ));
     }
-    context.report(
-        "removed",
-        &name,
-        format!("deleted identity provider {name}"),
-    )
+    let text = format!("deleted identity provider {name}");
+    context.report("removed", &name, text)
 }
 
-async fn unlink(
-    UnlinkArgs {
-        provider,
-        person: user,
-    }: UnlinkArgs,
-    context: &Context,
-) -> CommandResult {
-    let (account, name) = (
-        context.user(&user.login_name).await?,
-        escape(&user.login_name),
-    );
-    let links = context
-        .client
-        .provider_links(&account, Read::Linearizable)
-        .await?;
+async fn unlink(args: UnlinkArgs, context: &Context) -> CommandResult {
+    let UnlinkArgs { provider, user } = args;
+    let client = &context.client;
+    let account = context.user(&user.login_name).await?;
+    let name = escape(&user.login_name);
+    let links = client.provider_links(&account, Read::Linearizable).await?;
     let link = links.iter().find(|link| {
         !provider.is_empty()
             && [&link.provider, &link.provider_id]
@@ -193,22 +181,12 @@ async fn unlink(
                 .any(|key| key.eq_ignore_ascii_case(&provider))
     });
     let Some(link) = link else {
-        let failure = CommandFailure::not_found(
-            Cause::NoProvider,
-            format!("{name} is not linked to `{provider}`"),
-        );
+        let why = format!("{name} is not linked to `{provider}`");
+        let failure = CommandFailure::not_found(Cause::NoProvider, why);
         return Err(failure.hint(format!("quorid provider links {name}")));
     };
-    context
-        .client
-        .remove_provider_link(&account, &link.provider_id)
-        .await?;
-    context.report(
-        "unlinked",
-        &user.login_name,
-        format!(
-            "unlinked {name} from {}, and revoked the user's sessions",
-            escape(&provider)
-        ),
-    )
+    let provider_id = &link.provider_id;
+    client.remove_provider_link(&account, provider_id).await?;
+    let text = format!("unlinked {name} from {provider}, and revoked the user's sessions");
+    context.report("unlinked", &user.login_name, text)
 }

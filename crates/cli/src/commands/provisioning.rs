@@ -19,8 +19,8 @@ use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
     options::ConnectionOptions,
-    run::{ClientArgs, client},
-    terminal::escape,
+    run::{ClientArgs, NoArgs, client},
+    terminal::escape_lines,
 };
 
 const CREATE_EXAMPLES: &str = "\
@@ -103,7 +103,7 @@ pub(crate) enum DeliveryCommand {
     Create(Box<ClientArgs<add::AddArgs>>),
     /// Lists all SCIM targets and webhooks with their state
     #[command(after_help = LIST_EXAMPLES)]
-    List(ClientArgs<show::ListArgs>),
+    List(ClientArgs<NoArgs>),
     /// Shows an app's SCIM target and webhook
     #[command(after_help = SHOW_EXAMPLES)]
     Show(ClientArgs<Selection>),
@@ -317,14 +317,7 @@ async fn test(selection: Selection, context: &Context) -> CommandResult {
             "lacks": findings.lacks.iter().map(|feature| &feature.name).collect::<Vec<_>>(),
             "existing": findings.existing,
         });
-        context.show(
-            &json,
-            lines
-                .iter()
-                .map(|line| escape(line))
-                .collect::<Vec<_>>()
-                .join("\n"),
-        )?;
+        context.show(&json, escape_lines(&lines))?;
     }
     Ok(())
 }
@@ -344,9 +337,5 @@ async fn remove(selection: Selection, context: &Context) -> CommandResult {
             .push(AttributeEdit::clear(names.by_number(protocol.address())));
     }
     let app = context.client.update_account(change).await?.login_name;
-    context.report(
-        "removed",
-        &app,
-        format!("stopped provisioning to {}", escape(&app)),
-    )
+    context.report("removed", &app, format!("stopped provisioning to {app}"))
 }

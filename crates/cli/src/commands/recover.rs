@@ -21,7 +21,7 @@ use crate::{
     shared::{
         errors::{CommandFailure, CommandResult},
         record::time_of_ms,
-        terminal::{CliOutputWriter, escape, read_answer, require_confirmation},
+        terminal::{CliOutputWriter, escape, escape_path, read_answer, require_confirmation},
     },
 };
 
@@ -199,7 +199,7 @@ fn show(
     let replaced = replaced.as_deref().map_or_else(String::new, |replaced| {
         format!(
             "\nold data  {}: remove it once the new cluster works",
-            escape(&replaced.display().to_string())
+            escape_path(replaced)
         )
     });
     out.line(format!(

@@ -18,7 +18,7 @@ use crate::{
     shared::{
         errors::{CommandFailure, CommandResult},
         record::time_of_ms,
-        terminal::{CliOutputWriter, escape},
+        terminal::{CliOutputWriter, escape, escape_path},
     },
 };
 
@@ -186,7 +186,6 @@ pub(crate) fn restore_as(
             "lacks_cluster_secret": lacks_secret,
         }));
     }
-    let directory = directory.display().to_string();
     out.line(format!(
         "restored  revision {}, {} accounts, {} groups, digest {}\ncluster   {}: new, with one server, {}, \
          continuing at revision {revision}",
@@ -198,15 +197,14 @@ pub(crate) fn restore_as(
         escape(&identity.name),
     ))?;
     if let Some(replaced) = replaced {
-        let replaced = replaced.display().to_string();
         out.line(format!(
             "kept      {}: the previous files; remove them once the new cluster works",
-            escape(&replaced),
+            escape_path(&replaced),
         ))?;
     }
     out.line(format!(
         "ready     {}: start the server, and add others with `quorid cluster add`",
-        escape(&directory),
+        escape_path(directory),
     ))
 }
 

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::Subcommand;
 use quorid_api::{AttributeDefinition, NewAttribute, Read};
 use quorid_directory::Schema;
-use quorid_lab::table::{TextColumn, TextTable};
+use quorid_lab::table::TextColumn;
 use quorid_plans::{names::Names, schema::AttributeSpec};
 
 use crate::shared::{
@@ -91,14 +91,7 @@ const COLUMNS: &[TextColumn<AttributeDefinition>] = &[
 async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
     let read = read.read(context)?;
     let attributes = context.client.list_attributes(read).await?;
-    if context.out.is_json() {
-        for attribute in &attributes {
-            context.out.json(attribute)?;
-        }
-        return context.out.flush();
-    }
-    let table = TextTable::from_items(&attributes, COLUMNS);
-    context.out.line(table.to_string())
+    context.out.rows(&attributes, COLUMNS)
 }
 
 /// Requests the schema of the directory, which commands need to read and write files of accounts.

@@ -16,7 +16,7 @@ use crate::shared::{
     errors::{Cause, CommandFailure, CommandResult},
     options::ConnectionOptions,
     run::{ClientArgs, NoArgs, client},
-    terminal::escape,
+    terminal::escape_lines,
 };
 
 const LIST_EXAMPLES: &str = "\
@@ -102,7 +102,7 @@ async fn test(args: NameArgs, context: &Context) -> CommandResult {
     };
     let results = context.client.set_source(request).await?.test_results;
     let json = json!({ "name": name, "test_results": results });
-    context.out.result(&json, lines(&results))
+    context.out.result(&json, escape_lines(&results))
 }
 
 async fn remove(args: NameArgs, context: &Context) -> CommandResult {
@@ -114,7 +114,7 @@ async fn remove(args: NameArgs, context: &Context) -> CommandResult {
     let text = format!(
         "removed source {name}; its users and groups are kept, and disabled users stay disabled"
     );
-    context.report("removed", name, escape(&text).into_owned())?;
+    context.report("removed", name, text)?;
     if list.unstored_count > 0 {
         context.out.warn(&format!(
             "users who now need a password reset: {}; to let them log in without a reset, add the \
@@ -131,13 +131,4 @@ async fn read(name: &str, context: &Context) -> CommandResult<Source> {
         CommandFailure::not_found(Cause::NoSource, format!("there is no source `{name}`"))
             .hint("quorid source list")
     })
-}
-
-/// Joins texts into lines for the terminal.
-fn lines<'a>(texts: impl IntoIterator<Item = &'a String>) -> String {
-    texts
-        .into_iter()
-        .map(|text| escape(text))
-        .collect::<Vec<_>>()
-        .join("\n")
 }

@@ -160,7 +160,11 @@ async fn list(args: ListTokensArgs, context: &Context) -> CommandResult {
 async fn revoke(args: RevokeTokensArgs, context: &Context) -> CommandResult {
     let selections = match args.all {
         Some(account) => vec![TokenName::Of(context.user(&account).await?)],
-        None => args.ids.iter().map(|id| by_id(id)).collect(),
+        None => args
+            .ids
+            .iter()
+            .map(|id| TokenName::Id(parse_id(id)))
+            .collect(),
     };
     for tokens in selections {
         context.client.revoke_tokens(&tokens, None).await?;
@@ -168,16 +172,15 @@ async fn revoke(args: RevokeTokensArgs, context: &Context) -> CommandResult {
             TokenName::Id(id) => id,
             TokenName::Of(account) => format!("all tokens of {account}"),
         };
-        context.report("revoked", &what, format!("revoked {}", escape(&what)))?;
+        context.report("revoked", &what, format!("revoked {what}"))?;
     }
     Ok(())
 }
 
-/// Parses the id of an access token. Also accepts the whole token, for users who have found one and
-/// want to revoke it.
-fn by_id(text: &str) -> TokenName {
-    let token = PresentedToken::parse(text);
-    TokenName::Id(token.map_or_else(|| text.to_owned(), |token| token.id.to_string()))
+/// Parses the id of an access token or a client secret. Also accepts the whole token, so that users
+/// can revoke one that has leaked.
+pub(crate) fn parse_id(text: &str) -> String {
+    PresentedToken::parse(text).map_or_else(|| text.to_owned(), |token| token.id.to_string())
 }
 
 /// Parses the lifetime of an access token or a password reset link, such as `90d` or `12h`.
@@ -242,9 +245,9 @@ mod tests {
     fn a_token_is_revoked_by_its_id_or_its_whole_text() {
         let id = TokenId::from_bytes([0x3f; 8]);
         let text = TokenSecret::new([1; 32]).text(id);
-        let expected = TokenName::Id("3f3f3f3f3f3f3f3f".to_owned());
-        assert_eq!(by_id("3f3f3f3f3f3f3f3f"), expected);
-        assert_eq!(by_id(&text), expected);
+        let expected = "3f3f3f3f3f3f3f3f";
+        assert_eq!(parse_id("3f3f3f3f3f3f3f3f"), expected);
+        assert_eq!(parse_id(&text), expected);
     }
 
     #[test]

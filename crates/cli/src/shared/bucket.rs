@@ -16,7 +16,7 @@ use quorid_server::config::proxy;
 use zeroize::Zeroizing;
 
 use super::{
-    errors::{CommandFailure, CommandResult},
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     files, password,
 };
 
@@ -45,11 +45,7 @@ pub(crate) struct BucketOptions {
 impl BucketOptions {
     /// Reads the secret of the access key, if a file is given.
     pub(crate) fn secret(&self) -> CommandResult<Option<Zeroizing<String>>> {
-        let secret = self
-            .secret_file
-            .as_deref()
-            .map(password::from_file)
-            .transpose()?;
+        let secret = password::from_optional_file(self.secret_file.as_deref())?;
         Ok(secret.map(|secret| secret.reveal().trim().to_owned().into()))
     }
 
@@ -78,7 +74,7 @@ impl BucketOptions {
         let http = http_client::Client::new(Arc::new(TcpNetwork), tls)
             .with_proxy(proxy::from_environment());
         Client::new(&settings, self.access()?, &http, Arc::new(SystemClock))
-            .map_err(|error| CommandFailure::usage(format!("cannot use the bucket: {error}")))
+            .or_failure(CommandFailure::usage, "cannot use the bucket")
     }
 
     fn access(&self) -> CommandResult<Access> {

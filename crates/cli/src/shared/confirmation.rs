@@ -4,12 +4,7 @@
 use clap::Args;
 use quorid_api::Error;
 
-use crate::shared::{
-    context::Context,
-    errors::CommandResult,
-    password::can_ask,
-    terminal::{ask_interruptibly, require_confirmation},
-};
+use crate::shared::{context::Context, errors::CommandResult, terminal::confirm};
 
 /// The option `--yes` of a command that cannot be undone.
 #[derive(Args, Debug)]
@@ -36,6 +31,6 @@ impl ConfirmationOption {
         }
         let refusal = format!("nothing was changed: {consequence}, so confirmation is required");
         let question = format!("This cannot be undone: {consequence}. Continue?");
-        require_confirmation(can_ask() && ask_interruptibly(question).await?, &refusal)
+        confirm(question, &refusal).await
     }
 }

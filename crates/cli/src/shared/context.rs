@@ -38,7 +38,8 @@ pub(crate) struct Context {
     pub(crate) ca: PathBuf,
     config: ClientConfig,
     cache: ClientClusterCacheFile,
-    is_authenticated: bool,
+    /// Whether the client authenticates, by an admin's certificate or as an account.
+    pub(crate) is_authenticated: bool,
     /// Time-out of requests, if the user has set one.
     pub(crate) timeout: Option<Duration>,
 }
@@ -60,14 +61,10 @@ impl Context {
         let Some(token) = PresentedToken::parse(credentials.password.reveal()) else {
             return Ok(Some(normal_name(&credentials.login_name)));
         };
-        let tokens: Vec<_> = self
-            .client
-            .tokens(None, Read::Linearizable)
-            .try_collect()
-            .await?;
-        let current_token = tokens
-            .into_iter()
-            .find(|stored| stored.id == token.id.to_string());
+        let tokens = self.client.tokens(None, Read::Linearizable);
+        let tokens: Vec<_> = tokens.try_collect().await?;
+        let id = token.id.to_string();
+        let current_token = tokens.into_iter().find(|stored| stored.id == id);
         Ok(current_token.map(|stored| stored.login_name))
     }
 
@@ -83,13 +80,10 @@ impl Context {
             });
         }
         let tls = load_tls(settings)?;
-        let ca = settings
-            .ca
-            .as_deref()
-            .and_then(|path| fs::read(path).ok())
-            .unwrap_or_default();
+        let ca = settings.ca.clone().unwrap_or_default();
+        let ca_pem = fs::read(&ca).unwrap_or_default();
         let cache_dir = cluster_cache::cache_dir(&|name| env::var_os(name));
-        let cache = ClientClusterCacheFile::load(cache_dir, &settings.servers, &ca);
+        let cache = ClientClusterCacheFile::load(cache_dir, &settings.servers, &ca_pem);
         let servers = if settings.any_server {
             settings.servers.clone()
         } else {
@@ -110,7 +104,7 @@ impl Context {
         Ok(Self {
             client: Client::new(config.clone())?,
             out,
-            ca: settings.ca.clone().unwrap_or_default(),
+            ca,
             config,
             cache,
             is_authenticated: settings.cert.is_some() || settings.user.is_some(),
@@ -136,26 +130,22 @@ impl Context {
             return;
         }
         match quorid_plans::access::effects(&self.client, &self.draft).await {
-            Ok(sentences) => sentences
-                .iter()
-                .for_each(|sentence| self.out.note(sentence)),
+            Ok(effects) => effects.iter().for_each(|effect| self.out.note(effect)),
             Err(error) if error.is_denied() => {}
             Err(error) => self.note_unknown_effects(&error),
         }
     }
 
     pub(crate) fn note_unknown_effects(&self, error: &quorid_plans::Error) {
-        self.out.note(&format!(
-            "cannot determine the effects on access: {}",
-            error.message
-        ));
+        let note = format!("cannot determine the effects on access: {}", error.message);
+        self.out.note(&note);
     }
 
     /// Prints the result of a change: `text`, or as JSON the name under the key `action`, and the
-    /// revision.
+    /// revision. Control characters in `text` are escaped.
     pub(crate) fn report(&self, action: &str, name: &str, text: String) -> CommandResult {
         let json = json!({ action: name, "revision": self.client.session_revision() });
-        self.out.result(&json, text)
+        self.out.result(&json, escape(&text))
     }
 
     /// Prints that an account or a group was deleted, or would be deleted.
@@ -165,7 +155,7 @@ impl Context {
         } else {
             ("deleted", "deleted")
         };
-        self.report(key, name, format!("{done} {}", escape(name)))
+        self.report(key, name, format!("{done} {name}"))
     }
 
     /// Prints a record: `text`, or as JSON its fields followed by the revision.
@@ -178,11 +168,6 @@ impl Context {
     /// Creates another client of the same cluster, with connections of its own.
     pub(crate) fn another_client(&self) -> CommandResult<Client> {
         Ok(Client::new(self.config.clone())?)
-    }
-
-    /// Whether the client authenticates, by an admin's certificate or as an account.
-    pub(crate) fn is_authenticated(&self) -> bool {
-        self.is_authenticated
     }
 
     /// Directory in which the private key of the cluster's CA is expected: the directory of its
@@ -248,12 +233,8 @@ fn delay_reporter(out: CliOutputWriter, deadline: Duration) -> OnDelay {
 
 fn load_tls(settings: &ResolvedCliClientSettings) -> CommandResult<ClientTls> {
     let Some(ca) = settings.ca.clone() else {
-        return Err(missing_setting(
-            settings,
-            "no CA certificate configured",
-            "ca",
-            "certs/ca.crt",
-        ));
+        let why = "no CA certificate configured";
+        return Err(missing_setting(settings, why, "ca", "certs/ca.crt"));
     };
     Ok(tls::load(&ClientTlsFiles {
         ca,
@@ -262,9 +243,7 @@ fn load_tls(settings: &ResolvedCliClientSettings) -> CommandResult<ClientTls> {
     })?)
 }
 
-fn credentials(
-    settings: &ResolvedCliClientSettings,
-) -> Result<Option<Credentials>, CommandFailure> {
+fn credentials(settings: &ResolvedCliClientSettings) -> CommandResult<Option<Credentials>> {
     let Some(username) = settings.user.clone() else {
         return Ok(None);
     };

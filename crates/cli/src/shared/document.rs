@@ -1,8 +1,7 @@
 //! Reads the file of `quorid apply`, executes its plan, and prints the results.
 
 use std::{
-    fs::File,
-    io::{self, Read as _},
+    io,
     path::{Path, PathBuf},
 };
 
@@ -19,7 +18,7 @@ use crate::shared::{
     app::settings::{change_lines, report_failure},
     context::Context,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
-    files::LocalFiles,
+    files::{LocalFiles, read_bounded},
     password,
     terminal::escape,
 };
@@ -28,10 +27,8 @@ use crate::shared::{
 pub(crate) fn read(path: &Path) -> CommandResult<Document> {
     let extension = path.extension().unwrap_or_default().to_ascii_lowercase();
     if extension == "yaml" || extension == "yml" {
-        let why = format!(
-            "`{}` is YAML, but only TOML and JSON are read",
-            path.display()
-        );
+        let name = path.display();
+        let why = format!("`{name}` is YAML, but only TOML and JSON are read");
         return Err(CommandFailure::input(why).hint("convert it to JSON, as with `yq -o json`"));
     }
     let (name, text) = if path.as_os_str() == "-" {
@@ -39,7 +36,7 @@ pub(crate) fn read(path: &Path) -> CommandResult<Document> {
     } else {
         (format!("`{}`", path.display()), LocalFiles.read(path))
     };
-    let text = text.or_failure(CommandFailure::input, format!("cannot read {name}"))?;
+    let text = text.or_cannot_read(&name)?;
     let mut document = Document::parse(&text, &name)?;
     for file in document.files() {
         *file = path.parent().unwrap_or(Path::new("")).join(&file);
@@ -61,10 +58,8 @@ pub(crate) fn load(document: &mut Document) -> CommandResult {
     }
     for source in &mut document.source {
         // Unlike a token, a bind password may start or end with a space.
-        let secret = source.value.secret_file.as_deref().map(password::from_file);
-        source.value.secret = secret
-            .transpose()
-            .map_err(|failure| failure.after(&source.place))?;
+        let secret = password::from_optional_file(source.value.secret_file.as_deref());
+        source.value.secret = secret.map_err(|failure| failure.after(&source.place))?;
     }
     if let Some(email) = &mut document.mail {
         email.value.secret = read_secret(email.value.secret_file.as_ref(), &email.place)?;
@@ -82,14 +77,11 @@ pub(crate) fn load(document: &mut Document) -> CommandResult {
 
 fn read_logo(file: &Path, place: &str) -> CommandResult<Vec<u8>> {
     let error_prefix = format!("{place}: cannot read `{}`", file.display());
-    let mut image = Vec::new();
     let bytes_max = SsoConfiguration::LOGO_BYTES_MAX;
-    let read =
-        File::open(file).and_then(|file| file.take(bytes_max as u64 + 1).read_to_end(&mut image));
-    if read.or_failure(CommandFailure::input, &error_prefix)? > bytes_max {
-        return Err(CommandFailure::input(format!(
-            "{error_prefix}: it is larger than {bytes_max} bytes"
-        )));
+    let image = read_bounded(file, bytes_max).or_failure(CommandFailure::input, &error_prefix)?;
+    if image.len() > bytes_max {
+        let why = format!("{error_prefix}: it is larger than {bytes_max} bytes");
+        return Err(CommandFailure::input(why));
     }
     Ok(image)
 }
@@ -106,9 +98,8 @@ pub(crate) fn show_planned(difference: &Difference, context: &Context) -> Comman
     let mut json = to_json(difference);
     json["dry_run"] = json!(true);
     let text = to_text(difference, &format!("would {}", difference.action.verb()));
-    context
-        .out
-        .result(&json, text + &change_lines(&difference.changes))
+    let changes = change_lines(&difference.changes);
+    context.out.result(&json, text + &changes)
 }
 
 /// Prints the results of a run.

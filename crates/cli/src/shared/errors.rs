@@ -218,7 +218,7 @@ impl CommandFailure {
 }
 
 /// Converts the error of a result into a failure of the command.
-pub(crate) trait IntoCommandFailure<T> {
+pub(crate) trait IntoCommandFailure<T>: Sized {
     /// Converts an error to a command failure with the constructor `kind`, such as
     /// `CommandFailure::usage`. The message consists of `what`, the operation that failed, and the
     /// error.
@@ -227,6 +227,11 @@ pub(crate) trait IntoCommandFailure<T> {
         kind: impl FnOnce(String) -> CommandFailure,
         what: impl fmt::Display,
     ) -> CommandResult<T>;
+
+    /// Converts an error to the failure of reading the input `name`.
+    fn or_cannot_read(self, name: impl fmt::Display) -> CommandResult<T> {
+        self.or_failure(CommandFailure::input, format_args!("cannot read {name}"))
+    }
 }
 
 impl<T, E: fmt::Display> IntoCommandFailure<T> for Result<T, E> {
@@ -305,11 +310,9 @@ impl From<Unavailable> for CommandFailure {
             failure = failure.hint(hints::LOOK);
         }
         failure = failure.hints(hints::of_unavailable(unavailable.obstacle).iter().copied());
-        let tried = unavailable
-            .tries
-            .iter()
-            .map(|attempt| attempt.server.as_str());
-        let tried = tried.collect::<Vec<_>>().join(",");
+        let tries = unavailable.tries.iter();
+        let servers: Vec<_> = tries.map(|attempt| attempt.server.as_str()).collect();
+        let tried = servers.join(",");
         failure.metadata.insert("tried".to_owned(), tried);
         failure
     }

@@ -3,7 +3,7 @@
 use std::{
     env,
     fs::File,
-    io::{self, BufRead as _, BufReader},
+    io::{self, BufRead as _, BufReader, Read as _},
     path::Path,
     sync::Arc,
 };
@@ -48,6 +48,19 @@ impl Files for LocalFiles {
                 .map_err(|why| Error::new(ErrorKind::Unreachable, why.to_string()).hint(FILE_HINT))
         })
     }
+}
+
+/// Reads a text file in UTF-8, or in the encoding that its byte order mark names.
+pub(crate) fn read_file(path: &Path) -> io::Result<String> {
+    File::open(path).and_then(read_text)
+}
+
+/// Reads a file, but stops one byte past `bytes_max`, so that the caller can tell it is too large.
+pub(crate) fn read_bounded(path: &Path, bytes_max: usize) -> io::Result<Vec<u8>> {
+    let mut content = Vec::new();
+    let mut file = File::open(path)?.take(bytes_max as u64 + 1);
+    file.read_to_end(&mut content)?;
+    Ok(content)
 }
 
 /// Trusts the CAs of the system, or those in the file that `SSL_CERT_FILE` names.

@@ -9,10 +9,10 @@ use std::{
 use clap::Args;
 use quorid_api::Password;
 use quorid_directory::PresentedToken;
-use quorid_formats::text::read_text;
 
 use crate::shared::{
-    errors::{CommandFailure, IntoCommandFailure as _},
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+    files::read_file,
     terminal::CliOutputWriter,
 };
 
@@ -114,7 +114,7 @@ pub(crate) fn read(
     source: PasswordInputSource,
     prompt: PasswordPrompt<'_>,
     out: CliOutputWriter,
-) -> Result<Password, CommandFailure> {
+) -> CommandResult<Password> {
     match source {
         PasswordInputSource::Value(value) => {
             let option = prompt.option;
@@ -139,7 +139,7 @@ pub(crate) fn read(
 
 /// Prompts for a password on the terminal, without echo. `alternatives` names the options that work
 /// without a terminal, for the hint on failure.
-pub(crate) fn ask(text: &str, alternatives: &str) -> Result<Password, CommandFailure> {
+pub(crate) fn ask(text: &str, alternatives: &str) -> CommandResult<Password> {
     match rpassword::prompt_password(text) {
         Ok(password) => not_empty(password, "the terminal"),
         Err(error) if error.kind() == io::ErrorKind::Interrupted => {
@@ -158,31 +158,28 @@ pub(crate) fn can_ask() -> bool {
 }
 
 /// Reads a password from a file, without the line break at its end.
-pub(crate) fn from_file(path: &Path) -> Result<Password, CommandFailure> {
+pub(crate) fn from_file(path: &Path) -> CommandResult<Password> {
     let name = path.display();
-    let error_prefix = format!("cannot read the password file `{name}`");
-    let bytes = fs::metadata(path)
-        .or_failure(CommandFailure::input, &error_prefix)?
-        .len();
+    let file = format!("the password file `{name}`");
+    let bytes = fs::metadata(path).or_cannot_read(&file)?.len();
     if bytes > BYTES_MAX {
-        return Err(CommandFailure::usage(format!(
-            "the password file `{name}` is {bytes} bytes long: is it the right file?"
-        )));
+        let why = format!("{file} is {bytes} bytes long: is it the right file?");
+        return Err(CommandFailure::usage(why));
     }
-    let text = fs::File::open(path)
-        .and_then(read_text)
-        .or_failure(CommandFailure::input, &error_prefix)?;
+    let text = read_file(path).or_cannot_read(&file)?;
     not_empty(trim_secret(&text).to_owned(), &format!("`{name}`"))
 }
 
-pub(crate) fn from_line(input: &mut impl BufRead) -> Result<Password, CommandFailure> {
+/// Like [`from_file`], for an option that may be omitted.
+pub(crate) fn from_optional_file(path: Option<&Path>) -> CommandResult<Option<Password>> {
+    path.map(from_file).transpose()
+}
+
+pub(crate) fn from_line(input: &mut impl BufRead) -> CommandResult<Password> {
     let mut line = String::new();
     io::Read::take(input, BYTES_MAX)
         .read_line(&mut line)
-        .or_failure(
-            CommandFailure::input,
-            "cannot read the password from standard input",
-        )?;
+        .or_cannot_read("the password from standard input")?;
     not_empty(trim_secret(&line).to_owned(), "standard input")
 }
 
@@ -198,11 +195,11 @@ fn trim_secret(text: &str) -> &str {
     }
 }
 
-fn not_empty(password: String, source: &str) -> Result<Password, CommandFailure> {
+fn not_empty(password: String, source: &str) -> CommandResult<Password> {
     if password.is_empty() {
+        let why = format!("the password from {source} is empty");
         return Err(
-            CommandFailure::usage(format!("the password from {source} is empty"))
-                .hint("omit the option if the account has no password"),
+            CommandFailure::usage(why).hint("omit the option if the account has no password")
         );
     }
     Ok(Password::from(password))

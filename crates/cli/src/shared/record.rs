@@ -29,19 +29,12 @@ pub(crate) struct AccountCliOutput {
     /// place of ids.
     #[serde(skip)]
     referenced: Vec<ReferencedAccount>,
-    /// Accounts that created the account and last changed it.
-    #[serde(skip)]
-    actors: Vec<ReferencedAccount>,
     /// Kind of the account, such as `service`. Empty for a user.
     #[serde(skip_serializing_if = "String::is_empty")]
     kind: String,
     id: String,
-    create_time: String,
-    create_address: String,
-    create_actor: String,
-    update_time: String,
-    update_address: String,
-    update_actor: String,
+    #[serde(flatten)]
+    stamps: Stamps,
     has_password: bool,
     etag: String,
     /// Names of the account's groups. None if they were not requested.
@@ -52,6 +45,37 @@ pub(crate) struct AccountCliOutput {
     last_login_day: String,
 }
 
+/// When, by whom and from which IP address an account or group was created and last changed.
+/// Servers leave out details that the client may not see.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub(crate) struct Stamps {
+    pub(crate) create_time: String,
+    pub(crate) create_address: String,
+    pub(crate) create_actor: String,
+    pub(crate) update_time: String,
+    pub(crate) update_address: String,
+    pub(crate) update_actor: String,
+    /// The accounts that `create_actor` and `update_actor` refer to.
+    #[serde(skip)]
+    pub(crate) actors: Vec<ReferencedAccount>,
+}
+
+impl Stamps {
+    /// Adds the rows `created` and `changed` to a printed record.
+    pub(crate) fn add_to(&self, rows: &mut Fields) {
+        let created = self.describe(&self.create_time, &self.create_actor, &self.create_address);
+        rows.push("created", &created);
+        let changed = self.describe(&self.update_time, &self.update_actor, &self.update_address);
+        rows.push("changed", &changed);
+    }
+
+    fn describe(&self, time: &str, actor: &str, address: &str) -> String {
+        let account = self.actors.iter().find(|known| actor.ends_with(&known.id));
+        let actor = author(actor, account.map_or("", |account| &account.login_name));
+        time.to_owned() + &prefixed(" by ", &actor) + &prefixed(" from ", address)
+    }
+}
+
 impl From<Account> for AccountCliOutput {
     fn from(account: Account) -> Self {
         Self {
@@ -59,18 +83,20 @@ impl From<Account> for AccountCliOutput {
             real_name: account.real_name,
             attributes: by_name(account.attributes),
             referenced: account.referenced,
-            actors: account.actors,
             kind: match account.kind.as_str() {
                 USER => String::new(),
                 _ => account.kind,
             },
             id: account.id,
-            create_time: time(account.create_time),
-            create_address: account.create_address,
-            create_actor: account.create_actor,
-            update_time: time(account.update_time),
-            update_address: account.update_address,
-            update_actor: account.update_actor,
+            stamps: Stamps {
+                create_time: time(account.create_time),
+                create_address: account.create_address,
+                create_actor: account.create_actor,
+                update_time: time(account.update_time),
+                update_address: account.update_address,
+                update_actor: account.update_actor,
+                actors: account.actors,
+            },
             has_password: account.has_password,
             etag: account.etag,
             groups: None,
@@ -128,12 +154,12 @@ impl AccountCliOutput {
         let computed = [
             self.kind.as_str(),
             &self.id,
-            &self.create_time,
-            &self.create_address,
-            &self.create_actor,
-            &self.update_time,
-            &self.update_address,
-            &self.update_actor,
+            &self.stamps.create_time,
+            &self.stamps.create_address,
+            &self.stamps.create_actor,
+            &self.stamps.update_time,
+            &self.stamps.update_address,
+            &self.stamps.update_actor,
             if self.has_password { "true" } else { "false" },
             &self.etag,
         ];
@@ -158,13 +184,7 @@ impl AccountCliOutput {
         }
         rows.attributes(&self.attributes, &self.referenced);
         rows.all("member of", self.groups.iter().flatten());
-        rows.stamps(
-            [
-                [&self.create_time, &self.create_actor, &self.create_address],
-                [&self.update_time, &self.update_actor, &self.update_address],
-            ],
-            &self.actors,
-        );
+        self.stamps.add_to(&mut rows);
         rows.push("last login", day(&self.last_login_day));
         rows.push("password", yes_or_no(self.has_password));
         rows.push("etag", &self.etag);
@@ -210,6 +230,14 @@ pub(crate) fn if_empty<'a>(text: &'a str, fallback: &'a str) -> &'a str {
     if text.is_empty() { fallback } else { text }
 }
 
+/// Returns `text` after `prefix`, or an empty string if the text is empty.
+pub(crate) fn prefixed(prefix: &str, text: &str) -> String {
+    match text {
+        "" => String::new(),
+        text => format!("{prefix}{text}"),
+    }
+}
+
 /// Appends a remark in parentheses to a text, unless the remark is empty.
 pub(crate) fn with_remark(text: &str, remark: &str) -> String {
     match remark {
@@ -247,18 +275,10 @@ impl Fields {
         }
     }
 
-    /// Adds the creation and the last change of an account or group to the printed record: when, by
-    /// whom and from which address. Servers leave out details that the client has no right to see.
-    pub(crate) fn stamps(&mut self, stamps: [[&String; 3]; 2], actors: &[ReferencedAccount]) {
-        for (name, [time, actor, address]) in ["created", "changed"].iter().zip(stamps) {
-            let account = actors.iter().find(|account| actor.ends_with(&account.id));
-            let actor = author(actor, account.map_or("", |account| &account.login_name));
-            let details = [("by", &actor), ("from", address)];
-            let details = details.iter().filter(|(_, text)| !text.is_empty());
-            let rest: String = details
-                .map(|(word, text)| format!(" {word} {text}"))
-                .collect();
-            self.push(name, &format!("{time}{rest}"));
+    /// Adds a row if `condition` is true.
+    pub(crate) fn push_if(&mut self, condition: bool, name: &str, value: &str) {
+        if condition {
+            self.push(name, value);
         }
     }
 
@@ -270,12 +290,8 @@ impl Fields {
         attributes: &BTreeMap<String, Vec<String>>,
         referenced: &[ReferencedAccount],
     ) {
-        let order = |name: &str| {
-            Schema::builtin()
-                .rows()
-                .iter()
-                .position(|attribute| attribute.name == name)
-        };
+        let builtin = Schema::builtin().rows();
+        let order = |name: &str| builtin.iter().position(|attribute| attribute.name == name);
         let mut sorted: Vec<_> = attributes.iter().collect();
         sorted.sort_by_key(|(name, _)| order(name).unwrap_or(usize::MAX));
         for (name, values) in sorted {
@@ -290,16 +306,16 @@ impl Fields {
     }
 
     pub(crate) fn to_text(&self) -> String {
-        let rows = || {
-            self.0
-                .iter()
-                .map(|(name, value)| (escape(name), escape(value)))
-        };
-        let width = rows().map(|(name, _)| name.len()).max().unwrap_or(0);
-        rows()
-            .map(|(name, value)| format!("{STRONG}{name:<width$}{STRONG:#}  {value}"))
-            .collect::<Vec<_>>()
-            .join("\n")
+        let widths = self.0.iter().map(|(name, _)| escape(name).len());
+        let width = widths.max().unwrap_or(0);
+        let lines = self.0.iter().map(|(name, value)| {
+            format!(
+                "{STRONG}{:<width$}{STRONG:#}  {}",
+                escape(name),
+                escape(value)
+            )
+        });
+        lines.collect::<Vec<_>>().join("\n")
     }
 }
 

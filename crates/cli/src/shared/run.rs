@@ -76,8 +76,7 @@ fn run_client(options: ConnectionOptions, command: BoxedCommand) -> ExitCode {
     let out = CliOutputWriter {
         format: settings.format,
     };
-    let runtime = Runtime::new().or_failure(CommandFailure::io, "cannot start");
-    let runtime = match runtime {
+    let runtime = match runtime() {
         Ok(runtime) => runtime,
         Err(failure) => return ended(out, Err(failure)),
     };
@@ -101,6 +100,11 @@ fn run_client(options: ConnectionOptions, command: BoxedCommand) -> ExitCode {
     // Stop the async runtime without waiting for tasks whose results are no longer needed.
     runtime.shutdown_background();
     ended(out, result)
+}
+
+/// Starts the async runtime of a command.
+pub(crate) fn runtime() -> CommandResult<Runtime> {
+    Runtime::new().or_failure(CommandFailure::io, "cannot start")
 }
 
 /// Runs a command that contacts no server and accepts output options.

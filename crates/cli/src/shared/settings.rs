@@ -4,18 +4,18 @@
 use std::{
     cmp::Ordering,
     ffi::OsString,
-    fs, io,
+    io,
     path::{Path, PathBuf},
     time::Duration,
 };
 
 use quorid_api::{Endpoint, Password};
-use quorid_formats::text::read_text;
 use quorid_server::config::describe_toml_error;
 use serde::Deserialize;
 
 use crate::shared::{
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _, hints},
+    files::read_file,
     options::{ConnectionOptions, parse_duration, value_name},
     terminal::{CliOutputFormat, ColorMode},
 };
@@ -86,11 +86,12 @@ enum ConfigFileDuration {
 }
 
 impl ConfigFileDuration {
-    fn text(&self) -> String {
-        match self {
+    fn parse(&self) -> CommandResult<Duration> {
+        let text = match self {
             Self::Seconds(seconds) => seconds.to_string(),
             Self::Text(text) => text.clone(),
-        }
+        };
+        duration(&text, "`timeout` in the configuration file")
     }
 }
 
@@ -115,60 +116,39 @@ impl ResolvedCliClientSettings {
             .as_deref()
             .and_then(Path::parent)
             .unwrap_or(Path::new(""));
-        let relative_to_config = |path: Option<PathBuf>| path.map(|path| file_dir.join(path));
+        let path = |variable: &str, in_file: Option<PathBuf>| {
+            let in_file = in_file.map(|path| file_dir.join(path));
+            env.path(variable).or(in_file)
+        };
         let timeout = match (options.timeout, env.text("QUORID_TIMEOUT")?, &file.timeout) {
             (Some(timeout), _, _) => Some(timeout),
             (None, Some(text), _) => Some(duration(&text, "QUORID_TIMEOUT")?),
-            (None, None, Some(span)) => Some(duration(
-                &span.text(),
-                "`timeout` in the configuration file",
-            )?),
+            (None, None, Some(span)) => Some(span.parse()?),
             (None, None, None) => None,
         };
         let user_password = if let Some(path) = options.user_password_file {
             CliLoginPasswordSource::File(path)
         } else if let Some(password) = env.text("QUORID_USER_PASSWORD")? {
             CliLoginPasswordSource::Known(Password::from(password))
-        } else if let Some(path) = env
-            .path("QUORID_USER_PASSWORD_FILE")
-            .or(relative_to_config(file.user_password_file))
-        {
+        } else if let Some(path) = path("QUORID_USER_PASSWORD_FILE", file.user_password_file) {
             CliLoginPasswordSource::File(path)
         } else {
             CliLoginPasswordSource::Ask
         };
+        let display = options.display;
         let mut settings = Self {
             servers: servers(options.servers, file.servers, env)?,
             any_server: options.any_server
                 || (env.boolean("QUORID_ANY_SERVER")?.or(file.any_server)).unwrap_or_default(),
-            ca: options
-                .ca
-                .or(env.path("QUORID_CA"))
-                .or(relative_to_config(file.ca)),
-            cert: options
-                .cert
-                .or(env.path("QUORID_CERT"))
-                .or(relative_to_config(file.cert)),
-            key: options
-                .key
-                .or(env.path("QUORID_KEY"))
-                .or(relative_to_config(file.key)),
+            ca: options.ca.or(path("QUORID_CA", file.ca)),
+            cert: options.cert.or(path("QUORID_CERT", file.cert)),
+            key: options.key.or(path("QUORID_KEY", file.key)),
             user: options.user.or(env.text("QUORID_USER")?).or(file.user),
             user_password,
             timeout,
-            format: options
-                .display
-                .output
-                .or(env.value_enum("QUORID_OUTPUT")?)
-                .or(file.output)
-                .unwrap_or_default(),
-            color: options
-                .display
-                .color
-                .or(env.value_enum("QUORID_COLOR")?)
-                .or(file.color)
-                .unwrap_or_default(),
-            verbose: options.display.verbose,
+            format: env.choose(display.output, "QUORID_OUTPUT", file.output)?,
+            color: env.choose(display.color, "QUORID_COLOR", file.color)?,
+            verbose: display.verbose,
             config,
         };
         // The client authenticates with the credentials that were configured with higher
@@ -234,17 +214,11 @@ fn read_config(
     let Some(path) = given.clone().or_else(usual) else {
         return Ok((None, ClientConfigFile::default()));
     };
-    let text = match fs::File::open(&path).and_then(read_text) {
-        Ok(text) => text,
+    let text = match read_file(&path) {
         Err(error) if given.is_none() && error.kind() == io::ErrorKind::NotFound => {
             return Ok((Some(path), ClientConfigFile::default()));
         }
-        Err(error) => {
-            return Err(CommandFailure::input(format!(
-                "cannot read the configuration file `{}`: {error}",
-                path.display()
-            )));
-        }
+        text => text.or_cannot_read(format!("the configuration file `{}`", path.display()))?,
     };
     let file = parse_config(&path, &text)?;
     Ok((Some(path), file))
@@ -269,10 +243,8 @@ fn servers(
     let (servers, source) = if !given.is_empty() {
         (given, "--servers")
     } else if let Some(list) = env.text("QUORID_SERVERS")? {
-        (
-            list.split(',').map(str::to_owned).collect(),
-            "QUORID_SERVERS",
-        )
+        let servers = list.split(',').map(str::to_owned);
+        (servers.collect(), "QUORID_SERVERS")
     } else {
         let from_file = match from_file {
             Some(ServerList::One(server)) => vec![server],
@@ -325,16 +297,24 @@ impl EnvironmentVariables<'_> {
         })
     }
 
+    /// Returns the option's value, or else the variable's, the file's or the default. Fails if the
+    /// variable is invalid, even if the option overrides it.
+    fn choose<T>(&self, option: Option<T>, name: &str, in_file: Option<T>) -> CommandResult<T>
+    where
+        T: clap::ValueEnum + Default,
+    {
+        let variable = self.value_enum(name)?;
+        Ok(option.or(variable).or(in_file).unwrap_or_default())
+    }
+
     fn value_enum<T: clap::ValueEnum>(&self, name: &str) -> CommandResult<Option<T>> {
         let Some(text) = self.text(name)? else {
             return Ok(None);
         };
         T::from_str(&text, true).map(Some).map_err(|_| {
             let known: Vec<_> = T::value_variants().iter().map(value_name).collect();
-            CommandFailure::usage(format!(
-                "{name}: `{text}` is not one of {}",
-                known.join(", ")
-            ))
+            let known = known.join(", ");
+            CommandFailure::usage(format!("{name}: `{text}` is not one of {known}"))
         })
     }
 }

@@ -2,6 +2,7 @@
 
 use std::{
     io::{self, Write as _},
+    path::Path,
     pin::pin,
 };
 
@@ -18,7 +19,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::task::spawn_blocking;
 
-use crate::shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _};
+use crate::shared::{
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+    password::can_ask,
+};
 
 pub(crate) use quorid_lab::terminal::{STRONG, escape, to_json};
 
@@ -128,6 +132,19 @@ impl CliOutputWriter {
         self.line(TextTable::from_items(&items, columns).to_string())
     }
 
+    /// Like [`table`](Self::table), for items that have already been read.
+    pub(crate) fn rows<T: Serialize>(
+        self,
+        items: &[T],
+        columns: &[TextColumn<T>],
+    ) -> CommandResult {
+        if self.is_json() {
+            items.iter().try_for_each(|item| self.json(item))?;
+            return self.flush();
+        }
+        self.line(TextTable::from_items(items, columns).to_string())
+    }
+
     /// Prints one of several records: as one line of JSON, or else as its `text`, with an empty
     /// line between two records.
     pub(crate) fn record<T: Serialize>(
@@ -181,6 +198,17 @@ impl CliOutputWriter {
     }
 }
 
+/// Formats a path for the terminal, with control characters escaped.
+pub(crate) fn escape_path(path: &Path) -> String {
+    escape(&path.to_string_lossy()).into_owned()
+}
+
+/// Joins texts into lines for the terminal, with control characters escaped.
+pub(crate) fn escape_lines<'a>(texts: impl IntoIterator<Item = &'a String>) -> String {
+    let lines: Vec<_> = texts.into_iter().map(|text| escape(text)).collect();
+    lines.join("\n")
+}
+
 /// Prints a prompt on the terminal and reads one line. None if either fails.
 pub(crate) fn read_answer(prompt: &str) -> Option<String> {
     write!(io::stderr(), "{prompt}").ok()?;
@@ -195,11 +223,12 @@ pub(crate) fn ask_yes_no(question: &str) -> bool {
     answer.is_some_and(|answer| ["y", "yes"].contains(&answer.to_lowercase().as_str()))
 }
 
-/// Like [`ask_yes_no`], but waits for the answer on another thread, so that Ctrl-C still ends the
-/// command.
-pub(crate) async fn ask_interruptibly(question: String) -> CommandResult<bool> {
-    let answer = spawn_blocking(move || ask_yes_no(&question)).await;
-    answer.or_failure(CommandFailure::fault, "asking")
+/// Asks a question on the terminal. Fails with the message `refusal` if the user does not agree, or
+/// if there is no terminal.
+pub(crate) async fn confirm(question: String, refusal: &str) -> CommandResult {
+    // Wait for the answer on another thread, so that Ctrl-C still ends the command.
+    let answer = spawn_blocking(move || can_ask() && ask_yes_no(&question)).await;
+    require_confirmation(answer.or_failure(CommandFailure::fault, "asking")?, refusal)
 }
 
 /// Fails with the message `refusal` unless the user has confirmed a change.

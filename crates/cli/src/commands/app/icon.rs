@@ -1,10 +1,6 @@
 //! `quorid app icon`: sets or removes the image on an app's tile.
 
-use std::{
-    fs::File,
-    io::Read as _,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use quorid_api::{ChangeSsoRequest, Read, proto::AppIcon};
@@ -15,6 +11,7 @@ use serde_json::json;
 use crate::shared::{
     context::Context,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+    files::read_bounded,
     terminal::escape,
 };
 
@@ -54,11 +51,8 @@ pub(super) async fn run(args: IconArgs, context: &Context) -> CommandResult {
 
 fn read(path: &Path) -> CommandResult<Vec<u8>> {
     const BYTES_MAX: usize = LoginPageAppearance::ICON_BYTES_MAX;
-    let mut image = Vec::new();
     let name = path.display();
-    File::open(path)
-        .and_then(|file| file.take(BYTES_MAX as u64 + 1).read_to_end(&mut image))
-        .or_failure(CommandFailure::input, format!("cannot read `{name}`"))?;
+    let image = read_bounded(path, BYTES_MAX).or_cannot_read(format!("`{name}`"))?;
     match image.len() {
         0 => Err(CommandFailure::input(format!("`{name}` is empty"))),
         1..=BYTES_MAX => Ok(image),

@@ -12,7 +12,7 @@ use crate::shared::{
     context::Context,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     record::Fields,
-    terminal::{STRONG, escape},
+    terminal::{STRONG, escape_lines},
 };
 
 #[derive(Args, Debug)]
@@ -98,13 +98,9 @@ impl Preview {
             (false, true) => format!("{app} gets no token"),
             (false, false) => format!("{user} does not have access to {app}"),
         };
-        let lines = [&verdict, &self.refusal]
-            .into_iter()
-            .chain(&self.requirements);
-        let lines = lines
-            .filter(|line| !line.is_empty())
-            .map(|line| escape(line));
-        let mut text = lines.collect::<Vec<_>>().join("\n");
+        let summary = [&verdict, &self.refusal];
+        let lines = summary.into_iter().chain(&self.requirements);
+        let mut text = escape_lines(lines.filter(|line| !line.is_empty()));
         for (title, claims) in [
             ("SAML assertion", &self.assertion),
             ("ID token", &self.id_token),

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use clap::Args;
 use quorid_api::{Account, NewToken, Read, TokenName};
-use quorid_directory::{PresentedToken, app::App};
+use quorid_directory::app::App;
 use quorid_plans::app::stored::{account_name, client_id, find, to_service};
 use serde::Serialize;
 
 use crate::{
-    commands::token::lifetime,
+    commands::token::{lifetime, parse_id},
     shared::{
         app::secrets::{self, SecretRecord},
         context::Context,
@@ -79,8 +79,7 @@ pub(super) async fn run(args: SecretArgs, context: &Context) -> CommandResult {
 }
 
 async fn revoke(app: &Account, id: &str, context: &Context) -> CommandResult {
-    // Accept the whole client secret in place of its id, so that users can revoke a leaked secret.
-    let id = PresentedToken::parse(id).map_or_else(|| id.to_owned(), |token| token.id.to_string());
+    let id = parse_id(id);
     let secrets = secrets::list(app, Read::Linearizable, context).await?;
     if !secrets.iter().any(|secret| secret.id == id) {
         let name = &app.login_name;
@@ -90,9 +89,7 @@ async fn revoke(app: &Account, id: &str, context: &Context) -> CommandResult {
         );
         return Err(failure.hint(format!("quorid app show {name}")));
     }
-    context
-        .client
-        .revoke_tokens(&TokenName::Id(id.clone()), None)
-        .await?;
-    context.report("revoked", &id, format!("revoked {}", escape(&id)))
+    let token = TokenName::Id(id.clone());
+    context.client.revoke_tokens(&token, None).await?;
+    context.report("revoked", &id, format!("revoked {id}"))
 }

@@ -18,7 +18,7 @@ use crate::shared::{
     errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _},
     password::can_ask,
     record::{now_ms, time_of_ms},
-    terminal::{ask_interruptibly, escape, require_confirmation},
+    terminal::{confirm, escape},
 };
 
 pub(super) const EXAMPLES: &str = "\
@@ -51,7 +51,7 @@ pub(super) async fn run(args: ManageArgs, context: &Context) -> CommandResult {
             "Encrypt the CA key to the backup key {}?",
             status.backup_recipients.join(", ")
         );
-        require_confirmation(ask_interruptibly(question).await?, "nothing was changed")?;
+        confirm(question, "nothing was changed").await?;
     }
     let sealed = ca_key::seal_to(&ca, &status.backup_recipients)?;
     let key_file = CertPaths::authority(args.ca.dir(context)).key;

@@ -7,7 +7,8 @@ use quorid_directory::{DirectorySetting, FeatureLevel};
 use serde_json::json;
 
 use crate::shared::{
-    confirmation::ConfirmationOption, context::Context, errors::CommandResult, terminal::escape,
+    confirmation::ConfirmationOption, context::Context, errors::CommandResult,
+    terminal::escape_lines,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -35,15 +36,12 @@ pub(crate) struct RaiseFeatureLevelArgs {
 pub(super) async fn run(args: RaiseFeatureLevelArgs, context: &Context) -> CommandResult {
     if args.dry_run {
         let effects = effects(context).await?;
-        let mut lines: Vec<_> = effects
-            .iter()
-            .map(|effect| escape(effect).to_string())
-            .collect();
-        if lines.is_empty() {
-            lines.push("no users, tokens or apps are affected".to_owned());
-        }
+        let text = match effects.as_slice() {
+            [] => "no users, tokens or apps are affected".to_owned(),
+            effects => escape_lines(effects),
+        };
         let json = json!({ "dry_run": true, "affected": effects });
-        return context.out.result(&json, lines.join("\n"));
+        return context.out.result(&json, text);
     }
     if would_raise_level(args.level, context).await? {
         for effect in effects(context).await? {

@@ -18,7 +18,7 @@ use crate::shared::{
     errors::{CommandResult, hints},
     password::can_ask,
     record::now_ms,
-    terminal::{ask_interruptibly, require_confirmation},
+    terminal::confirm,
 };
 
 /// Time after which a server that is to be replaced counts as lost.
@@ -140,7 +140,7 @@ pub(super) async fn remove(args: RemoveServerArgs, context: &Context) -> Command
     }
     if cost.is_some() && !args.confirmation.yes && can_ask() {
         let question = format!("Remove {} anyway?", args.name);
-        require_confirmation(ask_interruptibly(question).await?, "nothing was changed")?;
+        confirm(question, "nothing was changed").await?;
     } else if view.servers.iter().any(|server| server.name == args.name) {
         let consequence = format!(
             "{} will stop, and its data directory and certificates cannot be used again",

@@ -7,7 +7,6 @@ use serde_json::json;
 
 use crate::shared::{
     consistency::ConsistencyOptions, context::Context, errors::CommandResult, record::time,
-    terminal::escape,
 };
 
 pub(super) const EXAMPLES: &str = "\
@@ -45,75 +44,43 @@ pub(crate) struct AnswerArgs {
 
 pub(super) async fn request(args: RequestArgs, context: &Context) -> CommandResult {
     let name = &args.group_name;
-    context
-        .client
-        .request_membership(&GroupName::meant_by(name), &args.reason)
-        .await?;
-    context.report(
-        "requested",
-        name,
-        format!("requested membership in {}", escape(name)),
-    )
+    let client = &context.client;
+    let group = GroupName::meant_by(name);
+    client.request_membership(&group, &args.reason).await?;
+    context.report("requested", name, format!("requested membership in {name}"))
 }
 
 pub(super) async fn withdraw(args: WithdrawArgs, context: &Context) -> CommandResult {
     let name = &args.group_name;
-    context
-        .client
-        .withdraw_request(&GroupName::meant_by(name))
-        .await?;
-    context.report(
-        "withdrawn",
-        name,
-        format!("withdrew the request for {}", escape(name)),
-    )
+    let group = GroupName::meant_by(name);
+    context.client.withdraw_request(&group).await?;
+    let text = format!("withdrew the request for {name}");
+    context.report("withdrawn", name, text)
 }
 
 pub(super) async fn approve(args: AnswerArgs, context: &Context) -> CommandResult {
     let name = &args.login_name;
-    context
-        .client
-        .approve_request(
-            &GroupName::meant_by(&args.group_name),
-            &context.user(name).await?,
-        )
-        .await?;
-    context.report(
-        "approved",
-        name,
-        format!(
-            "{} is a member of {}",
-            escape(name),
-            escape(&args.group_name)
-        ),
-    )
+    let group = GroupName::meant_by(&args.group_name);
+    let user = context.user(name).await?;
+    context.client.approve_request(&group, &user).await?;
+    let text = format!("{name} is a member of {}", args.group_name);
+    context.report("approved", name, text)
 }
 
 pub(super) async fn refuse(args: AnswerArgs, context: &Context) -> CommandResult {
     let name = &args.login_name;
-    context
-        .client
-        .refuse_request(
-            &GroupName::meant_by(&args.group_name),
-            &context.user(name).await?,
-        )
-        .await?;
-    context.report(
-        "refused",
-        name,
-        format!("denied the request from {}", escape(name)),
-    )
+    let group = GroupName::meant_by(&args.group_name);
+    let user = context.user(name).await?;
+    context.client.refuse_request(&group, &user).await?;
+    context.report("refused", name, format!("denied the request from {name}"))
 }
 
 pub(super) async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
-    let listed = context
-        .client
-        .membership_requests(read.read(context)?)
-        .await?;
+    let read = read.read(context)?;
+    let listed = context.client.membership_requests(read).await?;
     if listed.has_more {
-        context
-            .out
-            .warn("only the oldest requests are shown; approve or deny them to see the rest");
+        let warning = "only the oldest requests are shown; approve or deny them to see the rest";
+        context.out.warn(warning);
     }
     let mut table = TextTable::new(&["group", "user", "state", "since", "reason"]);
     let mut requests = Vec::new();
@@ -142,8 +109,6 @@ pub(super) async fn list(read: ConsistencyOptions, context: &Context) -> Command
     } else {
         table.to_string()
     };
-    context.show(
-        &json!({ "requests": requests, "has_more": listed.has_more }),
-        text,
-    )
+    let json = json!({ "requests": requests, "has_more": listed.has_more });
+    context.show(&json, text)
 }

@@ -24,7 +24,7 @@ use crate::{
         errors::CommandResult,
         installation::{LaunchMethod, LocalServerInstallation},
         record::time,
-        terminal::{CliOutputWriter, escape},
+        terminal::{CliOutputWriter, escape, escape_path},
     },
 };
 
@@ -87,25 +87,25 @@ impl Report<'_> {
         );
         lines.push(format!(
             "admin      credentials for `{ADMIN}` saved to {}",
-            display_path(&self.admin_dir.join("client.toml"))
+            escape_path(&self.admin_dir.join("client.toml"))
         ));
         lines.push(format!("browser    {}", self.browser()));
         lines.push(match ca_key {
-            Some(path) => format!("CA key     {}: anyone with this file can issue server and admin certificates", display_path(&path)),
+            Some(path) => format!("CA key     {}: anyone with this file can issue server and admin certificates", escape_path(&path)),
             None => "CA key     stored in the cluster; decrypt it with the backup key to add a server or recover \
                 admin access".to_owned(),
         });
         lines.extend(backup_dir.map(|dir| {
             format!(
                 "backups    {}: encrypted; run `quorid backup show` to see what is left to set up",
-                display_path(&dir)
+                escape_path(&dir)
             )
         }));
         lines.extend(backup_key.map(|key| format!("backup key {key}\n           {KEY_ADVICE}")));
         lines.extend(self.key_file.as_ref().map(|path| {
             format!(
                 "backup key {}: move it off this host with `quorid admin take-backup-key`",
-                display_path(path)
+                escape_path(path)
             )
         }));
         lines.push(format!("next       {}", self.next()));
@@ -136,7 +136,7 @@ impl Report<'_> {
         match &self.started {
             None => format!(
                 "start it with: quorid serve --config {}",
-                display_path(&self.installed.config())
+                escape_path(&self.installed.config())
             ),
             Some(started) => format!(
                 "serves clients at {}{}",
@@ -176,8 +176,4 @@ impl Report<'_> {
             (_, None, None) => "open the link".to_owned(),
         }
     }
-}
-
-fn display_path(path: &Path) -> String {
-    escape(&path.display().to_string()).into_owned()
 }

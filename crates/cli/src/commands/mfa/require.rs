@@ -17,9 +17,8 @@ use serde_json::{Value, json};
 use crate::shared::{
     context::Context,
     errors::{CommandFailure, CommandResult},
-    password::can_ask,
     record::yes_or_no,
-    terminal::{ask_interruptibly, escape, require_confirmation},
+    terminal::{confirm, escape},
 };
 
 /// Options that select a requirement for logins, and the group, the app or the roles that it is
@@ -75,7 +74,7 @@ pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> Comman
             let question = format!("Require {}?", stored.description());
             let refusal =
                 "nothing was changed: the requirement affects users, so it needs confirmation";
-            require_confirmation(can_ask() && ask_interruptibly(question).await?, refusal)?;
+            confirm(question, refusal).await?;
         }
         stored.change(true, &context.client(dry_run)).await?;
     }

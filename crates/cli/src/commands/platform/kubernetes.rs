@@ -8,10 +8,10 @@ pub(super) mod apply;
 mod members;
 mod secrets;
 
-use std::{path::Path, time::Duration};
+use std::time::Duration;
 
 use clap::Args;
-use quorid_api::{Client, ClientConfig, ClientTlsFiles, Revocation, tls};
+use quorid_api::{Client, Revocation};
 use quorid_lab::interrupted;
 use quorid_net::{certs::CertPaths, named_server::NamedServer};
 use tokio::time::Instant;
@@ -159,7 +159,12 @@ impl Operator<'_> {
                     .map(|server| server.client_address.clone())
                     .collect();
                 self.admin.write_config(ADMIN, &addresses)?;
-                outdated.insert(Session::open(&self.admin.dir, &addresses, files)?)
+                outdated.insert(Session {
+                    files,
+                    probe: Probe::new(&CertPaths::authority(&self.admin.dir).certificate)?,
+                    client: self.admin.client(ADMIN, &addresses)?,
+                    setup: None,
+                })
             }
         };
 
@@ -191,24 +196,5 @@ impl Operator<'_> {
             }
         };
         Ok([&[status?], notes.as_slice()].concat().join("; "))
-    }
-}
-
-impl Session {
-    fn open(dir: &Path, addresses: &[String], files: Files) -> CommandResult<Self> {
-        let ca = CertPaths::authority(dir).certificate;
-        let own = CertPaths::named(dir, ADMIN);
-        let probe = Probe::new(&ca)?;
-        let tls = tls::load(&ClientTlsFiles {
-            ca,
-            cert: Some(own.certificate),
-            key: Some(own.key),
-        })?;
-        Ok(Self {
-            files,
-            client: Client::new(ClientConfig::new(addresses).with_tls(tls))?,
-            probe,
-            setup: None,
-        })
     }
 }

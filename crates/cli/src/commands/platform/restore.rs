@@ -11,11 +11,10 @@ use quorid_server::{config::ValidatedServerConfig, first_server::has_data};
 use super::{
     Poll, ServerOption,
     probe::{Probe, State},
-    runtime,
 };
 use crate::{
     commands::restore::{SourceOptions, restore_as},
-    shared::{errors::CommandResult, terminal::CliOutputWriter},
+    shared::{errors::CommandResult, run::runtime, terminal::CliOutputWriter},
 };
 
 pub(super) const EXAMPLES: &str = "\

@@ -1,9 +1,6 @@
 //! `quorid provider create` and `modify`: add a provider, or change the given settings of one.
 
-use std::{
-    fs::File,
-    path::{Path, PathBuf},
-};
+use std::path::{Path, PathBuf};
 
 use clap::{
     Args,
@@ -11,7 +8,6 @@ use clap::{
 };
 use quorid_api::{AccountName, AttributeEdit, ProviderSettings, Read, UpdateAccount};
 use quorid_directory::{PROVIDER_QUIRK, providers::Permission};
-use quorid_formats::text::read_text;
 use quorid_plans::{names::Names, provider::find};
 use quorid_service::providers::{Preset, Quirk, redirect_uri};
 
@@ -20,6 +16,7 @@ use crate::shared::{
     context::Context,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     expectation::{self, Expectation},
+    files::read_file,
     password,
     terminal::escape,
 };
@@ -195,9 +192,7 @@ impl AddArgs {
 
 fn read_keys(path: &Path) -> CommandResult<String> {
     let error_prefix = format!("cannot read the keys in `{}`", path.display());
-    let text = File::open(path)
-        .and_then(read_text)
-        .or_failure(CommandFailure::input, &error_prefix)?;
+    let text = read_file(path).or_failure(CommandFailure::input, &error_prefix)?;
     // Reject an empty file, because empty keys would turn on discovery.
     if text.trim().is_empty() {
         return Err(CommandFailure::input(format!(
@@ -213,11 +208,7 @@ pub(super) async fn add(
     context: &Context,
 ) -> CommandResult {
     args.name.make_ascii_lowercase();
-    let secret = args
-        .secret_file
-        .as_deref()
-        .map(password::from_file)
-        .transpose()?;
+    let secret = password::from_optional_file(args.secret_file.as_deref())?;
     let issuer = context.client.sso().await?.issuer;
     if issuer.is_empty() {
         return Err(CommandFailure::usage(

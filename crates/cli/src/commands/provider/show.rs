@@ -2,12 +2,12 @@
 
 use std::pin::pin;
 
-use clap::Args;
-use futures_util::{TryStreamExt as _, stream};
-use quorid_api::{AccountName, Provider, ProviderSettings, Read};
+use futures_util::TryStreamExt as _;
+use quorid_api::{AccountName, Provider, ProviderSettings, Read, proto::ProviderLink};
 use quorid_directory::{
     CONFIRMED_LOGIN_NAME, PROVIDER_QUIRK, SSH_PUBLIC_KEY, providers::Permission,
 };
+use quorid_lab::table::TextColumn;
 use quorid_plans::{names::Names, provider::find};
 use serde::Serialize;
 
@@ -15,11 +15,9 @@ use super::{NameArgs, UserArgs};
 use crate::shared::{
     context::Context,
     errors::CommandResult,
-    record::{Fields, if_empty},
+    record::{Fields, if_empty, yes_or_no},
+    run::NoArgs,
 };
-
-#[derive(Args, Debug)]
-pub(crate) struct ListArgs {}
 
 /// A provider, with the names of the API.
 #[derive(Serialize)]
@@ -114,14 +112,7 @@ impl Output {
         );
         rows.push("preset", &settings.preset);
         rows.push("issuer", &settings.issuer);
-        rows.push(
-            "keys",
-            if settings.keys.is_empty() {
-                ""
-            } else {
-                "stored, not fetched"
-            },
-        );
+        rows.push_if(!settings.keys.is_empty(), "keys", "stored, not fetched");
         if settings.client_id.is_empty() {
             return rows.to_text();
         }
@@ -139,23 +130,10 @@ impl Output {
                 "link their account on the My account page, or via an invitation"
             },
         );
-        for (label, is_set, text) in [
-            (
-                "local logins",
-                self.permissions.allows_local_logins,
-                "allowed",
-            ),
-            ("guests", self.permissions.allows_guests, "allowed"),
-            (
-                "new usernames",
-                self.permissions.confirms_names,
-                "confirmed",
-            ),
-        ] {
-            if is_set {
-                rows.push(label, text);
-            }
-        }
+        let permissions = &self.permissions;
+        rows.push_if(permissions.allows_local_logins, "local logins", "allowed");
+        rows.push_if(permissions.allows_guests, "guests", "allowed");
+        rows.push_if(permissions.confirms_names, "new usernames", "confirmed");
         rows.push("links by", &settings.links_by);
         rows.all("trusted amr", &settings.trusted_amr);
         rows.push("linked accounts", &provider.links.to_string());
@@ -170,23 +148,20 @@ impl Output {
     }
 }
 
-pub(super) async fn list(_: ListArgs, context: &Context) -> CommandResult {
+pub(super) async fn list(_: NoArgs, context: &Context) -> CommandResult {
     let providers = context.client.providers(None).await?;
     let names = Names::read(&context.client, Read::Linearizable).await?;
     let mut outputs = Vec::new();
     for provider in providers {
         outputs.push(Output::read(provider, &names, context).await?);
     }
-    let printed = context.out.table(
-        stream::iter(outputs.into_iter().map(Ok)),
-        &[
-            ("name", |row| row.settings().name),
-            ("state", |row| row.provider.state.clone()),
-            ("links", |row| row.provider.links.to_string()),
-            ("issuer", |row| row.settings().issuer),
-        ],
-    );
-    printed.await
+    let columns: &[TextColumn<Output>] = &[
+        ("name", |row| row.settings().name),
+        ("state", |row| row.provider.state.clone()),
+        ("links", |row| row.provider.links.to_string()),
+        ("issuer", |row| row.settings().issuer),
+    ];
+    context.out.rows(&outputs, columns)
 }
 
 pub(super) async fn show(args: NameArgs, context: &Context) -> CommandResult {
@@ -200,21 +175,14 @@ pub(super) async fn show(args: NameArgs, context: &Context) -> CommandResult {
 }
 
 pub(super) async fn links(args: UserArgs, context: &Context) -> CommandResult {
-    let links = context
-        .client
-        .provider_links(&context.user(&args.login_name).await?, Read::Linearizable)
-        .await?;
-    let printed = context.out.table(
-        stream::iter(links.into_iter().map(Ok)),
-        &[
-            ("provider", |link| {
-                if_empty(&link.provider, &link.provider_id).to_owned()
-            }),
-            ("account", |link| link.label.clone()),
-            ("usable", |link| {
-                if link.usable { "yes" } else { "no" }.to_owned()
-            }),
-        ],
-    );
-    printed.await
+    let user = context.user(&args.login_name).await?;
+    let links = context.client.provider_links(&user, Read::Linearizable);
+    let columns: &[TextColumn<ProviderLink>] = &[
+        ("provider", |link| {
+            if_empty(&link.provider, &link.provider_id).to_owned()
+        }),
+        ("account", |link| link.label.clone()),
+        ("usable", |link| yes_or_no(link.usable).to_owned()),
+    ];
+    context.out.rows(&links.await?, columns)
 }

@@ -161,7 +161,7 @@ pub(super) async fn replace_header(args: HeaderArgs, context: &Context) -> Comma
 
 /// Without a file, the header is empty.
 fn read_header(file: Option<&Path>) -> CommandResult<String> {
-    let header = file.map(password::from_file).transpose()?;
+    let header = password::from_optional_file(file)?;
     let header = normal_header(header.as_ref().map_or("", |header| header.reveal()));
     Ok(header
         .map_err(|why| CommandFailure::usage(why.to_string()))?

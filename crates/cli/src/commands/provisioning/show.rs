@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeMap, pin::pin};
 
-use clap::Args;
-use futures_util::{TryStreamExt as _, stream};
+use futures_util::TryStreamExt as _;
 use quorid_api::{PlannedDelivery, Receiver};
+use quorid_lab::table::TextColumn;
 use serde_json::json;
 
 use super::{AppArgs, Selection};
@@ -12,11 +12,9 @@ use crate::shared::{
     context::Context,
     errors::CommandResult,
     record::{Fields, time, with_remark},
+    run::NoArgs,
     terminal::escape,
 };
-
-#[derive(Args, Debug)]
-pub(crate) struct ListArgs {}
 
 fn describe(target: &Receiver) -> String {
     let mut rows = Fields::default();
@@ -49,9 +47,7 @@ fn describe(target: &Receiver) -> String {
             ),
         );
     }
-    if target.read_time.is_some() {
-        rows.push("compared", &time(target.read_time));
-    }
+    rows.push("compared", &time(target.read_time));
     if target.existing > 0 {
         let advice = format!("quorid provisioning existing {}", target.app);
         rows.push(
@@ -63,38 +59,18 @@ fn describe(target: &Receiver) -> String {
             ),
         );
     }
-    if !target.lacks.is_empty() {
-        let names: Vec<_> = target
-            .lacks
-            .iter()
-            .map(|feature| feature.name.as_str())
-            .collect();
-        rows.push("lacks", &names.join(", "));
-    }
-    if !target.header_fingerprint.is_empty() {
-        rows.push("header", "is set");
-    }
-    if target.held_creations > 0 {
-        let advice = format!(
-            "quorid provisioning approve {} {}",
-            target.app,
-            target.held + target.held_creations
-        );
-        rows.push(
-            "held",
-            &format!(
-                "{} creations and {} deactivations; to approve them: {advice}",
-                target.held_creations, target.held
-            ),
-        );
-    } else if target.held > 0 {
-        rows.push(
-            "held",
-            &format!(
-                "{0} deactivations; to approve them: quorid provisioning approve {1} {0}",
-                target.held, target.app
-            ),
-        );
+    let unsupported: Vec<_> = target.lacks.iter().map(|feature| &*feature.name).collect();
+    rows.push("lacks", &unsupported.join(", "));
+    rows.push_if(!target.header_fingerprint.is_empty(), "header", "is set");
+    let total = target.held + target.held_creations;
+    if total > 0 {
+        let creations = match target.held_creations {
+            0 => String::new(),
+            count => format!("{count} creations and "),
+        };
+        let changes = format!("{creations}{} deactivations", target.held);
+        let advice = format!("quorid provisioning approve {} {total}", target.app);
+        rows.push("held", &format!("{changes}; to approve them: {advice}"));
     }
     for failure in &target.failures {
         let name = with_remark(&failure.name, &failure.group);
@@ -119,20 +95,17 @@ pub(super) fn summary(target: Receiver, context: &Context) -> CommandResult {
     context.show(&target, escape(&text).into_owned())
 }
 
-pub(super) async fn list(_: ListArgs, context: &Context) -> CommandResult {
+pub(super) async fn list(_: NoArgs, context: &Context) -> CommandResult {
     let targets = context.client.receivers(None).await?;
-    let printed = context.out.table(
-        stream::iter(targets.into_iter().map(Ok)),
-        &[
-            ("app", |row| row.app.clone()),
-            ("protocol", |row| row.protocol.clone()),
-            ("state", |row| row.state.clone()),
-            ("lag", |row| format!("{} s", row.lag_ms / 1_000)),
-            ("failed", |row| row.failed.to_string()),
-            ("details", |row| row.explanation.clone()),
-        ],
-    );
-    printed.await
+    let columns: &[TextColumn<Receiver>] = &[
+        ("app", |row| row.app.clone()),
+        ("protocol", |row| row.protocol.clone()),
+        ("state", |row| row.state.clone()),
+        ("lag", |row| format!("{} s", row.lag_ms / 1_000)),
+        ("failed", |row| row.failed.to_string()),
+        ("details", |row| row.explanation.clone()),
+    ];
+    context.out.rows(&targets, columns)
 }
 
 pub(super) async fn show(selection: Selection, context: &Context) -> CommandResult {

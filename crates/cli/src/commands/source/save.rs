@@ -7,13 +7,14 @@ use quorid_api::{Error, Password, proto::Source};
 use quorid_plans::source_spec::{self, SourceSpec};
 use serde_json::json;
 
-use super::{lines, read, show};
+use super::{read, show};
 use crate::shared::{
     context::Context,
     errors::{CommandFailure, CommandResult},
     expectation,
     files::LocalFiles,
     password,
+    terminal::escape_lines,
 };
 
 const PASSWORD_OPTIONS: &str = "--bind-password-file or --bind-password-stdin";
@@ -164,7 +165,7 @@ async fn save(
     json["test_results"] = json!(saved.test_results);
     let verb = if stored.is_some() { "updated" } else { "added" };
     let done = format!("{verb} source {}", spec.name);
-    let text = lines(saved.test_results.iter().chain([&done]));
+    let text = escape_lines(saved.test_results.iter().chain([&done]));
     context.out.result(&json, text)
 }
 

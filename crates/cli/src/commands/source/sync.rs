@@ -4,10 +4,11 @@ use clap::Args;
 use quorid_api::proto::SyncSourceRequest;
 use serde_json::json;
 
-use super::{lines, read, show::run_json};
+use super::{read, show::run_json};
 use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
+    terminal::escape_lines,
 };
 
 pub(super) const EXAMPLES: &str = "\
@@ -57,7 +58,7 @@ pub(super) async fn run(args: SyncArgs, context: &Context) -> CommandResult {
     let mut json = run_json(&run);
     json["name"] = json!(name);
     let texts = run.details.iter().chain([&run.summary]);
-    let text = lines(texts.filter(|text| !text.is_empty()));
+    let text = escape_lines(texts.filter(|text| !text.is_empty()));
     if context.out.is_json() || !text.is_empty() {
         context.out.result(&json, text)?;
         context.out.flush()?;

@@ -15,7 +15,7 @@ use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
     password::can_ask,
-    terminal::{ask_interruptibly, escape, require_confirmation},
+    terminal::{self, escape},
 };
 
 pub(super) const EXAMPLES: &str = "\
@@ -90,8 +90,7 @@ pub(super) async fn confirm(
             ),
         )?;
     } else if should_prompt && !(names.is_empty() && stranded.without_password.is_empty()) {
-        let is_confirmed = ask_interruptibly("Change the public URL?".to_owned()).await?;
-        require_confirmation(is_confirmed, "nothing was changed")?;
+        terminal::confirm("Change the public URL?".to_owned(), "nothing was changed").await?;
     }
     Ok(Some(names.len() + stranded.invitations.len()))
 }

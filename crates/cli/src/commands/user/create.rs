@@ -84,7 +84,7 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
     let full_name = match args.real_name {
         Some(name) => name,
         None if args.service => String::new(),
-        None => operating_user::full_name(&args.login_name, context.is_authenticated())?,
+        None => operating_user::full_name(&args.login_name, context.is_authenticated)?,
     };
     let (assign_posix_number, attributes) = (args.attributes.posix, args.attributes.values());
     if args.invite {

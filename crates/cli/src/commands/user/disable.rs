@@ -61,7 +61,7 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
     let name = context.user(&args.account.login_name).await?;
     if args.dry_run {
         let account = set_disabled(name, "true", &context.client(true)).await?;
-        let text = format!("would disable {}", escape(&account.login_name));
+        let text = format!("would disable {}", account.login_name);
         return context.report("would_disable", &account.login_name, text);
     }
     let apps = connected_apps(&name, &context.client).await?;

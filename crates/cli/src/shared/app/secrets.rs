@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::shared::{
     context::Context,
     errors::CommandResult,
-    record::{day, time, with_remark},
+    record::{day, prefixed, time, with_remark},
 };
 
 /// Properties of a client secret, without its text.
@@ -38,10 +38,7 @@ impl SecretRecord {
     /// Describes the client secret in one line.
     pub(crate) fn to_text(&self) -> String {
         let name = with_remark(&self.id, &self.label);
-        let expires = match self.expire_time.as_str() {
-            "" => String::new(),
-            time => format!(", expires {}", day(time)),
-        };
+        let expires = prefixed(", expires ", day(&self.expire_time));
         let used = match self.last_use_day.as_str() {
             "" => "never used".to_owned(),
             time => format!("last used {}", day(time)),

@@ -3,6 +3,10 @@
 use std::{env, path::PathBuf};
 
 use clap::Args;
+use quorid_api::Client;
+use quorid_api::ClientConfig;
+use quorid_api::ClientTlsFiles;
+use quorid_api::tls;
 use quorid_net::certs::{CertPaths, write_file};
 
 use crate::shared::{
@@ -60,6 +64,17 @@ impl AdminCredentialsFolder {
         CertPaths::named(&self.dir, name)
     }
 
+    /// Creates a client that authenticates with the certificate of the admin `name`.
+    pub(crate) fn client(&self, name: &str, servers: &[String]) -> CommandResult<Client> {
+        let files = self.certificate(name);
+        let tls = tls::load(&ClientTlsFiles {
+            ca: CertPaths::authority(&self.dir).certificate,
+            cert: Some(files.certificate),
+            key: Some(files.key),
+        })?;
+        Ok(Client::new(ClientConfig::new(servers).with_tls(tls))?)
+    }
+
     /// Writes `client.toml`, the configuration file that every client command reads. Paths in it
     /// are relative to its directory.
     pub(crate) fn write_config(&self, name: &str, servers: &[String]) -> CommandResult {
@@ -69,11 +84,7 @@ impl AdminCredentialsFolder {
             "servers = [{}]\nca = \"ca.crt\"\ncert = \"{name}.crt\"\nkey = \"{name}.key\"\n",
             servers.join(", ")
         );
-        Ok(write_file(
-            &self.dir.join("client.toml"),
-            &text,
-            0o600,
-            self.replaces,
-        )?)
+        let path = self.dir.join("client.toml");
+        Ok(write_file(&path, &text, 0o600, self.replaces)?)
     }
 }

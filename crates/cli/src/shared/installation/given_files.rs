@@ -56,9 +56,7 @@ impl GivenFiles {
             (EMAIL_PASSWORD, &self.mail_password_file),
         ] {
             let Some(given) = given else { continue };
-            let error_prefix = format!("cannot read {}", given.display());
-            let content =
-                fs::read_to_string(given).or_failure(CommandFailure::input, error_prefix)?;
+            let content = fs::read_to_string(given).or_cannot_read(given.display())?;
             copies.push(FileCopy { path, content });
         }
         Ok(copies)
@@ -69,16 +67,10 @@ impl LocalServerInstallation {
     /// Returns the password for the SMTP server instead of copying its file. It is empty if none
     /// was given.
     pub(crate) fn take_email_password(&mut self) -> String {
-        let copy = self
-            .copies
-            .extract_if(.., |copy| copy.path == EMAIL_PASSWORD)
-            .next();
-        copy.map_or_else(String::new, |copy| {
-            copy.content
-                .trim_start_matches('\u{feff}')
-                .trim_end()
-                .to_owned()
-        })
+        let is_password = |copy: &mut FileCopy| copy.path == EMAIL_PASSWORD;
+        let copy = self.copies.extract_if(.., is_password).next();
+        let text = copy.map(|copy| copy.content).unwrap_or_default();
+        text.trim_start_matches('\u{feff}').trim_end().to_owned()
     }
 
     pub(super) fn write_copies(&self) -> CommandResult {

@@ -198,10 +198,7 @@ fn files(path: &Path) -> CommandResult<Vec<PathBuf>> {
 }
 
 fn read(file: &Path, sink: &mut UserSink<'_>) -> CommandResult<Vec<Realm>> {
-    let input = File::open(file).or_failure(
-        CommandFailure::input,
-        format!("cannot read {}", quoted(file)),
-    )?;
+    let input = File::open(file).or_cannot_read(quoted(file))?;
     keycloak::read(BufReader::with_capacity(64 << 10, input), sink)
         .or_failure(CommandFailure::input, quoted(file))
 }
