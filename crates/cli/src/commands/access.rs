@@ -82,38 +82,31 @@ pub(crate) async fn run(args: AccessArgs, context: &Context) -> CommandResult {
     let table = Table::read(&context.client, question, usize::MAX).await?;
     context.out.warn_all(gaps(&table.state));
     if let Some(path) = &args.csv {
-        let mut destination = CliOutputDestination::open(Some(path), true).await?;
-        table
-            .records()
-            .try_for_each(|record| destination.add(&csv_line(&record)))?;
+        let mut destination = CliOutputDestination::overwrite(Some(path)).await?;
+        for record in table.records() {
+            destination.add(&csv_line(&record))?;
+        }
         return destination.finish().map(drop);
     }
     let (headings, rows) = table.shown();
     if !rows.is_empty() {
-        let headings: Vec<_> = headings
-            .iter()
-            .map(|heading| heading.to_lowercase())
-            .collect();
+        let headings: Vec<_> = headings.iter().map(|text| text.to_lowercase()).collect();
         let mut text = TextTable::new(&headings.iter().map(String::as_str).collect::<Vec<_>>());
         rows.iter().for_each(|row| text.row(row));
         context.out.line(text.to_string())?;
     }
-    let noun = if rows.len() == 1 { "line" } else { "lines" };
-    context.out.note(&format!(
-        "{} {noun}, as of {}",
-        rows.len(),
-        time(table.state.time)
-    ));
+    let count = rows.len();
+    let noun = if count == 1 { "line" } else { "lines" };
+    let summary = format!("{count} {noun}, as of {}", time(table.state.time));
+    context.out.note(&summary);
     Ok(())
 }
 
 impl AccessArgs {
     fn question(&self, user: String) -> Question {
         let account = |name: &String| AccountName::meant_by(name).to_string();
-        let group = self
-            .group
-            .as_ref()
-            .map(|name| GroupName::meant_by(name).to_string());
+        let group = |name: &String| GroupName::meant_by(name).to_string();
+        let group = self.group.as_ref().map(group);
         let query = Some(AccessQuery {
             account: user,
             resource: self.app.as_ref().map(account).or(group).unwrap_or_default(),
@@ -128,13 +121,10 @@ impl AccessArgs {
                 only_privileged: self.privileged,
             });
         }
-        let is_unfiltered = [&self.account, &self.app, &self.group]
-            .iter()
-            .all(|name| name.is_none());
+        let is_unfiltered = self.account.is_none() && self.app.is_none() && self.group.is_none();
+        let is_current = self.at.is_none() && self.unused.is_none();
         Question::Entries(ListAccessRequest {
-            with_certificates: self.privileged
-                && is_unfiltered
-                && self.at.or(self.unused).is_none(),
+            with_certificates: self.privileged && is_unfiltered && is_current,
             query,
             with_refused: self.refused,
             only_privileged: self.privileged,
@@ -175,6 +165,7 @@ fn parse_start(text: &str) -> Result<Timestamp, &'static str> {
     text.parse().map_err(|_| EXPECTED_TIME)
 }
 
+/// Parses a time. A date alone stands for the end of that day in UTC.
 pub(super) fn end(text: &str) -> Result<Timestamp, &'static str> {
     parse_start(&format!("{text}T23:59:59.999Z")).or_else(|_| parse_start(text))
 }

@@ -28,7 +28,7 @@ use crate::{
         consistency::ConsistencyOptions,
         context::Context,
         destination::{CliOutputDestination, csv_line, json_line},
-        errors::CommandFailure,
+        errors::{CommandFailure, CommandResult},
         record::AccountCliOutput,
     },
 };
@@ -109,27 +109,23 @@ impl ExportFileCliOptions {
     pub(crate) fn format(
         &self,
         default_format: AccountFileFormat,
-    ) -> Result<AccountFileFormat, CommandFailure> {
+    ) -> CommandResult<AccountFileFormat> {
         let out = self.out.as_deref();
         if self.format.is_none()
             && let Some(out) = out.filter(|path| is_spreadsheet(path))
         {
             let why = format!("`{}` would not be a valid spreadsheet", out.display());
             let csv = out.with_extension("csv");
-            return Err(CommandFailure::usage(why).hint(format!(
-                "--out {}, which spreadsheet apps can open",
-                csv.display()
-            )));
+            let hint = format!("--out {}, which spreadsheet apps can open", csv.display());
+            return Err(CommandFailure::usage(why).hint(hint));
         }
         Ok(match self.format {
             Some(ExportFormat::Csv) => AccountFileFormat::Csv,
             Some(ExportFormat::Jsonl) => AccountFileFormat::Jsonl,
             Some(ExportFormat::Ldif) => AccountFileFormat::Ldif,
             Some(ExportFormat::Toml) => {
-                return Err(CommandFailure::usage(
-                    "a TOML export contains the whole configuration, not only groups",
-                )
-                .hint("quorid export --format toml"));
+                let why = "a TOML export contains the whole configuration, not only groups";
+                return Err(CommandFailure::usage(why).hint("quorid export --format toml"));
             }
             None => out
                 .and_then(AccountFileFormat::from_path)
@@ -139,10 +135,10 @@ impl ExportFileCliOptions {
 
     fn is_toml(&self) -> bool {
         let extension = self.out.as_deref().and_then(Path::extension);
-        self.format.map_or(
-            extension.is_some_and(|extension| extension == "toml"),
-            |format| format == ExportFormat::Toml,
-        )
+        match self.format {
+            Some(format) => format == ExportFormat::Toml,
+            None => extension.is_some_and(|extension| extension == "toml"),
+        }
     }
 }
 
@@ -153,7 +149,7 @@ fn is_spreadsheet(file: &Path) -> bool {
         .any(|known| extension.eq_ignore_ascii_case(known))
 }
 
-pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(), CommandFailure> {
+pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> CommandResult {
     let ExportAccountsArgs {
         file: args,
         base,
@@ -172,13 +168,12 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
     if !with.is_empty()
         && (args.is_toml() || args.format(AccountFileFormat::Csv)? == AccountFileFormat::Ldif)
     {
-        return Err(CommandFailure::usage(
-            "--with applies only to CSV and JSON exports",
-        ));
+        let why = "--with applies only to CSV and JSON exports";
+        return Err(CommandFailure::usage(why));
     }
     if args.is_toml() {
         let text = export::export(&context.client).await?;
-        let mut destination = CliOutputDestination::open(args.out.as_deref(), true).await?;
+        let mut destination = CliOutputDestination::overwrite(args.out.as_deref()).await?;
         destination.add(text.as_bytes())?;
         return destination.finish().map(drop);
     }
@@ -195,7 +190,7 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
     };
     if format == AccountFileFormat::Ldif {
         let entries = LdifExporter::new(context, read, schema, &base)?;
-        let mut destination = CliOutputDestination::open(args.out.as_deref(), true).await?;
+        let mut destination = CliOutputDestination::overwrite(args.out.as_deref()).await?;
         let [accounts, groups] = entries.write(&mut destination).await?;
         if let Some(path) = destination.finish()? {
             let path = path.display();
@@ -204,15 +199,9 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
         }
         return Ok(());
     }
-    let mut destination = CliOutputDestination::open(args.out.as_deref(), true).await?;
-    let extras = &Extras::read(
-        with,
-        format == AccountFileFormat::Csv,
-        schema,
-        read,
-        context,
-    )
-    .await?;
+    let mut destination = CliOutputDestination::overwrite(args.out.as_deref()).await?;
+    let is_csv = format == AccountFileFormat::Csv;
+    let extras = &Extras::read(with, is_csv, schema, read, context).await?;
     let accounts = context
         .client
         .accounts(read)
@@ -220,7 +209,7 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
     let mut accounts = pin!(accounts.try_buffered(IN_FLIGHT));
     let progress = ProgressBar::new_spinner();
     let mut count = 0;
-    if format == AccountFileFormat::Csv {
+    if is_csv {
         let mut columns = AccountCliOutput::columns(schema);
         columns.extend(extras.columns());
         destination.add(&csv_line(&columns))?;
@@ -249,9 +238,8 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> Result<(
     let written = destination.finish()?;
     progress.finish_and_clear();
     if let Some(path) = written {
-        context
-            .out
-            .note(&format!("exported {count} accounts to {}", path.display()));
+        let text = format!("exported {count} accounts to {}", path.display());
+        context.out.note(&text);
     }
     Ok(())
 }

@@ -25,7 +25,7 @@ use quorid_formats::{
 use quorid_lab::interrupted;
 use quorid_plans::import::{Import, report::Recorder};
 pub(crate) use report::ENTRIES;
-use report::{ImportProgressReporter, LINES, Noun};
+use report::{ImportProgressReporter, Noun};
 pub(crate) use spool::EncryptedSpool;
 pub(crate) use sync::{SyncOptions, source_name};
 use tokio::sync::mpsc;
@@ -39,7 +39,7 @@ use crate::{
     shared::{
         context::Context,
         destination::{CliOutputDestination, check_not_overwritten},
-        errors::{CommandFailure, IntoCommandFailure as _},
+        errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
         terminal::CliOutputWriter,
     },
 };
@@ -171,8 +171,16 @@ impl AccountImportOptions {
         &self,
         schema: &'static Schema,
         update: bool,
-    ) -> Result<ImportColumnRules<'static>, CommandFailure> {
+    ) -> CommandResult<ImportColumnRules<'static>> {
         column_rules(schema, &self.read_options(), update)
+    }
+
+    /// Opens the file of `--rejected`, if that option is given.
+    async fn open_rejected(&self) -> CommandResult<Option<CliOutputDestination>> {
+        match &self.rejected {
+            Some(path) => CliOutputDestination::overwrite(Some(path)).await.map(Some),
+            None => Ok(None),
+        }
     }
 
     fn read_options(&self) -> ReadOptions {
@@ -193,21 +201,19 @@ fn column_rules(
     schema: &'static Schema,
     options: &ReadOptions,
     update: bool,
-) -> Result<ImportColumnRules<'static>, CommandFailure> {
+) -> CommandResult<ImportColumnRules<'static>> {
     ImportColumnRules::with_options(schema, options, update)
         .map_err(|why| CommandFailure::usage(why).hint("quorid import --help"))
 }
 
-pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> Result<(), CommandFailure> {
+pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> CommandResult {
     if let Some(rejected) = &args.how.rejected {
         check_not_overwritten(&args.source.file, rejected, "--rejected")?;
     }
-    let source = source::open(&args.source, AccountFileFormat::Csv)?;
+    let (source, origin) = source::open(&args.source, AccountFileFormat::Csv)?;
     if source.format == AccountFileFormat::Ldif && args.layout != layout::LayoutArgs::default() {
-        let why = format!(
-            "{} is LDIF, so the options for HR exports do not apply",
-            source.name
-        );
+        let name = &origin.name;
+        let why = format!("{name} is LDIF, so the options for HR exports do not apply");
         return Err(CommandFailure::usage(why).hint("use --map and --ignore"));
     }
     if args.invite {
@@ -222,12 +228,7 @@ pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> Result<(
         columns.clone(),
         EncryptedSpool::new(),
     )
-    .or_failure(CommandFailure::usage, &source.name)?;
-    let origin = SourceInfo {
-        name: source.name,
-        bytes: source.bytes,
-        unit: LINES,
-    };
+    .or_failure(CommandFailure::usage, &origin.name)?;
     let invite = (args.invite && !args.how.dry_run).then_some(SendOptions {
         waits: !args.no_wait,
         ..SendOptions::default()
@@ -248,18 +249,13 @@ pub(crate) async fn import_lines(
     invite: Option<SendOptions>,
     sync: SyncOptions,
     context: &Context,
-) -> Result<(), CommandFailure> {
+) -> CommandResult {
     let in_flight = usize::from(how.in_flight);
-    let rejected = match &how.rejected {
-        Some(path) => Some(CliOutputDestination::open(Some(path), true).await?),
-        None => None,
-    };
+    let rejected = how.open_rejected().await?;
     if let Some((line, text)) = lines.others.as_ref().and_then(|others| others.warning) {
         context.out.warn(&format!("line {line}: {text}"));
     }
-    columns
-        .warnings()
-        .for_each(|warning| context.out.warn(&warning));
+    context.out.warn_all(columns.warnings());
     let import = Import {
         client: context.client(how.dry_run),
         schema: columns.schema.clone(),

@@ -24,7 +24,12 @@ use crate::{
         },
         schema,
     },
-    shared::{context::Context, errors::CommandFailure, password, run::ClientArgs},
+    shared::{
+        context::Context,
+        errors::{CommandFailure, CommandResult},
+        password,
+        run::ClientArgs,
+    },
 };
 
 const LDAP_EXAMPLES: &str = "\
@@ -123,7 +128,7 @@ pub(crate) struct LdapMigrationArgs {
 /// File with the CAs that a Linux system trusts.
 const SYSTEM_CA_BUNDLE: &str = "/etc/ssl/certs/ca-certificates.crt";
 
-pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(), CommandFailure> {
+pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> CommandResult {
     let query = Query::new(args.base.clone(), &args.people, &args.groups)?;
     let schema = schema::load_schema(context).await?;
     let columns = args.how.columns(schema, true)?;
@@ -131,15 +136,11 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
         Some(_) => Some(bind_password(&args)?),
         None => None,
     };
-    let ca = args
-        .ldap_ca
-        .as_deref()
-        .unwrap_or(Path::new(SYSTEM_CA_BUNDLE));
-    let roots = args
-        .url
-        .needs_tls(args.without_tls)
-        .then(|| pem::trusted(ca).map(Arc::new));
-    let roots = roots
+    let ca = args.ldap_ca.as_deref();
+    let ca = ca.unwrap_or(Path::new(SYSTEM_CA_BUNDLE));
+    let needs_tls = args.url.needs_tls(args.without_tls);
+    let roots = needs_tls
+        .then(|| pem::trusted(ca).map(Arc::new))
         .transpose()
         .map_err(|why| CommandFailure::usage(why.to_string()).hint("--ldap-ca FILE"))?;
     let mut server =
@@ -157,10 +158,9 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
     let has_referrals = !referrals.is_empty() && !args.ignore_referrals;
     for why in referrals {
         if args.delete && !args.ignore_referrals {
-            return Err(CommandFailure::usage(format!(
-                "{why}, so Quorid cannot determine which users to delete"
-            ))
-            .hint("--ignore-referrals, if none of your users are behind the referral"));
+            let why = format!("{why}, so Quorid cannot determine which users to delete");
+            return Err(CommandFailure::usage(why)
+                .hint("--ignore-referrals, if none of your users are behind the referral"));
         }
         context.out.warn(&why);
     }
@@ -174,19 +174,16 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> Result<(
                     "entry {entry} of {name} has no username, so Quorid cannot determine which \
                      users to delete"
                 );
-                CommandFailure::usage(why).hint(
-                    "run the same command without --delete to see what is wrong with the \
-                    entry",
-                )
+                let hint =
+                    "run the same command without --delete to see what is wrong with the entry";
+                CommandFailure::usage(why).hint(hint)
             }
             LdifUsernamesError::Empty => {
                 let why = format!(
                     "{name} returned no users under `{base}`, so --delete would delete all users"
                 );
-                CommandFailure::usage(why).hint(
-                    "check --user-filter, --base and the permissions \
-                    of the --bind user",
-                )
+                let hint = "check --user-filter, --base and the permissions of the --bind user";
+                CommandFailure::usage(why).hint(hint)
             }
             LdifUsernamesError::Unreadable(error) => {
                 CommandFailure::input(format!("{name}: {error}"))
@@ -220,9 +217,8 @@ fn source_name(text: &str) -> Result<String, &'static str> {
     import::source_name(text).map_err(|_| "use a short name of letters, digits and hyphens")
 }
 
-fn bind_password(args: &LdapMigrationArgs) -> Result<Password, CommandFailure> {
-    let file: Option<&Path> = args.bind_password_file.as_deref();
-    match (file, args.bind_password_stdin) {
+fn bind_password(args: &LdapMigrationArgs) -> CommandResult<Password> {
+    match (&args.bind_password_file, args.bind_password_stdin) {
         (Some(file), _) => password::from_file(file),
         (None, true) => password::from_line(&mut std::io::stdin().lock()),
         (None, false) => password::ask(

@@ -102,19 +102,15 @@ pub(crate) async fn run(args: SalvageChangesArgs, context: &Context) -> CommandR
         return Ok(());
     }
     let warnings = redo::redo(client, &copy, &difference).await?;
-    for warning in &warnings {
-        out.warn(&escape(warning));
-    }
+    out.warn_all(warnings.iter().map(|warning| escape(warning)));
     if warnings.is_empty() {
         out.note(&format!(
             "these changes ({count}) are now applied to the cluster"
         ));
         return Ok(());
     }
-    let message = format!(
-        "everything else was reapplied; warnings: {}",
-        warnings.len()
-    );
+    let count = warnings.len();
+    let message = format!("everything else was reapplied; warnings: {count}");
     Err(CommandFailure::partly_done(Cause::NotSalvaged, message))
 }
 
@@ -142,10 +138,8 @@ async fn compare(copy: &DirectoryCopy, client: &Client) -> CommandResult<History
         Err(Error::Rejected(rejected)) if rejected.reason == Reason::ChangesGone => {
             let page = client.list_changes(0, 0, Read::Linearizable).await?;
             let first = page.changes.first();
-            (
-                first.map_or(page.revision, |change| change.revision - 1),
-                page,
-            )
+            let since = first.map_or(page.revision, |change| change.revision - 1);
+            (since, page)
         }
         page => (floor, page?),
     };
@@ -200,13 +194,11 @@ impl HistoryDifference {
         let later = self.later.entry(change.id.clone()).or_default();
         later.has_new_password |= matches!(change.password(), Password::Set | Password::Removed);
         later.is_purged |= change.done() == Done::Purged;
-        let attributes = change.attributes.iter();
-        later
-            .attributes
-            .extend(attributes.map(|attribute| attribute.attribute.clone()));
-        let members = change.members.iter();
-        later
-            .members
-            .extend(members.map(|member| (member.id.clone(), member.added)));
+        for attribute in &change.attributes {
+            later.attributes.insert(attribute.attribute.clone());
+        }
+        for member in &change.members {
+            later.members.insert(member.id.clone(), member.added);
+        }
     }
 }

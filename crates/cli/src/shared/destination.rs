@@ -17,7 +17,7 @@ use serde::Serialize;
 use tokio::task::spawn_blocking;
 
 use crate::shared::{
-    errors::{CommandFailure, IntoCommandFailure as _},
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     terminal::{stdout_failed, to_json},
 };
 
@@ -39,7 +39,7 @@ impl CliOutputDestination {
     /// Opens the file, device or pipe at `path`; standard output if the path is None or `-`. With
     /// `replace`, an existing regular file is replaced when the output is complete; otherwise it is
     /// an error.
-    pub(crate) async fn open(path: Option<&Path>, replace: bool) -> Result<Self, CommandFailure> {
+    pub(crate) async fn open(path: Option<&Path>, replace: bool) -> CommandResult<Self> {
         let Some(path) = path.filter(|path| *path != Path::new(STDIO)) else {
             return Ok(Self::Stdout(BufWriter::new(io::stdout())));
         };
@@ -50,31 +50,36 @@ impl CliOutputDestination {
         }
     }
 
+    /// Like [`open`](Self::open), and always replaces an existing file.
+    pub(crate) async fn overwrite(path: Option<&Path>) -> CommandResult<Self> {
+        Self::open(path, true).await
+    }
+
     /// Opens a device or a pipe for output. Opening a pipe blocks until another process reads it,
     /// so it runs in a separate thread and Ctrl-C still ends the command.
-    async fn special(path: PathBuf) -> Result<Self, CommandFailure> {
+    async fn special(path: PathBuf) -> CommandResult<Self> {
         let to = path.clone();
         // The output is appended, because a path such as /dev/stderr may stand for another
         // program's open file, which already has content.
         let opened = spawn_blocking(move || OpenOptions::new().append(true).open(to));
-        let opened = opened
+        match opened
             .await
-            .or_failure(CommandFailure::fault, "opening a file")?;
-        match opened {
+            .or_failure(CommandFailure::fault, "opening a file")?
+        {
             Ok(file) => Ok(Self::Special(path, BufWriter::new(file))),
             Err(error) => Err(not_written(Some(&path), error)),
         }
     }
 
     /// Writes all bytes to the output destination. The error message names the destination.
-    pub(crate) fn add(&mut self, bytes: &[u8]) -> Result<(), CommandFailure> {
+    pub(crate) fn add(&mut self, bytes: &[u8]) -> CommandResult {
         let written = self.write_all(bytes);
         written.map_err(|error| not_written(self.path(), error))
     }
 
     /// Completes the output; a regular file gets its final name. Returns the path, or None for
     /// standard output.
-    pub(crate) fn finish(mut self) -> Result<Option<PathBuf>, CommandFailure> {
+    pub(crate) fn finish(mut self) -> CommandResult<Option<PathBuf>> {
         let path = self.path().map(Path::to_owned);
         let finished = match self {
             Self::Stdout(_) | Self::Special(..) => self.flush(),
@@ -114,11 +119,7 @@ impl Write for CliOutputDestination {
 /// Fails if writing the output would overwrite the input: if both are the same file, also under
 /// different names, or if the input is the temporary file of the output. `option` is the name of
 /// the output's option, for the error message.
-pub(crate) fn check_not_overwritten(
-    input: &Path,
-    output: &Path,
-    option: &str,
-) -> Result<(), CommandFailure> {
+pub(crate) fn check_not_overwritten(input: &Path, output: &Path, option: &str) -> CommandResult {
     let input_id = file_id(input, io::stdin());
     let temp_id = written_at(output).and_then(|temp_id| file_id(&temp_id, io::stdout()));
     if input_id.is_none() || (input_id != file_id(output, io::stdout()) && input_id != temp_id) {
@@ -147,13 +148,11 @@ fn file_id(path: &Path, stream: impl AsFd) -> Option<(u64, u64)> {
 
 /// Failure of a write to the file at `path`, or to standard output if there is no path.
 pub(crate) fn not_written(path: Option<&Path>, error: io::Error) -> CommandFailure {
-    match path {
-        None => stdout_failed(error),
-        Some(path) => CommandFailure::write_failed(
-            format!("cannot write `{}`: {error}", path.display()),
-            &error,
-        ),
-    }
+    let Some(path) = path else {
+        return stdout_failed(error);
+    };
+    let why = format!("cannot write `{}`: {error}", path.display());
+    CommandFailure::write_failed(why, &error)
 }
 
 impl From<AtomicFileError> for CommandFailure {
@@ -181,7 +180,7 @@ pub(crate) fn csv_line(values: &[impl AsRef<str>]) -> Vec<u8> {
     writer.into_inner().expect(MEMORY)
 }
 
-pub(crate) fn json_line(record: &impl Serialize) -> Result<Vec<u8>, CommandFailure> {
+pub(crate) fn json_line(record: &impl Serialize) -> CommandResult<Vec<u8>> {
     let mut line = to_json(record)?.into_bytes();
     line.push(b'\n');
     Ok(line)

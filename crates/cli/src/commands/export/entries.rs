@@ -18,7 +18,9 @@ use quorid_ldap::LdapTreeLayout;
 use crate::{
     commands::export::with_members,
     shared::{
-        context::Context, destination::CliOutputDestination, errors::CommandFailure,
+        context::Context,
+        destination::CliOutputDestination,
+        errors::{CommandFailure, CommandResult},
         record::SERVICE,
     },
 };
@@ -55,7 +57,7 @@ impl<'a> LdifExporter<'a> {
         read: Read,
         schema: &'static Schema,
         base: &str,
-    ) -> Result<Self, CommandFailure> {
+    ) -> CommandResult<Self> {
         let tree = LdapTreeLayout::below(base).map_err(|why| {
             let why = format!("`{base}` is not a distinguished name: {why}");
             CommandFailure::usage(why).hint("--base dc=example,dc=org")
@@ -78,29 +80,30 @@ impl<'a> LdifExporter<'a> {
     pub(super) async fn write(
         mut self,
         destination: &mut CliOutputDestination,
-    ) -> Result<[u64; 2], CommandFailure> {
-        let mut counts = [0, 0];
+    ) -> CommandResult<[u64; 2]> {
+        let mut account_count = 0;
+        let mut group_count = 0;
         let mut accounts = pin!(self.context.client.accounts(self.read));
         while let Some(account) = accounts.next().await {
             self.account(&account?).await?;
             destination.add(&self.text.take())?;
-            counts[0] += 1;
+            account_count += 1;
         }
         let mut groups = pin!(self.context.client.groups(self.read));
         while let Some(group) = groups.next().await {
             if let Some(group) = with_members(group?, self.read, self.context).await? {
                 self.group(&group).await?;
                 destination.add(&self.text.take())?;
-                counts[1] += 1;
+                group_count += 1;
             }
         }
         destination.add(&self.text.take())?;
-        Ok(counts)
+        Ok([account_count, group_count])
     }
 
     /// Writes the LDIF entries of the base DN and of the organizational units, which LDAP servers
     /// need before the entries below them.
-    fn write_parent_entries(&mut self, base: &str) -> Result<(), CommandFailure> {
+    fn write_parent_entries(&mut self, base: &str) -> CommandResult {
         let dn = Dn::parse(base).ok();
         let rdn = dn.as_ref().and_then(|dn| dn.parts().first());
         let class = rdn.and_then(|rdn| match rdn.attribute.as_str() {
@@ -131,13 +134,9 @@ impl<'a> LdifExporter<'a> {
         }
     }
 
-    async fn account(&mut self, account: &Account) -> Result<(), CommandFailure> {
+    async fn account(&mut self, account: &Account) -> CommandResult {
         let is_service = account.kind == SERVICE;
-        let kind = if is_service {
-            ObjectKind::Service
-        } else {
-            ObjectKind::User
-        };
+        let kind = account_kind(is_service);
         if is_service {
             self.services.insert(account.login_name.clone());
         }
@@ -149,11 +148,12 @@ impl<'a> LdifExporter<'a> {
         let is_posix = has("uidNumber");
         let needs_extensible_object = (is_service && (has("mail") || has("manager")))
             || (!is_posix && POSIX_ATTRIBUTES.into_iter().any(has));
-        let mut classes = if is_service {
-            vec!["account"]
+        let class = if is_service {
+            "account"
         } else {
-            vec!["inetOrgPerson"]
+            "inetOrgPerson"
         };
+        let mut classes = vec![class];
         classes.extend(is_posix.then_some("posixAccount"));
         classes.extend(needs_extensible_object.then_some("extensibleObject"));
         let username = &account.login_name;
@@ -177,19 +177,14 @@ impl<'a> LdifExporter<'a> {
         Ok(())
     }
 
-    async fn group(&mut self, group: &ParsedGroup) -> Result<(), CommandFailure> {
+    async fn group(&mut self, group: &ParsedGroup) -> CommandResult {
         let attributes = group.attributes.iter();
         let attributes = attributes.map(|(name, values)| (name.as_str(), values.as_slice()));
         let (mut standard, custom) = self.ldap_attributes(ObjectKind::Group, attributes).await?;
         let is_posix = standard.iter().any(|(name, _)| name == "gidNumber");
-        let is_service = |name: &String| self.services.contains(name);
-        let accounts = group.members.iter().map(|name| {
-            if is_service(name) {
-                self.tree.entry(ObjectKind::Service, name)
-            } else {
-                self.tree.entry(ObjectKind::User, name)
-            }
-        });
+        let kind = |name: &String| account_kind(self.services.contains(name));
+        let accounts = group.members.iter();
+        let accounts = accounts.map(|name| self.tree.entry(kind(name), name));
         let groups = group.member_groups.iter();
         let groups = groups.map(|name| self.tree.entry(ObjectKind::Group, name));
         let members = accounts.chain(groups).map(|dn| ("member".to_owned(), dn));
@@ -209,10 +204,8 @@ impl<'a> LdifExporter<'a> {
         } else if !has_members {
             filled_in.push(("member", String::new()));
         }
-        self.entry(
-            &self.tree.entry(ObjectKind::Group, &group.group_name),
-            classes,
-        );
+        let dn = self.tree.entry(ObjectKind::Group, &group.group_name);
+        self.entry(&dn, classes);
         self.text.attribute("cn", &group.group_name);
         self.end(&standard, &custom, &filled_in);
         Ok(())
@@ -242,7 +235,7 @@ impl<'a> LdifExporter<'a> {
         &mut self,
         kind: ObjectKind,
         attributes: impl Iterator<Item = (&'v str, &'v [String])>,
-    ) -> Result<(Vec<AttributeLine>, Vec<AttributeLine>), CommandFailure> {
+    ) -> CommandResult<(Vec<AttributeLine>, Vec<AttributeLine>)> {
         let (mut standard, mut custom) = (Vec::new(), Vec::new());
         for (name, values) in attributes {
             // An attribute that only newer servers know has no syntax in this program's schema, so
@@ -279,11 +272,7 @@ impl<'a> LdifExporter<'a> {
 
     /// Converts an attribute value to its form in LDAP. None if the value refers to an account that
     /// no longer exists.
-    async fn value(
-        &mut self,
-        row: &SchemaAttribute,
-        value: &str,
-    ) -> Result<Option<String>, CommandFailure> {
+    async fn value(&mut self, row: &SchemaAttribute, value: &str) -> CommandResult<Option<String>> {
         Ok(match LdapValueFormat::for_syntax(row.syntax) {
             LdapValueFormat::Flag => Some(value.to_uppercase()),
             LdapValueFormat::Time => Some(value.replace(['-', ':', 'T'], "")),
@@ -292,20 +281,28 @@ impl<'a> LdifExporter<'a> {
         })
     }
 
-    async fn referenced(&mut self, id: &str) -> Result<Option<String>, CommandFailure> {
+    async fn referenced(&mut self, id: &str) -> CommandResult<Option<String>> {
         if let Some(known) = self.referenced.get(id) {
             return Ok(known.clone());
         }
         let name = AccountName::meant_by(id);
         let dn = match self.context.client.get_account(&name, self.read).await {
-            Ok(account) if account.kind == SERVICE => {
-                Some(self.tree.entry(ObjectKind::Service, &account.login_name))
+            Ok(account) => {
+                let kind = account_kind(account.kind == SERVICE);
+                Some(self.tree.entry(kind, &account.login_name))
             }
-            Ok(account) => Some(self.tree.entry(ObjectKind::User, &account.login_name)),
             Err(Error::Rejected(why)) if why.reason == Reason::AccountNotFound => None,
             Err(error) => return Err(error.into()),
         };
         self.referenced.insert(id.to_owned(), dn.clone());
         Ok(dn)
+    }
+}
+
+fn account_kind(is_service: bool) -> ObjectKind {
+    if is_service {
+        ObjectKind::Service
+    } else {
+        ObjectKind::User
     }
 }

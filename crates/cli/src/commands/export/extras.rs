@@ -10,6 +10,7 @@ use futures_util::TryStreamExt as _;
 use quorid_api::{Account, AccountName, Error, Read, Reason};
 use quorid_directory::{SECOND_FACTORS, Schema};
 use quorid_formats::{EXPIRING_GROUPS, LAST_LOGIN_DAY};
+use quorid_plans::names::values;
 use serde::Serialize;
 
 use super::{report::Memberships, with_members};
@@ -81,10 +82,8 @@ impl<'a> Extras<'a> {
                     continue;
                 }
                 for member in group.members {
-                    groups
-                        .entry(member)
-                        .or_default()
-                        .push(group.group_name.clone());
+                    let names = groups.entry(member).or_default();
+                    names.push(group.group_name.clone());
                 }
             }
         }
@@ -118,23 +117,11 @@ impl<'a> Extras<'a> {
         let mut cells = Vec::new();
         for extra in &self.requested {
             cells.push(match extra {
-                Extra::Groups => Cell::Many(
-                    self.groups
-                        .get(&account.login_name)
-                        .cloned()
-                        .unwrap_or_default(),
-                ),
-                Extra::Factors => {
-                    let found = account
-                        .attributes
-                        .iter()
-                        .find(|attribute| attribute.name == self.factors);
-                    Cell::Many(
-                        found
-                            .map(|attribute| attribute.values.clone())
-                            .unwrap_or_default(),
-                    )
+                Extra::Groups => {
+                    let groups = self.groups.get(&account.login_name);
+                    Cell::Many(groups.cloned().unwrap_or_default())
                 }
+                Extra::Factors => Cell::Many(values(&account.attributes, self.factors).to_vec()),
                 Extra::LastLogin => Cell::One(last_login(account, self.read, self.context).await?),
                 Extra::ExpiringGroups => Cell::Many(self.memberships.expiring(&account.id)),
             });

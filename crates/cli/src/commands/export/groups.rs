@@ -6,7 +6,12 @@ use futures_util::StreamExt as _;
 use quorid_api::{Error, Group, GroupName, Read, Reason};
 use quorid_formats::groups::ParsedGroup;
 
-use crate::shared::{context::Context, errors::CommandFailure, record, terminal::escape};
+use crate::shared::{
+    context::Context,
+    errors::{CommandFailure, CommandResult},
+    record,
+    terminal::escape,
+};
 
 /// Reads a group's permanent members. Expiring ones are left out, because an import would make them
 /// permanent. `None` if the group has been deleted in the meantime.
@@ -14,7 +19,7 @@ pub(crate) async fn with_members(
     group: Group,
     read: Read,
     context: &Context,
-) -> Result<Option<ParsedGroup>, CommandFailure> {
+) -> CommandResult<Option<ParsedGroup>> {
     let mut exported = ParsedGroup {
         group_name: group.group_name,
         attributes: record::by_name(group.attributes),
@@ -22,10 +27,8 @@ pub(crate) async fn with_members(
         ..ParsedGroup::default()
     };
     let Ok(id) = group.id.parse() else {
-        let why = format!(
-            "a server returned the group ID `{}`, which is not a UUID",
-            group.id
-        );
+        let id = group.id;
+        let why = format!("a server returned the group ID `{id}`, which is not a UUID");
         return Err(CommandFailure::fault(why));
     };
     let mut members = pin!(context.client.members(GroupName::Id(id), read));

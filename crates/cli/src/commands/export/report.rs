@@ -28,7 +28,7 @@ use crate::{
         context::Context,
         destination::{CliOutputDestination, csv_line},
         errors::CommandResult,
-        record::time,
+        record::{day, time},
     },
 };
 
@@ -51,11 +51,16 @@ const COLUMNS: [&str; 13] = [
 /// All direct memberships of the directory.
 #[derive(Default)]
 pub(super) struct Memberships {
-    /// The ID, name and roles of each group.
-    groups: Vec<(String, String, Vec<String>)>,
+    groups: Vec<GroupSummary>,
     /// Maps the ID of an account or group to its memberships. Each is an index into `groups` and
     /// the expiry time, which is empty for a permanent membership.
     direct: HashMap<String, Vec<(usize, String)>>,
+}
+
+struct GroupSummary {
+    id: String,
+    name: String,
+    roles: Vec<String>,
 }
 
 impl Memberships {
@@ -73,28 +78,23 @@ impl Memberships {
                 members => members?,
             };
             for member in members {
-                let membership = (memberships.groups.len(), time(member.end_time));
-                memberships
-                    .direct
-                    .entry(member.id)
-                    .or_default()
-                    .push(membership);
+                let direct = memberships.direct.entry(member.id).or_default();
+                direct.push((memberships.groups.len(), time(member.end_time)));
             }
-            let roles = values(&group.attributes, &schema.name(ROLE).name).to_vec();
-            memberships.groups.push((group.id, group.group_name, roles));
+            memberships.groups.push(GroupSummary {
+                roles: values(&group.attributes, &schema.name(ROLE).name).to_vec(),
+                id: group.id,
+                name: group.group_name,
+            });
         }
         Ok(memberships)
     }
 
     /// Describes the memberships of an account that expire.
     pub(super) fn expiring(&self, account: &str) -> Vec<String> {
-        let expiring = self
-            .direct_groups(account)
-            .iter()
-            .filter(|(_, expiry)| !expiry.is_empty());
-        expiring
-            .map(|membership| self.describe(membership))
-            .collect()
+        let direct = self.direct_groups(account).iter();
+        let expiring = direct.filter(|(_, expiry)| !expiry.is_empty());
+        expiring.map(|group| self.describe(group)).collect()
     }
 
     fn direct_groups(&self, member: &str) -> &[(usize, String)] {
@@ -102,7 +102,7 @@ impl Memberships {
     }
 
     fn describe(&self, (group, expiry): &(usize, String)) -> String {
-        let (_, name, _) = &self.groups[*group];
+        let name = &self.groups[*group].name;
         if expiry.is_empty() {
             name.clone()
         } else {
@@ -117,21 +117,16 @@ impl Memberships {
         let mut visited: BTreeSet<_> = to_visit.iter().copied().collect();
         let (mut inherited, mut roles) = (BTreeSet::new(), BTreeSet::new());
         while let Some(group) = to_visit.pop() {
-            let (id, _, own_roles) = &self.groups[group];
-            roles.extend(own_roles.iter().cloned());
-            for (parent, _) in self
-                .direct_groups(id)
-                .iter()
-                .filter(|(parent, _)| visited.insert(*parent))
-            {
-                inherited.insert(self.groups[*parent].1.clone());
-                to_visit.push(*parent);
+            let group = &self.groups[group];
+            roles.extend(group.roles.iter().cloned());
+            for (parent, _) in self.direct_groups(&group.id) {
+                if visited.insert(*parent) {
+                    inherited.insert(self.groups[*parent].name.clone());
+                    to_visit.push(*parent);
+                }
             }
         }
-        let direct = direct
-            .iter()
-            .map(|membership| self.describe(membership))
-            .collect();
+        let direct = direct.iter().map(|group| self.describe(group)).collect();
         [direct, inherited, roles].map(|names| names.into_iter().collect::<Vec<_>>().join("; "))
     }
 }
@@ -150,7 +145,7 @@ pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> 
     Table::read(&context.client, question, 1).await?;
     let schema = schema::load_schema(context).await?;
     let memberships = Memberships::read(schema, read, context).await?;
-    let mut destination = CliOutputDestination::open(out, true).await?;
+    let mut destination = CliOutputDestination::overwrite(out).await?;
     destination.add(&csv_line(&COLUMNS))?;
     let users = context.client.accounts_of(AccountKinds::Persons, "", read);
     let users = users.map_ok(async |user| Ok((last_login(&user, read, context).await?, user)));
@@ -169,7 +164,7 @@ pub(super) async fn write(out: Option<&Path>, read: Read, context: &Context) -> 
             inherited,
             roles,
             joined(SECOND_FACTORS),
-            last_login.split('T').take(1).collect(),
+            day(&last_login).to_owned(),
             time(user.create_time),
             user.id.clone(),
         ];
@@ -187,10 +182,8 @@ fn status(user: &Account, schema: &Schema) -> String {
         Some(AccountBar::Expired) => "expired".to_owned(),
         Some(AccountBar::NotYetValid) => "not started".to_owned(),
         Some(AccountBar::Disabled) => {
-            let holds = Hold::list(
-                is_set(values_of(DISABLED)),
-                values_of(HOLDS).iter().map(String::as_str),
-            );
+            let stored = values_of(HOLDS).iter().map(String::as_str);
+            let holds = Hold::list(is_set(values_of(DISABLED)), stored);
             let holds: Vec<_> = holds.iter().map(Hold::to_string).collect();
             format!("disabled ({})", holds.join(", "))
         }

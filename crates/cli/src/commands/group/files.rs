@@ -15,7 +15,7 @@ use crate::{
     shared::{
         context::Context,
         destination::{CliOutputDestination, csv_line, json_line},
-        errors::CommandFailure,
+        errors::{CommandFailure, CommandResult},
     },
 };
 
@@ -43,10 +43,7 @@ members, member_groups and attributes, or an array of such objects.
 
 If anything is rejected, the rest is still imported and the exit code is 7.";
 
-pub(super) async fn export(
-    args: ExportFileCliOptions,
-    context: &Context,
-) -> Result<(), CommandFailure> {
+pub(super) async fn export(args: ExportFileCliOptions, context: &Context) -> CommandResult {
     let format = args.format(AccountFileFormat::Jsonl)?;
     let read = args.read.read(context)?;
     let schema = match format {
@@ -60,7 +57,7 @@ pub(super) async fn export(
         }
     };
     let fields: Vec<_> = GroupField::all(schema).collect();
-    let mut destination = CliOutputDestination::open(args.out.as_deref(), true).await?;
+    let mut destination = CliOutputDestination::overwrite(args.out.as_deref()).await?;
     if format == AccountFileFormat::Csv {
         let names: Vec<_> = fields.iter().map(|field| field.name()).collect();
         destination.add(&csv_line(&names))?;

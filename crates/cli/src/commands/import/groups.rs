@@ -11,16 +11,12 @@ use quorid_plans::import::{
     report::{GROUP, Recorder, Rejection, Report as _},
 };
 
-use super::{
-    AccountFileFormat, FilePosition, SourceInfo,
-    report::{ImportProgressReporter, LINES},
-    source,
-};
+use super::{AccountFileFormat, FilePosition, report::ImportProgressReporter, source};
 use crate::{
     commands::schema,
     shared::{
         context::Context,
-        errors::{CommandFailure, IntoCommandFailure as _},
+        errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     },
 };
 
@@ -44,11 +40,8 @@ pub(crate) struct ImportGroupsArgs {
 }
 
 /// Runs `quorid group import`.
-pub(crate) async fn import_groups(
-    args: ImportGroupsArgs,
-    context: &Context,
-) -> Result<(), CommandFailure> {
-    let source = source::open(&args.source, AccountFileFormat::Jsonl)?;
+pub(crate) async fn import_groups(args: ImportGroupsArgs, context: &Context) -> CommandResult {
+    let (source, origin) = source::open(&args.source, AccountFileFormat::Jsonl)?;
     let schema = schema::load_schema(context).await?;
     let rules = ImportColumnRules::new(schema, Vec::new(), args.ignore, args.update);
     let rules = rules
@@ -64,16 +57,11 @@ pub(crate) async fn import_groups(
             return Err(CommandFailure::usage(why).hint("quorid import"));
         }
     };
-    let lines = lines.or_failure(CommandFailure::usage, &source.name)?;
+    let lines = lines.or_failure(CommandFailure::usage, &origin.name)?;
     // Read the whole file first, so that no group is imported if reading fails.
     let read: Vec<_> = lines
         .collect::<Result<_, _>>()
-        .or_failure(CommandFailure::usage, &source.name)?;
-    let origin = SourceInfo {
-        name: source.name,
-        bytes: source.bytes,
-        unit: LINES,
-    };
+        .or_failure(CommandFailure::usage, &origin.name)?;
     let import = Import {
         client: context.client(args.dry_run),
         schema: schema.clone(),

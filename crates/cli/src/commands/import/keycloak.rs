@@ -13,7 +13,7 @@ use std::{
 };
 
 use clap::Args;
-use quorid_api::{Attribute, AttributeDefinition, NewAccount, NewAttribute, Reason};
+use quorid_api::{Attribute, AttributeDefinition, Client, NewAccount, NewAttribute, Reason};
 use quorid_directory::{
     ALLOWS_PLAIN_HTTP, DirectorySetting, FeatureLevel, KEYCLOAK_SOURCE, Schema,
 };
@@ -49,7 +49,6 @@ use crate::{
     commands::schema,
     shared::{
         context::Context,
-        destination::CliOutputDestination,
         document::{Printer, show_planned},
         errors::{CommandFailure, CommandResult},
     },
@@ -119,11 +118,9 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     let (export, survey) = Export::open(&args.path, args.realm.as_deref())?;
     let schema = schema::load_schema(context).await?;
     let mut site = Site::new(&export.realm, &survey, &args.how.columns(schema, true)?);
-    site.providers.retain(|provider| {
-        !args
-            .without_providers
-            .contains(&provider.record.source_name)
-    });
+    let skipped = &args.without_providers;
+    site.providers
+        .retain(|provider| !skipped.contains(&provider.record.source_name));
     let other_passkey_hosts = other_passkey_hosts(&args, &export, survey.passkey_kinds, &issuer)?;
     let owner = format!("{KEYCLOAK_SOURCE}{}", export.realm.name);
     let mut import = Import {
@@ -153,13 +150,13 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
         return Err(CommandFailure::input(why)
             .hint("use a separate cluster for each realm, or --merge-realms"));
     }
-    site.notes.iter().for_each(|note| context.out.warn(note));
+    context.out.warn_all(&site.notes);
     warn_about_session_limits(&site, context).await?;
     let claimed_attributes = add_attributes(&site, schema, args.how.dry_run, context).await?;
+    // Read the schema again, because it now has the added attributes.
+    let schema = schema::load_schema(context).await?;
     let rules = UserRules {
-        columns: args
-            .how
-            .columns(schema::load_schema(context).await?, true)?,
+        columns: args.how.columns(schema, true)?,
         owner,
         trusts_addresses: args.trust_addresses,
         other_passkey_hosts,
@@ -174,10 +171,7 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
         bytes: Some(export.bytes()),
         unit: LINES,
     };
-    let rejected = match &args.how.rejected {
-        Some(path) => Some(CliOutputDestination::open(Some(path), true).await?),
-        None => None,
-    };
+    let rejected = args.how.open_rejected().await?;
     let mut report = ImportProgressReporter::new(context.out, &origin, rejected, args.how.dry_run)?;
     report.hides_unchanged = true;
     report.begin_sync();
@@ -216,39 +210,23 @@ async fn migrate(
         report.end_sync(outcome);
         return Ok(());
     }
-    migration
-        .restore(
-            client,
-            &mut Results {
-                context,
-                report,
-                client,
-            },
-        )
-        .await?;
+    let mut results = Results {
+        context,
+        report,
+        client,
+    };
+    migration.restore(client, &mut results).await?;
     memberships
         .leave(&migration, &plan, site.factor_group(), client)
         .await?;
     migration
-        .execute(
-            needs_mfa_group,
-            client,
-            &mut Results {
-                context,
-                report,
-                client,
-            },
-        )
+        .execute(needs_mfa_group, client, &mut results)
         .await?;
 
     let targets = migration.targets();
-    let aliases = site
-        .providers
-        .iter()
-        .map(|provider| provider.record.source_name.clone());
-    rules.providers = aliases
-        .zip(targets.providers)
-        .filter_map(|(alias, name)| Some((alias, name?)))
+    let providers = site.providers.iter().zip(targets.providers);
+    rules.providers = providers
+        .filter_map(|(provider, name)| Some((provider.record.source_name.clone(), name?)))
         .collect();
     let mfa_group = targets.groups[site.factor_group()].clone();
     write_users(export, rules, &mut plan, mfa_group, import, report).await?;
@@ -319,7 +297,7 @@ async fn write_users(
 struct Results<'a> {
     context: &'a Context,
     report: &'a mut Report,
-    client: &'a quorid_api::Client,
+    client: &'a Client,
 }
 
 impl Progress for Results<'_> {
@@ -335,11 +313,9 @@ impl Progress for Results<'_> {
     }
 
     fn failed(&mut self, name: &str, error: quorid_plans::Error) -> CommandResult {
-        let message = [error.message]
-            .into_iter()
-            .chain(error.hints.iter().map(|hint| format!("try: {hint}")));
-        self.report
-            .left_out(NO_LINE, name, message.collect::<Vec<_>>().join("; "))
+        let mut message = error.message;
+        message.extend(error.hints.iter().map(|hint| format!("; try: {hint}")));
+        self.report.left_out(NO_LINE, name, message)
     }
 
     fn warn(&mut self, warning: &str) {
@@ -402,15 +378,10 @@ async fn warn_about_session_limits(site: &Site, context: &Context) -> CommandRes
         DirectorySetting::SessionLifetime,
     ];
     for (setting, limit_s) in session_settings.into_iter().zip(site.session_limits_s) {
-        let Some(limit_ms) =
-            limit_s.map(|seconds| seconds.saturating_mul(1_000).max(setting.min_value()))
-        else {
-            continue;
-        };
-        if settings
-            .iter()
-            .any(|stored| stored.name == setting.as_str() && stored.value > limit_ms)
-        {
+        let Some(limit_s) = limit_s else { continue };
+        let limit_ms = limit_s.saturating_mul(1_000).max(setting.min_value());
+        let mut stored = settings.iter();
+        if stored.any(|stored| stored.name == setting.as_str() && stored.value > limit_ms) {
             let minutes = limit_ms / 60_000;
             context.out.warn(&format!(
                 "sessions last longer here than in Keycloak; to match Keycloak: quorid cluster \
@@ -450,13 +421,11 @@ async fn add_attributes(
         if dry_run {
             available.remove(source);
         } else {
-            context
-                .client
-                .add_attribute(NewAttribute {
-                    attribute,
-                    request_id: None,
-                })
-                .await?;
+            let new = NewAttribute {
+                attribute,
+                request_id: None,
+            };
+            context.client.add_attribute(new).await?;
         }
     }
     Ok(available)
@@ -472,22 +441,15 @@ fn other_passkey_hosts(
 ) -> CommandResult<[Option<String>; 2]> {
     let host = |url: &str| {
         let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
-        rest.split([':', '/'])
-            .next()
-            .unwrap_or_default()
-            .to_ascii_lowercase()
+        let host = rest.split([':', '/']).next().unwrap_or_default();
+        host.to_ascii_lowercase()
     };
     let relying_parties = [false, true].map(|is_passwordless| {
-        export
-            .realm
-            .relying_party(is_passwordless)
-            .or(args.keycloak_host.as_deref())
+        let exported = export.realm.relying_party(is_passwordless);
+        exported.or(args.keycloak_host.as_deref())
     });
-    if relying_parties
-        .iter()
-        .zip(are_used)
-        .any(|(party, is_used)| is_used && party.is_none())
-    {
+    let mut parties = relying_parties.iter().zip(are_used);
+    if parties.any(|(party, is_used)| is_used && party.is_none()) {
         let why = "some users have passkeys, which work only on Keycloak's domain, but the export does not include \
             that domain";
         return Err(CommandFailure::usage(why).hint("--keycloak-host HOST"));

@@ -3,7 +3,7 @@
 use std::{fmt, io::Write as _, time::Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
-use quorid_api::AccountName;
+use quorid_api::{AccountName, proto::SourceRun};
 use quorid_formats::{entries::IgnoredLdifItemCounts, without_hashes};
 use quorid_plans::import::{
     report::{Effect, GROUP, Gain, Imported, Loss, NO_LINE, Rejection, Report},
@@ -17,7 +17,7 @@ use crate::{
     commands::invitation,
     shared::{
         destination::{CliOutputDestination, csv_line},
-        errors::{Cause, CommandFailure},
+        errors::{Cause, CommandFailure, CommandResult},
         terminal::{CliOutputWriter, escape, to_json},
     },
 };
@@ -41,6 +41,11 @@ pub(crate) const ENTRIES: Noun = Noun {
     many: "entries",
 };
 
+const VALUES: Noun = Noun {
+    one: "value",
+    many: "values",
+};
+
 /// Numbers of accounts or groups that an import has created, updated, left unchanged and rejected.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 struct ImportOutcomeCounts {
@@ -52,15 +57,10 @@ struct ImportOutcomeCounts {
 
 impl fmt::Display for ImportOutcomeCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            created,
-            updated,
-            unchanged,
-            rejected,
-        } = self;
         write!(
             f,
-            "{created} created, {updated} updated, {unchanged} unchanged, {rejected} rejected"
+            "{} created, {} updated, {} unchanged, {} rejected",
+            self.created, self.updated, self.unchanged, self.rejected
         )
     }
 }
@@ -119,7 +119,7 @@ impl ImportProgressReporter {
         origin: &SourceInfo,
         mut file: Option<CliOutputDestination>,
         is_dry_run: bool,
-    ) -> Result<Self, CommandFailure> {
+    ) -> CommandResult<Self> {
         if let Some(file) = &mut file {
             file.add(&csv_line(&["line", "login_name", "reason", "message"]))?;
         }
@@ -162,16 +162,14 @@ impl ImportProgressReporter {
 
     /// Prints the result of an imported line to standard output, or to standard error if standard
     /// output receives the rejected lines.
-    fn show(&self, text: &str) -> Result<(), CommandFailure> {
-        match &self.file {
-            Some(CliOutputDestination::Stdout(_)) => {
+    fn show(&self, text: &str) -> CommandResult {
+        self.progress.suspend(|| {
+            if matches!(self.file, Some(CliOutputDestination::Stdout(_))) {
                 note(text);
-                Ok(())
+                return Ok(());
             }
-            Some(CliOutputDestination::File(_) | CliOutputDestination::Special(..)) | None => {
-                self.out.line(text)
-            }
-        }
+            self.out.line(text)
+        })
     }
 
     pub(super) fn begin_sync(&mut self) {
@@ -188,7 +186,7 @@ impl ImportProgressReporter {
     }
 
     /// Writes a rejection to the file of `--rejected`, or to standard error.
-    fn list(&mut self, position: FilePosition, line: &ReportLine) -> Result<(), CommandFailure> {
+    fn list(&mut self, position: FilePosition, line: &ReportLine) -> CommandResult {
         let file = self.files.iter().find(|(_, end)| position.bytes <= *end);
         let place = match file {
             Some((name, _)) if position != NO_LINE => format!(" (in {name})"),
@@ -233,16 +231,11 @@ impl ImportProgressReporter {
     }
 
     /// The result of a sync, for its stored source.
-    pub(super) fn source_run(
-        &self,
-        abort_error: Option<&CommandFailure>,
-    ) -> quorid_api::proto::SourceRun {
+    pub(super) fn source_run(&self, abort_error: Option<&CommandFailure>) -> SourceRun {
         let partial = self.sync.as_ref().and_then(|sync| sync.failure.as_ref());
-        let error = abort_error
-            .or(partial)
-            .map(|failure| failure.message.clone());
-        quorid_api::proto::SourceRun {
-            error: error.unwrap_or_default(),
+        let failure = abort_error.or(partial);
+        SourceRun {
+            error: failure.map_or_else(String::new, |failure| failure.message.clone()),
             summary: self.counts(),
             losses: self.sync.as_ref().map_or(0, |sync| sync.losses),
             rejected: self.accounts.rejected.try_into().unwrap_or(u32::MAX),
@@ -251,18 +244,14 @@ impl ImportProgressReporter {
     }
 
     fn counts(&self) -> String {
-        let accounts = self.accounts.to_string();
-        let deleted = self.deleted.map(|count| format!(", {count} deleted"));
-        let groups = self.groups.map(|groups| format!("; groups: {groups}"));
-        let skipped = self.sync.as_ref().filter(|sync| sync.skipped > 0);
-        let skipped = skipped.map(|sync| format!(", {} skipped", sync.skipped));
-        let losses = self.sync.as_ref().filter(|sync| sync.losses > 0);
-        let losses = losses.map(|sync| format!(", {} losing access", sync.losses));
-        accounts
-            + &skipped.unwrap_or_default()
-            + &losses.unwrap_or_default()
-            + &deleted.unwrap_or_default()
-            + &groups.unwrap_or_default()
+        let mut text = self.accounts.to_string();
+        if let Some(sync) = &self.sync {
+            text.extend((sync.skipped > 0).then(|| format!(", {} skipped", sync.skipped)));
+            text.extend((sync.losses > 0).then(|| format!(", {} losing access", sync.losses)));
+        }
+        text.extend(self.deleted.map(|count| format!(", {count} deleted")));
+        text.extend(self.groups.map(|groups| format!("; groups: {groups}")));
+        text
     }
 
     /// Tells the user about entries and values of the import source that were ignored.
@@ -318,11 +307,7 @@ impl ImportProgressReporter {
     }
 
     /// Prints the summary. Fails if something stopped the import or if lines were rejected.
-    pub(super) fn finish(
-        self,
-        source: &str,
-        abort_error: Option<CommandFailure>,
-    ) -> Result<(), CommandFailure> {
+    pub(super) fn finish(self, source: &str, abort_error: Option<CommandFailure>) -> CommandResult {
         self.finish_with(source, abort_error, None)
     }
 
@@ -332,7 +317,7 @@ impl ImportProgressReporter {
         source: &str,
         abort_error: Option<CommandFailure>,
         invited: Option<&invitation::Report>,
-    ) -> Result<(), CommandFailure> {
+    ) -> CommandResult {
         let dry_run = self.is_dry_run;
         let seconds = self.stop_clock();
         self.report_ignored();
@@ -348,9 +333,7 @@ impl ImportProgressReporter {
         } else {
             let rate = self.accounts.created as f64 / seconds.max(0.001);
             let counts = self.counts();
-            let invited = invited
-                .map(|summary| format!("\n{summary}"))
-                .unwrap_or_default();
+            let invited = invited.map_or_else(String::new, |summary| format!("\n{summary}"));
             format!("{counts} in {seconds:.1} s ({rate:.0} created/s){invited}")
         };
         self.show(&summary)?;
@@ -365,18 +348,13 @@ impl ImportProgressReporter {
         let rejected = self.accounts.rejected + self.groups.map_or(0, |groups| groups.rejected);
         match abort_error {
             Some(failure) => {
+                let position = format!("{} {}", self.unit.one, self.last_line);
                 let done = if self.last_line == 0 {
                     format!("{source}: nothing was imported")
                 } else if dry_run {
-                    format!(
-                        "{source} was read up to {} {}",
-                        self.unit.one, self.last_line
-                    )
+                    format!("{source} was read up to {position}")
                 } else {
-                    format!(
-                        "{source} was imported up to {} {}, {counts}",
-                        self.unit.one, self.last_line
-                    )
+                    format!("{source} was imported up to {position}, {counts}")
                 };
                 // Do not suggest a retry after a dry run, or if the same input would be rejected
                 // again.
@@ -391,26 +369,22 @@ impl ImportProgressReporter {
                 Err(failure.after(&done).hint(retry_hint))
             }
             None if rejected + self.invalid_values > 0 => {
-                let clause = |(count, one, many, done)| match (dry_run, count) {
-                    (_, 0) => None,
-                    (true, 1) => Some(format!("1 {one} would be {done}")),
-                    (true, _) => Some(format!("{count} {many} would be {done}")),
-                    (false, 1) => Some(format!("1 {one} was {done}")),
-                    (false, _) => Some(format!("{count} {many} were {done}")),
-                };
+                let clause =
+                    |count: u64, Noun { one, many }: Noun, done: &str| match (dry_run, count) {
+                        (_, 0) => None,
+                        (true, 1) => Some(format!("1 {one} would be {done}")),
+                        (true, _) => Some(format!("{count} {many} would be {done}")),
+                        (false, 1) => Some(format!("1 {one} was {done}")),
+                        (false, _) => Some(format!("{count} {many} were {done}")),
+                    };
                 let clauses = [
-                    (rejected, self.unit.one, self.unit.many, "rejected"),
-                    (self.invalid_values, "value", "values", "left out"),
+                    clause(rejected, self.unit, "rejected"),
+                    clause(self.invalid_values, VALUES, "left out"),
                 ];
-                let clauses: Vec<_> = clauses.into_iter().filter_map(clause).collect();
-                let failure = CommandFailure::partly_done(
-                    Cause::LinesRejected,
-                    format!("{source}: {}", clauses.join(", and ")),
-                );
-                Err(match rejected_file {
-                    Some(path) => failure.hint(format!("see {} for the list", path.display())),
-                    None => failure,
-                })
+                let clauses: Vec<_> = clauses.into_iter().flatten().collect();
+                let why = format!("{source}: {}", clauses.join(", and "));
+                let hint = rejected_file.map(|path| format!("see {} for the list", path.display()));
+                Err(CommandFailure::partly_done(Cause::LinesRejected, why).hints(hint))
             }
             None => Ok(()),
         }
@@ -421,7 +395,7 @@ impl Report for ImportProgressReporter {
     type Error = CommandFailure;
 
     /// A dry run also prints what importing the line would do.
-    fn done(&mut self, position: FilePosition, object: Imported) -> Result<(), CommandFailure> {
+    fn done(&mut self, position: FilePosition, object: Imported) -> CommandResult {
         self.count(position, object.effect);
         if !self.is_dry_run || (self.hides_unchanged && object.effect == Effect::Unchanged) {
             return Ok(());
@@ -440,43 +414,36 @@ impl Report for ImportProgressReporter {
         } else {
             planned_text(self.unit, position.line, &object)
         };
-        self.progress.suspend(|| self.show(&text))
+        self.show(&text)
     }
 
-    fn deleted(&mut self, username: &str) -> Result<(), CommandFailure> {
+    fn deleted(&mut self, username: &str) -> CommandResult {
         *self.deleted.get_or_insert_default() += 1;
         let text = match (self.out.is_json(), self.is_dry_run) {
             (true, _) => to_json(&json!({"login_name": username, "action": "delete"}))?,
             (false, true) => format!("{} would be deleted", escape(username)),
             (false, false) => format!("{} was deleted", escape(username)),
         };
-        self.progress.suspend(|| self.show(&text))
+        self.show(&text)
     }
 
-    fn loses(&mut self, username: &str, loss: &Loss) -> Result<(), CommandFailure> {
+    fn loses(&mut self, username: &str, loss: &Loss) -> CommandResult {
         self.sync.get_or_insert_default().losses += 1;
         let text = if self.out.is_json() {
             let action = if loss.is_disabled { "disable" } else { "leave" };
             to_json(&json!({"login_name": username, "action": action, "groups": loss.groups}))?
         } else {
-            let mut steps: Vec<_> = loss
-                .is_disabled
-                .then(|| "disable".to_owned())
-                .into_iter()
-                .collect();
-            steps.extend(
-                loss.groups
-                    .iter()
-                    .map(|group| format!("remove from {group}")),
-            );
+            let disable = loss.is_disabled.then(|| "disable".to_owned());
+            let removals = loss.groups.iter().map(|name| format!("remove from {name}"));
+            let steps: Vec<_> = disable.into_iter().chain(removals).collect();
             escape(&format!("{username}: {}", steps.join(", "))).into_owned()
         };
-        self.progress.suspend(|| self.show(&text))
+        self.show(&text)
     }
 
     /// JSON output lists these users in the summary only, because new kinds of lines could break
     /// scripts.
-    fn gains(&mut self, username: &str, gain: Gain) -> Result<(), CommandFailure> {
+    fn gains(&mut self, username: &str, gain: Gain) -> CommandResult {
         let sync = self.sync.get_or_insert_default();
         let mut steps = Vec::new();
         if gain.is_adopted {
@@ -491,10 +458,10 @@ impl Report for ImportProgressReporter {
             return Ok(());
         }
         let text = format!("{}: {}", escape(username), steps.join(", "));
-        self.progress.suspend(|| self.show(&text))
+        self.show(&text)
     }
 
-    fn rejected(&mut self, position: FilePosition, line: Rejection) -> Result<(), CommandFailure> {
+    fn rejected(&mut self, position: FilePosition, line: Rejection) -> CommandResult {
         self.current_counts().rejected += 1;
         self.advance(position);
         let failure = CommandFailure::from(line.error);
@@ -506,12 +473,7 @@ impl Report for ImportProgressReporter {
         self.list(position, &line)
     }
 
-    fn left_out(
-        &mut self,
-        position: FilePosition,
-        name: &str,
-        message: String,
-    ) -> Result<(), CommandFailure> {
+    fn left_out(&mut self, position: FilePosition, name: &str, message: String) -> CommandResult {
         self.invalid_values += 1;
         let line = ReportLine {
             login_name: name.to_owned(),
@@ -522,12 +484,8 @@ impl Report for ImportProgressReporter {
     }
 
     fn warn(&mut self, position: FilePosition, name: &str, text: &str) {
-        let text = format!(
-            "{} {} ({}): {text}",
-            self.unit.one,
-            position.line,
-            escape(name)
-        );
+        let unit = self.unit.one;
+        let text = format!("{unit} {} ({}): {text}", position.line, escape(name));
         self.progress.suspend(|| self.out.warn(&text));
     }
 
@@ -560,12 +518,8 @@ fn planned_text(unit: Noun, number: u64, object: &Imported) -> String {
         Effect::Updated => format!("would be updated: {fields}"),
         Effect::Unchanged => "unchanged".to_owned(),
     };
-    format!(
-        "{} {number} ({}): {}",
-        unit.one,
-        escape(&object.name),
-        escape(&what)
-    )
+    let text = format!("{} {number} ({}): {what}", unit.one, object.name);
+    escape(&text).into_owned()
 }
 
 fn rejected_text(unit: Noun, number: u64, line: &ReportLine) -> String {

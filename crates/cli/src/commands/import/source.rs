@@ -3,15 +3,15 @@
 use std::{
     fs::File,
     io::{self, BufRead, BufReader},
-    path::{Path, PathBuf},
+    path::PathBuf,
 };
 
 use clap::Args;
 use quorid_formats::{encoding::Encoding, format_of, text::TextDecodingReader};
 
-use super::AccountFileFormat;
+use super::{AccountFileFormat, SourceInfo, report::LINES};
 use crate::shared::{
-    errors::{CommandFailure, IntoCommandFailure as _},
+    errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     terminal::CliOutputWriter,
 };
 
@@ -36,10 +36,6 @@ pub(super) struct SourceArgs {
 pub(crate) struct ImportInputStream {
     pub(crate) input: TextDecodingReader<Box<dyn BufRead + Send>>,
     pub(crate) format: AccountFileFormat,
-    /// Size of the input in bytes. None if it is unknown, as for standard input.
-    pub(crate) bytes: Option<u64>,
-    /// Path of the import file, or `standard input`, for messages.
-    pub(crate) name: String,
 }
 
 /// Opens an import file. The format is the given one, or else the one of the file's extension, or
@@ -47,28 +43,35 @@ pub(crate) struct ImportInputStream {
 pub(super) fn open(
     args: &SourceArgs,
     default_format: AccountFileFormat,
-) -> Result<ImportInputStream, CommandFailure> {
+) -> CommandResult<(ImportInputStream, SourceInfo)> {
     let path = &args.file;
-    let (input, bytes, name) = if path.as_os_str() == "-" {
-        let input: Box<dyn BufRead + Send> = Box::new(BufReader::new(io::stdin()));
-        (input, None, "standard input".to_owned())
+    let mut origin = SourceInfo {
+        name: "standard input".to_owned(),
+        bytes: None,
+        unit: LINES,
+    };
+    let input: Box<dyn BufRead + Send> = if path.as_os_str() == "-" {
+        Box::new(BufReader::new(io::stdin()))
     } else {
-        open_file(path)?
+        let name = format!("`{}`", path.display());
+        let file = File::open(path).or_cannot_read(&name)?;
+        let metadata = file.metadata().or_cannot_read(&name)?;
+        if metadata.is_dir() {
+            return Err(CommandFailure::usage(format!("{name} is a directory")));
+        }
+        origin.name = name;
+        origin.bytes = metadata.is_file().then_some(metadata.len());
+        Box::new(BufReader::with_capacity(64 * 1024, file))
     };
     let mut input = TextDecodingReader::open_as(input, args.encoding)
-        .or_failure(CommandFailure::input, &name)?;
+        .or_failure(CommandFailure::input, &origin.name)?;
     let format = match args.format.or_else(|| AccountFileFormat::from_path(path)) {
         Some(format) => format,
         None => format_of(&mut input)
-            .or_failure(CommandFailure::input, format_args!("cannot read {name}"))?
+            .or_cannot_read(&origin.name)?
             .unwrap_or(default_format),
     };
-    Ok(ImportInputStream {
-        input,
-        format,
-        bytes,
-        name,
-    })
+    Ok((ImportInputStream { input, format }, origin))
 }
 
 /// Prints the reader's warnings about lines that it accepted.
@@ -77,26 +80,7 @@ pub(super) fn show_warnings(warnings: &[(u64, String)], out: CliOutputWriter) {
         out.warn(&format!("line {line}: {text}"));
     }
     if warnings.len() > WARNINGS_MAX {
-        out.warn(&format!(
-            "and {} more such lines",
-            warnings.len() - WARNINGS_MAX
-        ));
+        let remaining = warnings.len() - WARNINGS_MAX;
+        out.warn(&format!("and {remaining} more such lines"));
     }
-}
-
-type OpenedImportFile = (Box<dyn BufRead + Send>, Option<u64>, String);
-
-fn open_file(path: &Path) -> Result<OpenedImportFile, CommandFailure> {
-    let name = format!("`{}`", path.display());
-    let error_prefix = format!("cannot read {name}");
-    let file = File::open(path).or_failure(CommandFailure::input, &error_prefix)?;
-    let metadata = file
-        .metadata()
-        .or_failure(CommandFailure::input, &error_prefix)?;
-    if metadata.is_dir() {
-        return Err(CommandFailure::usage(format!("{name} is a directory")));
-    }
-    let bytes = metadata.is_file().then_some(metadata.len());
-    let input = BufReader::with_capacity(64 * 1024, file);
-    Ok((Box::new(input), bytes, name))
 }

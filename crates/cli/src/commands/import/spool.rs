@@ -61,16 +61,13 @@ impl ImportBlockStorage for EncryptedSpool {
             .seal_in_place_append_tag(nonce(self.blocks.len()), Aad::empty(), &mut block)
             .expect("a block is far below the cipher's limit of 256 GiB");
         let (offset, bytes) = (self.file_bytes, block.len());
-        match self
-            .file
-            .as_ref()
-            .map(|file| file.write_all_at(&block, offset))
+        if let Some(file) = &self.file
+            && file.write_all_at(&block, offset).is_ok()
         {
-            Some(Ok(())) => {
-                self.file_bytes += bytes as u64;
-                self.blocks.push(EncryptedBlock::InFile { offset, bytes });
-            }
-            Some(Err(_)) | None => self.blocks.push(EncryptedBlock::InMemory(block)),
+            self.file_bytes += bytes as u64;
+            self.blocks.push(EncryptedBlock::InFile { offset, bytes });
+        } else {
+            self.blocks.push(EncryptedBlock::InMemory(block));
         }
     }
 

@@ -80,15 +80,12 @@ impl NetEffect {
             let combined = combined.or_insert_with(|| values.clone());
             combined.after.clone_from(&values.after);
         }
-        let members = change.members.iter();
-        self.members
-            .extend(members.map(|member| (member.id.clone(), member.clone())));
-        self.ends.extend(
-            change
-                .ends
-                .iter()
-                .map(|end| (end.id.clone(), end.after.is_some())),
-        );
+        for member in &change.members {
+            self.members.insert(member.id.clone(), member.clone());
+        }
+        for end in &change.ends {
+            self.ends.insert(end.id.clone(), end.after.is_some());
+        }
         for token in &change.tokens {
             // A token that the changes create and revoke never reached the cluster.
             if self.tokens.remove(&token.id).is_none() {

@@ -19,7 +19,10 @@ use super::{
 };
 use crate::{
     commands::changes,
-    shared::errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+    shared::{
+        errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
+        record::by_name,
+    },
 };
 
 const LOGIN_NAME: &str = "login_name";
@@ -116,20 +119,19 @@ impl<'a> LostChangeWriter<'a> {
         let later = self.later(id);
         match (self.find(&name).await?, effect.is_deleted, later) {
             (Some(_), true, None) => self.delete(&name).await?,
-            (Some(_), true, Some(_)) => self.warn(
-                effect,
-                "not deleted, because it has since been changed in the cluster",
-            ),
+            (Some(_), true, Some(_)) => {
+                let why = "not deleted, because it has since been changed in the cluster";
+                self.warn(effect, why);
+            }
             (None, false, None) if effect.is_restored => {
                 drop(self.client.restore(&name, None).await?)
             }
             (Some(_) | None, _, _) => {}
         }
         if effect.is_purged && !later.is_some_and(|later| later.is_purged) {
-            self.warn(
-                effect,
-                &format!("it was purged, which cannot be undone; repeat that manually for ID {id}"),
-            );
+            let why =
+                format!("it was purged, which cannot be undone; repeat that manually for ID {id}");
+            self.warn(effect, &why);
         }
         if !effect.is_deleted
             && let Some(current) = self.find(&name).await?
@@ -146,11 +148,10 @@ impl<'a> LostChangeWriter<'a> {
         match name.clone() {
             HistoryOf::Account(name) => self.client.delete_account(DeleteAccount::of(name)).await,
             HistoryOf::Group(group) => {
-                let (etag, request_id) = (None, None);
                 let delete = DeleteGroup {
                     group,
-                    etag,
-                    request_id,
+                    etag: None,
+                    request_id: None,
                 };
                 self.client.delete_group(delete).await
             }
@@ -170,16 +171,10 @@ impl<'a> LostChangeWriter<'a> {
         let (_, random) = object_id(effect)?.uuid().as_u64_pair();
         let seen = Revision(self.difference.last_common.unwrap_or(0));
         let derived = [random, random ^ 1].map(|random| Some(RequestId::new(seen, random).uuid()));
-        let id = match self
-            .create_with_free_number(effect, values.clone(), derived)
-            .await?
-        {
+        let id = match self.try_create(effect, values.clone(), derived).await? {
             // The derived request IDs may have expired, or may replay a rejection from an earlier
             // run, so retry with new ones.
-            Err(Error::Rejected(_)) => {
-                self.create_with_free_number(effect, values, [None, None])
-                    .await??
-            }
+            Err(Error::Rejected(_)) => self.try_create(effect, values, [None, None]).await??,
             created => created?,
         };
         self.new_ids.insert(effect.id.clone(), Some(id));
@@ -188,16 +183,14 @@ impl<'a> LostChangeWriter<'a> {
 
     /// Creates an object. If its POSIX number is taken in the cluster, retries with the next free
     /// one.
-    async fn create_with_free_number(
+    async fn try_create(
         &self,
         effect: &NetEffect,
         mut values: BTreeMap<String, Vec<String>>,
         [first_id, second_id]: [Option<Uuid>; 2],
     ) -> CommandResult<Result<Uuid, Error>> {
-        match self
-            .send_create(effect, values.clone(), false, first_id)
-            .await?
-        {
+        let first_attempt = self.send_create(effect, values.clone(), false, first_id);
+        match first_attempt.await? {
             Err(Error::Rejected(rejection))
                 if rejection.reason == Reason::ValueTaken
                     && values.remove(POSIX_NUMBER_NAME).is_some() =>
@@ -216,7 +209,9 @@ impl<'a> LostChangeWriter<'a> {
         assign_posix_number: bool,
         request_id: Option<Uuid>,
     ) -> CommandResult<Result<Uuid, Error>> {
-        let [_, _, full_name] = [LOGIN_NAME, GROUP_NAME, REAL_NAME].map(|name| values.remove(name));
+        values.remove(LOGIN_NAME);
+        values.remove(GROUP_NAME);
+        let full_name = values.remove(REAL_NAME);
         let attributes = values
             .into_iter()
             .map(|(name, values)| Attribute { name, values });
@@ -263,22 +258,17 @@ impl<'a> LostChangeWriter<'a> {
         };
         let (edits, conflicts) = self.edits(effect, &current);
         for attribute in conflicts {
-            self.warn(
-                effect,
-                &format!(
-                    "{attribute} keeps its value in the cluster; the salvaged value is not \
-                    applied"
-                ),
+            let why = format!(
+                "{attribute} keeps its value in the cluster; the salvaged value is not applied"
             );
+            self.warn(effect, &why);
         }
         let mut password = PasswordChange::Keep;
         if effect.has_new_password && !effect.is_created {
             if self.later(id).is_some_and(|later| later.has_new_password) {
-                self.warn(
-                    effect,
-                    "its password is unchanged, because it has since been set in the cluster by a \
-                     user or by an earlier run of this command",
-                );
+                let why = "its password is unchanged, because it has since been set in the cluster by a \
+                     user or by an earlier run of this command";
+                self.warn(effect, why);
             } else {
                 let hash = self.password_hash(effect)?;
                 password = hash.map_or(PasswordChange::Remove, PasswordChange::SetHash);
@@ -307,12 +297,8 @@ impl<'a> LostChangeWriter<'a> {
             |attribute| !later.is_some_and(|later| later.attributes.contains(attribute));
         for (attribute, values) in &effect.attributes {
             let current_values = current.values.get(attribute).cloned().unwrap_or_default();
-            match values
-                .after
-                .iter()
-                .map(in_cluster)
-                .collect::<Option<Vec<_>>>()
-            {
+            let salvaged: Option<Vec<_>> = values.after.iter().map(in_cluster).collect();
+            match salvaged {
                 Some(after) if after == current_values || after == values.before => {}
                 Some(after) if current_values == values.before && is_untouched(attribute) => {
                     edits.push((attribute.clone(), after))
@@ -340,18 +326,15 @@ impl<'a> LostChangeWriter<'a> {
                 AttributeEdit::replace(&attribute, values)
             }
         };
-        let (edits, etag) = (
-            edits.into_iter().map(edit).collect(),
-            Some(current.etag.clone()),
-        );
+        let edits = edits.into_iter().map(edit).collect();
+        let etag = Some(current.etag.clone());
         match object_name(effect, current.id) {
             HistoryOf::Group(group) => {
-                let request_id = None;
                 let update = UpdateGroup {
                     group,
                     etag,
                     edits,
-                    request_id,
+                    request_id: None,
                 };
                 self.client.update_group(update).await.map(drop)
             }
@@ -372,10 +355,8 @@ impl<'a> LostChangeWriter<'a> {
             let is_factor = ["passkey", "totp", "recovery_code", "remembered_device"]
                 .contains(&token.purpose.as_str());
             if token.created || is_factor {
-                self.warn(
-                    effect,
-                    &format!("{}: repeat this manually", changes::token_detail(token)),
-                );
+                let why = format!("{}: repeat this manually", changes::token_detail(token));
+                self.warn(effect, &why);
                 continue;
             }
             let name = TokenName::Id(token.id.clone());
@@ -387,61 +368,46 @@ impl<'a> LostChangeWriter<'a> {
 
     /// Changes members one at a time, so that a deleted member does not block the others.
     async fn change_members(&mut self, effect: &NetEffect, group: Uuid) -> CommandResult {
-        for (id, _) in effect
-            .ends
-            .iter()
-            .filter(|(id, _)| !effect.members.contains_key(*id))
-        {
-            self.warn(
-                effect,
-                &format!("the membership expiry of {id} was changed: repeat this manually"),
-            );
+        for id in effect.ends.keys() {
+            if !effect.members.contains_key(id) {
+                let why =
+                    format!("the membership expiry of {id} was changed: repeat this manually");
+                self.warn(effect, &why);
+            }
         }
         for member in effect.members.values() {
+            let name = &member.display_name;
             // A member without a name is deleted in the copy.
-            if member.display_name.is_empty() {
+            if name.is_empty() {
                 continue;
             }
             if member.added && effect.ends.get(&member.id) == Some(&true) {
-                let name = &member.display_name;
-                self.warn(
-                    effect,
-                    &format!("{name} was a temporary member, and is not added again"),
-                );
+                let why = format!("{name} was a temporary member, and is not added again");
+                self.warn(effect, &why);
                 continue;
             }
             let Some(id) = self.id_of(&member.id) else {
-                self.warn(
-                    effect,
-                    &format!("its member {} is missing", member.display_name),
-                );
+                self.warn(effect, &format!("its member {name} is missing"));
                 continue;
             };
-            if let Some(&is_member) = self
-                .later(group)
-                .and_then(|later| later.members.get(&id.to_string()))
+            if let Some(later) = self.later(group)
+                && let Some(&is_member) = later.members.get(&id.to_string())
             {
                 if is_member != member.added {
-                    let name = &member.display_name;
-                    self.warn(
-                        effect,
-                        &format!(
-                            "the membership of {name} is left unchanged, because it has since \
-                            been changed in the cluster"
-                        ),
-                    );
+                    let why = "is left unchanged, because it has since been changed in the cluster";
+                    self.warn(effect, &format!("the membership of {name} {why}"));
                 }
                 continue;
             }
-            let name = vec![if member.name.starts_with("groups/") {
+            let members = vec![if member.name.starts_with("groups/") {
                 MemberName::Group(GroupName::Id(id))
             } else {
                 MemberName::Account(AccountName::Id(id))
             }];
             let (add, remove) = if member.added {
-                (name, Vec::new())
+                (members, Vec::new())
             } else {
-                (Vec::new(), name)
+                (Vec::new(), members)
             };
             let change = ChangeMembers {
                 group: GroupName::Id(group),
@@ -457,18 +423,15 @@ impl<'a> LostChangeWriter<'a> {
     }
 
     async fn find(&self, name: &HistoryOf) -> Result<Option<ClusterObject>, Error> {
-        let read = Read::Linearizable;
         absent_is_none(match name {
-            HistoryOf::Account(name) => self
-                .client
-                .get_account(name, read)
-                .await
-                .map(ClusterObject::from_account),
-            HistoryOf::Group(name) => self
-                .client
-                .get_group(name, read)
-                .await
-                .map(ClusterObject::from_group),
+            HistoryOf::Account(name) => {
+                let account = self.client.get_account(name, Read::Linearizable).await;
+                account.map(ClusterObject::from_account)
+            }
+            HistoryOf::Group(name) => {
+                let group = self.client.get_group(name, Read::Linearizable).await;
+                group.map(ClusterObject::from_group)
+            }
         })
     }
 }
@@ -483,12 +446,8 @@ impl ClusterObject {
     }
 
     fn from_group(group: Group) -> Self {
-        Self::new(
-            &group.id,
-            group.etag,
-            [(GROUP_NAME, group.group_name)],
-            group.attributes,
-        )
+        let names = [(GROUP_NAME, group.group_name)];
+        Self::new(&group.id, group.etag, names, group.attributes)
     }
 
     fn new(
@@ -499,13 +458,10 @@ impl ClusterObject {
     ) -> Self {
         let names = names.into_iter().filter(|(_, name)| !name.is_empty());
         let names = names.map(|(attribute, name)| (attribute.to_owned(), vec![name]));
-        let others = attributes
-            .into_iter()
-            .map(|attribute| (attribute.name, attribute.values));
         Self {
             id: Uuid::try_parse(id).unwrap_or_default(),
             etag,
-            values: names.chain(others).collect(),
+            values: names.chain(by_name(attributes)).collect(),
         }
     }
 }

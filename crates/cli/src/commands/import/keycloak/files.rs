@@ -21,15 +21,23 @@ pub(super) const WHOLE_EXPORT: &str =
 /// One realm of an export.
 pub(super) struct Export {
     pub(super) realm: Realm,
-    /// The files with its users, each with the index of the realm in it, and its size.
-    parts: Vec<(PathBuf, usize, u64)>,
+    parts: Vec<UsersFile>,
+}
+
+/// A file with users of a realm.
+struct UsersFile {
+    path: PathBuf,
+    /// Index of the realm among those in the file.
+    realm_index: usize,
+    bytes: u64,
 }
 
 /// Everything that the export's files contain for one realm.
 #[derive(Default)]
 struct RealmParts {
+    /// The realm, and the quoted name of the file that defines it.
     realm: Option<(Realm, String)>,
-    parts: Vec<(PathBuf, usize, u64)>,
+    parts: Vec<UsersFile>,
     survey: Survey,
 }
 
@@ -44,52 +52,42 @@ impl Export {
                 ControlFlow::Continue(())
             })?;
             for (index, realm) in realms.into_iter().enumerate() {
-                let found = realms_by_name.entry(realm.name.clone()).or_default();
+                let content = realms_by_name.entry(realm.name.clone()).or_default();
                 if let Some(survey) = surveys.remove(&index) {
-                    found.survey.merge(survey);
-                    found.parts.push((
-                        file.clone(),
-                        index,
-                        fs::metadata(&file).map_or(0, |metadata| metadata.len()),
-                    ));
+                    content.survey.merge(survey);
+                    content.parts.push(UsersFile {
+                        path: file.clone(),
+                        realm_index: index,
+                        bytes: fs::metadata(&file).map_or(0, |metadata| metadata.len()),
+                    });
                 }
                 if !realm.is_frame()
-                    && let Some((_, first)) = found.realm.replace((realm, quoted(&file)))
+                    && let Some((_, first)) = content.realm.replace((realm, quoted(&file)))
                 {
-                    return Err(CommandFailure::input(format!(
-                        "{first} and {} contain the same realm",
-                        quoted(&file)
-                    ))
-                    .hint("a directory that contains only one export"));
+                    let why = format!("{first} and {} contain the same realm", quoted(&file));
+                    let hint = "a directory that contains only one export";
+                    return Err(CommandFailure::input(why).hint(hint));
                 }
             }
         }
-        let (
-            name,
-            RealmParts {
-                realm,
-                parts,
-                survey,
-            },
-        ) = choose(realms_by_name, requested).map_err(|error| error.after(&quoted(path)))?;
-        let refuse = |why: &str| {
-            Err(
-                CommandFailure::input(format!("{}: the realm `{name}` {why}", quoted(path)))
-                    .hint(WHOLE_EXPORT),
-            )
+        let chosen = choose(realms_by_name, requested);
+        let (name, content) = chosen.map_err(|error| error.after(&quoted(path)))?;
+        let Some((realm, _)) = content.realm else {
+            let why = format!(
+                "{}: the realm `{name}` has users, but the file with its groups and clients is \
+                 missing",
+                quoted(path)
+            );
+            return Err(CommandFailure::input(why).hint(WHOLE_EXPORT));
         };
-        match realm {
-            None => refuse("has users, but the file with its groups and clients is missing"),
-            Some((realm, _)) => {
-                check_no_file_missing(&parts)?;
-                Ok((Self { realm, parts }, survey))
-            }
-        }
+        let parts = content.parts;
+        check_no_file_missing(&parts)?;
+        Ok((Self { realm, parts }, content.survey))
     }
 
     /// Size of the files with users.
     pub(super) fn bytes(&self) -> u64 {
-        self.parts.iter().map(|part| part.2).sum()
+        self.parts.iter().map(|part| part.bytes).sum()
     }
 
     /// Passes each user to `visit`, with the name of the file. Positions count the bytes of all
@@ -99,21 +97,16 @@ impl Export {
         mut visit: impl FnMut(&str, FilePosition, User) -> CommandResult,
     ) -> CommandResult {
         let mut offset = 0;
-        for (file, realm_index, bytes) in &self.parts {
-            let (name, mut result) = (quoted(file), Ok(()));
+        for part in &self.parts {
+            let name = quoted(&part.path);
+            let mut result = Ok(());
             // Decoded text can be longer than its file.
-            let mut length = *bytes;
-            let read = read(file, &mut |index, position, user| {
+            let mut length = part.bytes;
+            let read = read(&part.path, &mut |index, mut position, user| {
                 length = length.max(position.bytes);
-                if index == *realm_index && user.is_user() {
-                    result = visit(
-                        &name,
-                        FilePosition {
-                            bytes: offset + position.bytes,
-                            ..position
-                        },
-                        user,
-                    );
+                if index == part.realm_index && user.is_user() {
+                    position.bytes += offset;
+                    result = visit(&name, position, user);
                 }
                 if result.is_ok() {
                     ControlFlow::Continue(())
@@ -149,16 +142,12 @@ fn choose(
 }
 
 /// Keycloak numbers its user files from 0. If one were missing, `--delete` would delete its users.
-fn check_no_file_missing(parts: &[(PathBuf, usize, u64)]) -> CommandResult {
-    let number = |path: &PathBuf| {
-        path.file_stem()?
-            .to_str()?
-            .rsplit_once("-users-")?
-            .1
-            .parse::<usize>()
-            .ok()
+fn check_no_file_missing(parts: &[UsersFile]) -> CommandResult {
+    let number = |part: &UsersFile| {
+        let (_, number) = part.path.file_stem()?.to_str()?.rsplit_once("-users-")?;
+        number.parse::<usize>().ok()
     };
-    let numbers: HashSet<_> = parts.iter().filter_map(|part| number(&part.0)).collect();
+    let numbers: HashSet<_> = parts.iter().filter_map(number).collect();
     match (0..numbers.len()).find(|number| !numbers.contains(number)) {
         Some(missing) => Err(CommandFailure::input(format!(
             "users file number {missing} is missing from the export"
@@ -179,20 +168,17 @@ fn files(path: &Path) -> CommandResult<Vec<PathBuf>> {
              file"
         )));
     }
-    let entries = fs::read_dir(path).and_then(|entries| {
-        entries
-            .map(|entry| Ok(entry?.path()))
-            .collect::<Result<Vec<_>, std::io::Error>>()
-    });
-    let mut files = entries.or_failure(CommandFailure::input, &error_prefix)?;
-    // macOS adds hidden files to archives.
-    files.retain(|file| {
-        file.extension()
-            .is_some_and(|extension| extension == "json")
-            && file
-                .file_name()
-                .is_some_and(|name| !name.as_encoded_bytes().starts_with(b"."))
-    });
+    let mut files = Vec::new();
+    for entry in fs::read_dir(path).or_failure(CommandFailure::input, &error_prefix)? {
+        let entry = entry.or_failure(CommandFailure::input, &error_prefix)?;
+        // macOS adds hidden files to archives.
+        let is_hidden = entry.file_name().as_encoded_bytes().starts_with(b".");
+        let file = entry.path();
+        if !is_hidden && file.extension().unwrap_or_default() == "json" {
+            files.push(file);
+        }
+    }
+    // Shorter names first, so that `users-2` comes before `users-10`.
     files.sort_by_key(|file| (file.as_os_str().len(), file.clone()));
     Ok(files)
 }

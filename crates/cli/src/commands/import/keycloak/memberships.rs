@@ -73,8 +73,8 @@ impl Memberships {
                 }
             }
             if let Some(index) = index {
-                self.joining
-                    .insert(index, missing_rows.into_iter().collect::<Vec<_>>());
+                let rows = missing_rows.into_iter().collect();
+                self.joining.insert(index, rows);
                 self.left.insert(index, leaving.len());
             }
             if index == Some(factor_group) {
@@ -116,17 +116,12 @@ impl Memberships {
                     remove: Vec::new(),
                 };
                 let group = targets[*index].as_deref().unwrap_or_default();
-                match change_members(client, group, members)
-                    .await
-                    .map_err(quorid_plans::Error::from)
-                {
+                let changed = change_members(client, group, members).await;
+                match changed.map_err(quorid_plans::Error::from) {
                     Err(error) if error.concerns_one_object() => {
                         let name = format!("{GROUP}{}", migration.group_name(*index));
-                        report.left_out(
-                            NO_LINE,
-                            &name,
-                            format!("members were left out: {error}"),
-                        )?;
+                        let message = format!("members were left out: {error}");
+                        report.left_out(NO_LINE, &name, message)?;
                     }
                     changed => changed?,
                 }
@@ -151,12 +146,10 @@ impl Memberships {
 }
 
 async fn remove(group: &str, users: Vec<Uuid>, client: &Client) -> CommandResult {
+    let users = users.into_iter().map(AccountName::Id);
     let members = MemberChanges {
         add: Vec::new(),
-        remove: users
-            .into_iter()
-            .map(|id| MemberName::Account(AccountName::Id(id)))
-            .collect(),
+        remove: users.map(MemberName::Account).collect(),
     };
     if !client.is_dry_run() {
         change_members(client, group, members).await?;
