@@ -172,11 +172,15 @@ pub(crate) fn tips(error: &Error) -> Vec<String> {
 /// Finds the `quorid` command that the words of a command line name. Returns it with the number of
 /// words up to the end of its name.
 fn find_command<'a>(cli: &'a Command, words: &[String]) -> (&'a Command, usize) {
-    let begin = (cli, 0);
-    words.iter().zip(1..).fold(begin, |found, (word, count)| {
-        let inner = found.0.find_subcommand(word);
-        inner.map_or(found, |inner| (inner, count))
-    })
+    let mut command = cli;
+    let mut name_end = 0;
+    for (word, count) in words.iter().zip(1..) {
+        if let Some(subcommand) = command.find_subcommand(word) {
+            command = subcommand;
+            name_end = count;
+        }
+    }
+    (command, name_end)
 }
 
 /// Suggests commands that the user may have meant. The first word in `wrong` is not a command of
@@ -265,6 +269,11 @@ fn password_option_tip(words: &[String]) -> Option<String> {
         .then(|| format!("put {option} last: the word after it, `{next}`, is read as the password"))
 }
 
+fn has_option(command: &Command, long_name: &str) -> bool {
+    let mut arguments = command.get_arguments();
+    arguments.any(|argument| argument.get_long() == Some(long_name))
+}
+
 /// Returns a hint for an unexpected command-line argument. It may be an option typed before its
 /// subcommand, a value without its option, or the second word of a text that needs quotes.
 fn unexpected_argument_tip(cli: &Command, words: &[String], at: usize) -> Option<String> {
@@ -272,36 +281,25 @@ fn unexpected_argument_tip(cli: &Command, words: &[String], at: usize) -> Option
     let word = &words[at];
     if let Some(option) = word.strip_prefix("--") {
         let subcommand = find_command(command, &words[at..]).0;
-        let option = option.split('=').next();
-        let has = |long| {
-            subcommand
-                .get_arguments()
-                .any(|argument| argument.get_long() == long)
-        };
-        if option == Some("email") && has(Some("set")) {
+        let option = option.split_once('=').map_or(option, |(name, _)| name);
+        if option == "email" && has_option(subcommand, "set") {
             return Some("--set email=ADDRESS".to_owned());
         }
-        let suggestion = OPTIONS.iter().find(|(typed, _)| option == Some(*typed));
+        let suggestion = OPTIONS.iter().find(|(typed, _)| option == *typed);
         if let Some((_, suggestion)) = suggestion
-            && has(Some(*suggestion))
+            && has_option(subcommand, suggestion)
         {
             return Some(format!("--{suggestion}"));
         }
-        let has_option = has(option);
-        return (has_option && count == 0)
+        return (count == 0 && has_option(subcommand, option))
             .then(|| format!("options of `{}` go after its name", subcommand.get_name()));
     }
-    let has = |option| {
-        command
-            .get_arguments()
-            .any(|argument| argument.get_long() == Some(option))
-    };
-    if word.ends_with(".toml") && has("config") {
+    if word.ends_with(".toml") && has_option(command, "config") {
         return Some(format!("--config {word}"));
     }
     let before = at.checked_sub(1).filter(|before| *before >= count);
     let is_value = before.is_some_and(|index| index > 0 && words[index - 1].starts_with("--"));
-    if word.contains('=') && has("set") && !is_value {
+    if word.contains('=') && has_option(command, "set") && !is_value {
         return Some(format!("--set {word}"));
     }
     // Suggest quotes only for values that can contain spaces. Usernames, for example, cannot.

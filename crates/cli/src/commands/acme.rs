@@ -187,10 +187,8 @@ fn ask_for_consent(directory: &str) -> CommandResult {
     if password::can_ask() && ask_yes_no(&format!("Do you accept {terms}?")) {
         return Ok(());
     }
-    Err(
-        CommandFailure::usage(format!("nothing was changed: you must accept {terms}"))
-            .hint("--agree-tos"),
-    )
+    let why = format!("nothing was changed: you must accept {terms}");
+    Err(CommandFailure::usage(why).hint("--agree-tos"))
 }
 
 async fn change(request: ChangeCertificatesRequest, context: &Context) -> CommandResult {
@@ -230,11 +228,8 @@ pub(crate) async fn wait(
                 &acme.error
             };
             let next = time_of_ms(acme.next_attempt_ms);
-            return Err(CommandFailure::check_failed(
-                Cause::Certificate,
-                format!("no new certificate: {cause}"),
-            )
-            .hint(format!(
+            let why = format!("no new certificate: {cause}");
+            return Err(CommandFailure::check_failed(Cause::Certificate, why).hint(format!(
                 "fix the problem, then run `quorid acme renew` or wait for the servers to retry at \
                  {next}"
             )));
@@ -248,12 +243,10 @@ pub(crate) async fn wait(
 }
 
 fn warn_of_ports(status: &CertificateStatus, out: CliOutputWriter) {
-    for server in status
-        .servers
-        .iter()
-        .filter(|server| !server.port_error.is_empty())
-    {
-        out.warn(&format!("{}: {}", server.server, server.port_error));
+    for server in &status.servers {
+        if !server.port_error.is_empty() {
+            out.warn(&format!("{}: {}", server.server, server.port_error));
+        }
     }
 }
 
@@ -277,24 +270,14 @@ fn show(status: &CertificateStatus, out: CliOutputWriter) -> CommandResult {
         .as_ref()
         .map(|expires| format!("{}, valid until {expires}", acme.host));
     rows.push("certificate", certificate.as_deref().unwrap_or("none yet"));
-    for (name, value) in [
-        ("served by", serving.join(", ")),
-        (
-            if acme.is_pending {
-                "next attempt"
-            } else {
-                "renewal"
-            },
-            next_attempt.clone(),
-        ),
-        ("last error", acme.error.clone()),
-        ("directory", settings.directory.clone()),
-        ("email", settings.email.clone()),
-        ("binding", settings.eab_id.clone()),
-        ("profile", settings.profile.clone()),
-    ] {
-        rows.push(name, &value);
-    }
+    rows.push("served by", &serving.join(", "));
+    rows.push_if(acme.is_pending, "next attempt", &next_attempt);
+    rows.push_if(!acme.is_pending, "renewal", &next_attempt);
+    rows.push("last error", &acme.error);
+    rows.push("directory", &settings.directory);
+    rows.push("email", &settings.email);
+    rows.push("binding", &settings.eab_id);
+    rows.push("profile", &settings.profile);
     let json = json!({
         "enabled": true,
         "host": acme.host,

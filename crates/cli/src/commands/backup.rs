@@ -28,9 +28,10 @@ use crate::shared::{
     destination::{CliOutputDestination, not_written},
     errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _},
     options::ConnectionOptions,
+    password,
     record::time_of_ms,
     run::{ClientArgs, OfflineCommandArgs, client, offline},
-    terminal::{CliOutputWriter, escape},
+    terminal::{CliOutputWriter, escape, escape_path},
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -150,7 +151,7 @@ impl BackupDecryptionOptions {
     pub(crate) fn keys_or_ask(&self) -> Result<Option<BackupDecryptionKeys>, CommandFailure> {
         let mut keys = self.keys()?;
         if self.identities.is_empty() {
-            if !crate::shared::password::can_ask() {
+            if !password::can_ask() {
                 return Ok(None);
             }
             ask_key(&mut keys)?;
@@ -161,12 +162,8 @@ impl BackupDecryptionOptions {
     pub(crate) fn keys(&self) -> Result<BackupDecryptionKeys, CommandFailure> {
         let mut keys = BackupDecryptionKeys::default();
         for path in &self.identities {
-            keys.add_file(path).map_err(|error| {
-                CommandFailure::input(format!(
-                    "cannot read keys from `{}`: {error}",
-                    path.display()
-                ))
-            })?;
+            let added = keys.add_file(path);
+            added.or_cannot_read(format!("keys from `{}`", path.display()))?;
         }
         Ok(keys)
     }
@@ -174,7 +171,7 @@ impl BackupDecryptionOptions {
 
 /// Asks for a backup key at the terminal, and adds it.
 pub(crate) fn ask_key(keys: &mut BackupDecryptionKeys) -> CommandResult {
-    let key = crate::shared::password::ask("Backup key: ", "--identity FILE")?;
+    let key = password::ask("Backup key: ", "--identity FILE")?;
     keys.add_text(key.reveal()).map_err(|_| {
         CommandFailure::input("not a backup key: backup keys begin with AGE-SECRET-KEY-")
     })
@@ -218,11 +215,8 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
         progress.tick();
     }
     if !is_complete {
-        let message = format!(
-            "server {} stopped sending the backup before it was \
-            complete",
-            backup.server()
-        );
+        let server = backup.server();
+        let message = format!("server {server} stopped sending the backup before it was complete");
         return Err(CommandFailure::unavailable(Cause::Unavailable, message).hint("again"));
     }
     let mut to = writer.finish().map_err(failed)?;
@@ -263,7 +257,7 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
         "{}{keys}\n{} written to {} and verified",
         to_text(&summary),
         HumanBytes(bytes),
-        escape(&path.display().to_string())
+        escape_path(path)
     ))
 }
 
@@ -275,10 +269,8 @@ fn reject_bare_word(file: &Path) -> CommandResult {
     }
     // After an option, clap takes a subcommand for the file's name.
     let failure = if BackupSubcommand::has_subcommand(&word) {
-        CommandFailure::usage(format!(
-            "`{word}` is a subcommand, so its options come after it"
-        ))
-        .hint(format!("quorid backup {word} [OPTIONS]"))
+        let why = format!("`{word}` is a subcommand, so its options come after it");
+        CommandFailure::usage(why).hint(format!("quorid backup {word} [OPTIONS]"))
     } else {
         CommandFailure::usage(format!("`{}` is not a subcommand", escape(&word)))
             .hint("quorid backup --help")
@@ -305,7 +297,8 @@ async fn cluster_recipients(read: Read, context: &Context) -> CommandResult<Vec<
 }
 
 pub(crate) fn verify(args: &BackupVerifyArgs, out: CliOutputWriter) -> CommandResult {
-    let (keys, path) = (args.keys.keys()?, args.file.display().to_string());
+    let keys = args.keys.keys()?;
+    let path = args.file.display();
     let summary = if args.file == Path::new("-") {
         check(io::stdin().lock(), &keys)
     } else {

@@ -182,6 +182,9 @@ fn show(site: SiteSettings, context: &Context) -> CommandResult {
     context.out.result(&json, rows.to_text())
 }
 
+const SETTINGS_HINT: &str = "quorid email set; or, if that server has a [mail] table in its \
+    configuration, correct it and restart the server";
+
 /// Result of one server's test email.
 #[derive(Serialize)]
 struct Outcome<'a> {
@@ -200,26 +203,19 @@ async fn test(args: TestEmailArgs, context: &Context) -> CommandResult {
     let mut failed = Vec::new();
     let mut hints = BTreeSet::new();
     for (server, answer) in servers.iter().zip(join_all(sending).await) {
-        match &answer {
-            Ok(answer) if answer.error.is_empty() => {}
-            Ok(_) => {
-                _ = hints.insert(
-                    "quorid email set; or, if that server has a [mail] table in its configuration, \
-                correct it and restart the server",
-                )
-            }
-            Err(_) => {
-                _ = hints.insert(
-                    "quorid cluster status, to check the servers that are not \
-                    responding",
-                )
-            }
-        }
         let (smtp_server, error) = match answer {
-            Ok(answer) => (answer.mail_server, answer.error),
+            Ok(answer) => {
+                if !answer.error.is_empty() {
+                    hints.insert(SETTINGS_HINT);
+                }
+                (answer.mail_server, answer.error)
+            }
             // An invalid address or a missing role would be rejected by every server.
             Err(error @ Error::Rejected(_)) => return Err(error.into()),
-            Err(error) => (String::new(), error.to_string()),
+            Err(error) => {
+                hints.insert("quorid cluster status, to check the servers that are not responding");
+                (String::new(), error.to_string())
+            }
         };
         let outcome = Outcome {
             server: &server.name,

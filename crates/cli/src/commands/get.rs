@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, pin::pin};
 
 use clap::{Args, ValueEnum};
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
-use quorid_api::{Account, AccountKinds, Error};
+use quorid_api::{Account, AccountKinds, Error, Read};
 
 use crate::{
     commands::{deleted, group},
@@ -40,27 +40,6 @@ pub(crate) struct ListObjectsArgs {
     read: ConsistencyOptions,
 }
 
-impl ListObjectsArgs {
-    /// Arguments of `quorid get` that list the usernames of the users who match a condition.
-    pub(crate) fn users(filter: Option<String>, read: ConsistencyOptions) -> Self {
-        Self {
-            what: ListedObjectKind::Users,
-            filter,
-            read,
-        }
-    }
-
-    /// Arguments of `quorid get` that list the usernames of the service accounts that match a
-    /// condition.
-    pub(crate) fn services(filter: Option<String>, read: ConsistencyOptions) -> Self {
-        Self {
-            what: ListedObjectKind::Services,
-            filter,
-            read,
-        }
-    }
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum ListedObjectKind {
     /// List the usernames of all users
@@ -82,16 +61,8 @@ enum ListedObjectKind {
 pub(crate) async fn run(args: ListObjectsArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let filter = args.filter.as_deref().unwrap_or_default();
-    let accounts = |kinds| context.client.accounts_of(kinds, filter, read);
-    let usernames = |kinds| {
-        fields(
-            accounts(kinds),
-            context,
-            |account| account.login_name,
-            "login_name",
-        )
-    };
-    let all = || accounts(AccountKinds::Unspecified);
+    let client = &context.client;
+    let all = || client.accounts_of(AccountKinds::Unspecified, filter, read);
     match args.what {
         ListedObjectKind::Groups | ListedObjectKind::Deleted | ListedObjectKind::Reserved
             if args.filter.is_some() =>
@@ -103,11 +74,25 @@ pub(crate) async fn run(args: ListObjectsArgs, context: &Context) -> CommandResu
         ListedObjectKind::Groups => group::list(read, context).await,
         ListedObjectKind::Deleted => deleted::list(read, context).await,
         ListedObjectKind::Reserved => deleted::list_reserved(read, context).await,
-        ListedObjectKind::Users => usernames(AccountKinds::Persons).await,
-        ListedObjectKind::Services => usernames(AccountKinds::Services).await,
+        ListedObjectKind::Users => usernames(AccountKinds::Persons, filter, read, context).await,
+        ListedObjectKind::Services => {
+            usernames(AccountKinds::Services, filter, read, context).await
+        }
         ListedObjectKind::Uuids => fields(all(), context, |object| object.id, "id").await,
         ListedObjectKind::All => records(all(), context).await,
     }
+}
+
+/// Prints the usernames of the accounts of these kinds that match `filter`, which may be empty.
+pub(crate) async fn usernames(
+    kinds: AccountKinds,
+    filter: &str,
+    read: Read,
+    context: &Context,
+) -> CommandResult {
+    let accounts = context.client.accounts_of(kinds, filter, read);
+    let username = |account: Account| account.login_name;
+    fields(accounts, context, username, "login_name").await
 }
 
 /// Prints one field of each account, such as its username.

@@ -314,7 +314,8 @@ async fn create(args: CreateGroupArgs, context: &Context) -> CommandResult {
         add: initial.clone(),
         remove: Vec::new(),
     };
-    let (edits, scope): (Vec<_>, _) = (edits.collect(), Scope::Group(None, members));
+    let edits: Vec<_> = edits.collect();
+    let scope = Scope::Group(None, members);
     let warnings = Warnings::of_edits(&context.client, &edits, scope).await;
     let client = context.client(args.dry_run);
     let group = client.create_group_with_members(new, initial).await?;
@@ -359,13 +360,8 @@ async fn add(args: AddMembersArgs, context: &Context) -> CommandResult {
         reason: args.reason.unwrap_or_default(),
         request_id: None,
     };
-    show_without_members(
-        context
-            .client(args.members.only.dry_run)
-            .add_timed_members(change)
-            .await?,
-        context,
-    )
+    let client = context.client(args.members.only.dry_run);
+    show_without_members(client.add_timed_members(change).await?, context)
 }
 
 async fn change(

@@ -128,11 +128,8 @@ impl InitClusterArgs {
 
     fn hosts(&self) -> Vec<String> {
         if self.hosts.is_empty() {
-            vec![
-                own_address::find()
-                    .unwrap_or(Ipv4Addr::LOCALHOST)
-                    .to_string(),
-            ]
+            let address = own_address::find().unwrap_or(Ipv4Addr::LOCALHOST);
+            vec![address.to_string()]
         } else {
             self.hosts.clone()
         }
@@ -208,13 +205,8 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     let admin = args
         .operator
         .begin_or_replace(source.is_some() && place.force);
-    let admin = admin.map_err(|failure| {
-        failure.hints(
-            source
-                .as_ref()
-                .map(|_| "--force, if that configuration belongs to the lost cluster"),
-        )
-    })?;
+    let hint = "--force, if that configuration belongs to the lost cluster";
+    let admin = admin.map_err(|failure| failure.hints(source.is_some().then_some(hint)))?;
     let can_seal = !keys.recipients.is_empty() && !place.no_start;
     let ca = ClusterCa::choose(&admin, source.as_ref(), can_seal, uses_acme, out)?;
     // This marks the installation as incomplete until the end.
@@ -241,15 +233,10 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     let config = installed.configuration(&server, &bootstrap_line, &shared);
     let cluster_id = match &source {
         Some(source) => {
-            source
-                .restore(
-                    installed.data_dir(),
-                    server.clone(),
-                    ca.is_reused.then_some(before_certificate),
-                    &keys,
-                )?
-                .identity
-                .cluster_id
+            let revoke_until = ca.is_reused.then_some(before_certificate);
+            let restored =
+                source.restore(installed.data_dir(), server.clone(), revoke_until, &keys)?;
+            restored.identity.cluster_id
         }
         None => begin_cluster(installed.data_dir(), &args.name)
             .map_err(|error| CommandFailure::usage(error.to_string()).hint(error.hint()))?,
@@ -307,7 +294,8 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     // The backup key is shown before the wait, which the user may interrupt.
     report.print(out)?;
     let mut acme_result = Ok(());
-    if let (Some(client), Some(url), true) = (&client, url, uses_acme && !args.recovery.drill) {
+    let waits_for_acme = uses_acme && !args.recovery.drill;
+    if waits_for_acme && let (Some(client), Some(url)) = (&client, url) {
         out.flush()?;
         out.note(&format!("waiting for the certificate for {}", url.host()));
         acme_result = runtime
@@ -322,10 +310,9 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     if let Err(failure) = acme_result {
         out.failure(&failure);
     }
-    report
-        .started
-        .take()
-        .map_or(Ok(()), |started| started.stop())?;
+    if let Some(started) = report.started.take() {
+        started.stop()?;
+    }
     installed.finish()
 }
 
@@ -343,11 +330,10 @@ fn certify(
     authority.issue_admin(ADMIN, &admin.certificate(ADMIN), LEAF_DAYS)?;
     let public_key = certs::key_of(&installed.certificate().key)?;
     let certificate = authority.sign_for(applicant, &public_key, LEAF_DAYS)?;
-    let authorities = std::fs::read_to_string(&ca.files.certificate);
-    Ok((
-        certificate,
-        authorities.or_failure(CommandFailure::io, ca.files.certificate.display())?,
-    ))
+    let path = &ca.files.certificate;
+    let authorities =
+        std::fs::read_to_string(path).or_failure(CommandFailure::io, path.display())?;
+    Ok((certificate, authorities))
 }
 
 /// The steps of `quorid init` that need a running server.

@@ -157,15 +157,8 @@ async fn join_as_server(
     } else if installed.config().exists() && invitee.is_member(&server).await? {
         resume(&installed, args.place.no_start).await?
     } else {
-        become_member(
-            invitee,
-            &installed,
-            &server,
-            hosts,
-            args.place.no_start,
-            out,
-        )
-        .await?
+        let starts_later = args.place.no_start;
+        become_member(invitee, &installed, &server, hosts, starts_later, out).await?
     };
     installed.finish()?;
     let file = installed.config();
@@ -209,13 +202,10 @@ async fn become_member(
         starts_later,
         ..invitee.run.clone()
     };
-    let (answer, shared) = invitee
-        .ask(&request)
-        .await?
-        .ok_or_else(inactive_invitation)?;
+    let (answer, shared) = invitee.require_answer(&request).await?;
     let config = installed.configuration(server, "join = true", &shared);
     installed.write(&answer.certificate, &answer.authorities, &config)?;
-    installed.gaps(&shared).iter().for_each(|gap| out.warn(gap));
+    out.warn_all(installed.gaps(&shared));
     let settled = InvitedRequest {
         settled: true,
         ..request
@@ -316,10 +306,7 @@ async fn join_as_admin(
         public_key: certs::key_of(&files.key)?,
         ..invitee.run.clone()
     };
-    let (answer, _) = invitee
-        .ask(&request)
-        .await?
-        .ok_or_else(inactive_invitation)?;
+    let (answer, _) = invitee.require_answer(&request).await?;
     write_file(&files.certificate, &answer.certificate, 0o644, true)?;
     write_file(&folder.dir.join("ca.crt"), &answer.authorities, 0o644, true)?;
     folder.write_config(name, &invitee.invitation.servers)?;
@@ -372,6 +359,14 @@ impl InviteeClient<'_> {
             }
             sleep(POLL_INTERVAL).await;
         }
+    }
+
+    /// Like [`ask`](Self::ask), but fails if the inviting command is not running.
+    async fn require_answer(
+        &self,
+        request: &InvitedRequest,
+    ) -> CommandResult<(InvitedAnswer, SharedSettings)> {
+        self.ask(request).await?.ok_or_else(inactive_invitation)
     }
 
     async fn is_member(&self, server: &NamedServer) -> CommandResult<bool> {

@@ -180,10 +180,8 @@ fn factors_text(response: &ListFactorsResponse) -> String {
 }
 
 async fn reset(args: ResetFactorsArgs, context: &Context) -> CommandResult {
-    let (client, account) = (
-        context.client(args.dry_run),
-        context.user(&args.account).await?,
-    );
+    let client = context.client(args.dry_run);
+    let account = context.user(&args.account).await?;
     let reset = client.reset_factors(&account, None).await?;
     if !reset.mail_error.is_empty() {
         let (name, why) = (&reset.login_name, &reset.mail_error);
@@ -192,11 +190,8 @@ async fn reset(args: ResetFactorsArgs, context: &Context) -> CommandResult {
     }
     let mut link = None;
     if args.link {
-        link = Some(
-            client
-                .create_password_link(NewPasswordLink::of(account))
-                .await?,
-        );
+        let new = NewPasswordLink::of(account);
+        link = Some(client.create_password_link(new).await?);
     }
     if context.out.is_json() {
         return context.out.json(&json!({

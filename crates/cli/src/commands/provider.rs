@@ -130,32 +130,24 @@ impl ProviderCommand {
 }
 
 async fn test(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
-    let settings = find(&name, &context.client)
-        .await?
-        .settings
-        .unwrap_or_default();
+    let provider = find(&name, &context.client).await?;
+    let settings = provider.settings.unwrap_or_default();
     let tested = context.client.test_provider(&name).await?;
     tested.map_err(|why| CommandFailure::check_failed(Cause::ProviderFailed, why))?;
-    let skipped = why_not_fetched(
-        Preset::parse(&settings.preset).unwrap_or_default(),
-        &settings.keys,
-    );
+    let preset = Preset::parse(&settings.preset).unwrap_or_default();
+    let skipped = why_not_fetched(preset, &settings.keys);
     let result = match skipped {
         Some(why) => format!("its settings are valid, but nothing was fetched: {why}"),
         None => "the leader fetched its endpoints and keys".to_owned(),
     };
-    context.show(
-        &json!({"name": name, "passed": true, "fetched": skipped.is_none()}),
-        format!("{}: {result}", escape(&name)),
-    )
+    let json = json!({"name": name, "passed": true, "fetched": skipped.is_none()});
+    context.show(&json, format!("{}: {result}", escape(&name)))
 }
 
 async fn remove(NameArgs { name }: NameArgs, context: &Context) -> CommandResult {
     let provider = find(&name, &context.client).await?;
-    context
-        .client
-        .delete_account(DeleteAccount::of(AccountName::meant_by(&provider.id)))
-        .await?;
+    let removal = DeleteAccount::of(AccountName::meant_by(&provider.id));
+    context.client.delete_account(removal).await?;
     let name = escape(&name);
     if provider.links > 0 {
         context.out.warn(&format!(
@@ -174,12 +166,10 @@ async fn unlink(args: UnlinkArgs, context: &Context) -> CommandResult {
     let account = context.user(&user.login_name).await?;
     let name = escape(&user.login_name);
     let links = client.provider_links(&account, Read::Linearizable).await?;
-    let link = links.iter().find(|link| {
-        !provider.is_empty()
-            && [&link.provider, &link.provider_id]
-                .iter()
-                .any(|key| key.eq_ignore_ascii_case(&provider))
-    });
+    let is_named = |key: &str| !provider.is_empty() && key.eq_ignore_ascii_case(&provider);
+    let link = links
+        .iter()
+        .find(|link| is_named(&link.provider) || is_named(&link.provider_id));
     let Some(link) = link else {
         let why = format!("{name} is not linked to `{provider}`");
         let failure = CommandFailure::not_found(Cause::NoProvider, why);

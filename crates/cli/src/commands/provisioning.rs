@@ -195,21 +195,13 @@ impl DeliveryCommand {
                 control(args, Control::Resume(()), context).await
             }),
             Self::Compare(c) => client(outer, c, async |args, context| {
-                control(
-                    args.into_selection(Protocol::Scim),
-                    Control::Compare(()),
-                    context,
-                )
-                .await
+                let selection = args.into_selection(Protocol::Scim);
+                control(selection, Control::Compare(()), context).await
             }),
             Self::Approve(c) => client(outer, c, approve),
             Self::Rewind(c) => client(outer, c, async |args, context| {
-                control(
-                    args.app.into_selection(Protocol::Webhook),
-                    Control::Rewind(args.revision),
-                    context,
-                )
-                .await
+                let selection = args.app.into_selection(Protocol::Webhook);
+                control(selection, Control::Rewind(args.revision), context).await
             }),
             Self::Secret(c) => client(outer, c, add::replace_secret),
             Self::Delete(c) => client(outer, c, remove),
@@ -238,16 +230,12 @@ impl Selection {
     /// Reads the selected targets. Fails if there are none.
     async fn receivers(&self, context: &Context) -> CommandResult<Vec<Receiver>> {
         let mut targets = context.client.receivers(Some(&self.app.name())).await?;
-        targets.retain(|target| {
-            self.protocol
-                .as_ref()
-                .is_none_or(|requested| *requested == target.protocol)
-        });
+        let mut kind = String::new();
+        if let Some(protocol) = &self.protocol {
+            targets.retain(|target| target.protocol == *protocol);
+            kind = format!("{protocol} ");
+        }
         if targets.is_empty() {
-            let kind = self
-                .protocol
-                .as_ref()
-                .map_or(String::new(), |protocol| format!("{protocol} "));
             let message = format!("{} has no {kind}endpoint", self.app.app);
             return Err(CommandFailure::not_found(Cause::NoReceiver, message)
                 .hint("quorid provisioning list"));
@@ -257,15 +245,11 @@ impl Selection {
 }
 
 async fn control(selection: Selection, control: Control, context: &Context) -> CommandResult {
+    let client = &context.client;
+    let app = selection.app.name();
     for target in selection.receivers(context).await? {
-        let (app, protocol) = (selection.app.name(), &target.protocol);
-        show::summary(
-            context
-                .client
-                .control_receiver(&app, protocol, control.clone())
-                .await?,
-            context,
-        )?;
+        let changed = client.control_receiver(&app, &target.protocol, control.clone());
+        show::summary(changed.await?, context)?;
     }
     Ok(())
 }
@@ -281,35 +265,25 @@ async fn approve(args: ApproveArgs, context: &Context) -> CommandResult {
             "deactivations"
         };
         let hint = format!("quorid provisioning plan {}", selection.app.app);
-        return Err(CommandFailure::usage(format!(
-            "{held} {what} are awaiting approval, not {}",
-            args.count
-        ))
-        .hint(hint));
+        let why = format!("{held} {what} are awaiting approval, not {}", args.count);
+        return Err(CommandFailure::usage(why).hint(hint));
     }
     control(selection, Control::Approve(args.count), context).await
 }
 
 async fn test(selection: Selection, context: &Context) -> CommandResult {
     for Receiver { app, protocol, .. } in selection.receivers(context).await? {
-        let findings = context
-            .client
-            .examine_receiver(&selection.app.name(), &protocol)
-            .await?;
+        let name = selection.app.name();
+        let findings = context.client.examine_receiver(&name, &protocol).await?;
+        let target = format!("{app} ({protocol})");
         if !findings.error.is_empty() {
-            return Err(CommandFailure::check_failed(
-                Cause::NotDelivered,
-                format!("{app} ({protocol}): {}", findings.error),
-            ));
+            let why = format!("{target}: {}", findings.error);
+            return Err(CommandFailure::check_failed(Cause::NotDelivered, why));
         }
-        let mut lines = vec![format!(
-            "{app} ({protocol}): the endpoint accepted the test"
-        )];
-        lines.extend(
-            describe_findings(&findings)
-                .iter()
-                .map(|line| format!("  {line}")),
-        );
+        let mut lines = vec![format!("{target}: the endpoint accepted the test")];
+        for finding in describe_findings(&findings) {
+            lines.push(format!("  {finding}"));
+        }
         let json = serde_json::json!({
             "app": app,
             "protocol": protocol,
@@ -323,18 +297,14 @@ async fn test(selection: Selection, context: &Context) -> CommandResult {
 }
 
 async fn remove(selection: Selection, context: &Context) -> CommandResult {
-    let (targets, names) = (
-        selection.receivers(context).await?,
-        Names::read(&context.client, Read::Stale).await?,
-    );
+    let targets = selection.receivers(context).await?;
+    let names = Names::read(&context.client, Read::Stale).await?;
     let mut change = UpdateAccount::of(selection.app.name());
-    for protocol in targets
-        .iter()
-        .filter_map(|target| Protocol::parse(&target.protocol))
-    {
-        change
-            .edits
-            .push(AttributeEdit::clear(names.by_number(protocol.address())));
+    for target in &targets {
+        if let Some(protocol) = Protocol::parse(&target.protocol) {
+            let attribute = names.by_number(protocol.address());
+            change.edits.push(AttributeEdit::clear(attribute));
+        }
     }
     let app = context.client.update_account(change).await?.login_name;
     context.report("removed", &app, format!("stopped provisioning to {app}"))

@@ -3,11 +3,11 @@
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
-use quorid_api::{AccountName, Read};
+use quorid_api::{AccountKinds, AccountName, Read};
 
 use crate::{
     commands::{
-        get::{self, ListObjectsArgs},
+        get,
         user::{
             create::{self, CreateAccountArgs},
             delete::{self, DeleteAccountArgs},
@@ -126,18 +126,17 @@ impl ServiceAccountCliCommand {
                 create::run(new, context).await
             }),
             Self::List(c) => client(outer, c, async |args, context| {
-                get::run(ListObjectsArgs::services(args.filter, args.read), context).await
+                let read = args.read.read(context)?;
+                let filter = args.filter.unwrap_or_default();
+                get::usernames(AccountKinds::Services, &filter, read, context).await
             }),
             Self::Show(c) => client(outer, c, async |args, context| {
-                let service = args.which.account_name();
-                check_kind(&args.which, args.read.read(context)?, context).await?;
-                lookup::show(service, &args.read, context).await
+                let read = args.read.read(context)?;
+                let service = require_service(&args.which.login_name, read, context).await?;
+                lookup::show(service, read, context).await
             }),
             Self::Modify(c) => client(outer, *c, async |args, context| {
-                let service = ServiceAccountNameArgs {
-                    login_name: args.old_login_name.clone(),
-                };
-                check_kind(&service, Read::Linearizable, context).await?;
+                require_service(&args.old_login_name, Read::Linearizable, context).await?;
                 modify::run(args, context).await
             }),
             Self::Disable(c) => client(outer, c, async |args, context| {
@@ -147,7 +146,7 @@ impl ServiceAccountCliCommand {
                 set_disabled(args, "false", context).await
             }),
             Self::Delete(c) => client(outer, c, async |args, context| {
-                check_kind(&args, Read::Linearizable, context).await?;
+                require_service(&args.login_name, Read::Linearizable, context).await?;
                 delete::run(DeleteAccountArgs::for_account(args.login_name), context).await
             }),
         }
@@ -159,29 +158,17 @@ async fn set_disabled(
     value: &str,
     context: &Context,
 ) -> CommandResult {
-    check_kind(&args, Read::Linearizable, context).await?;
-    let account = disable::set_disabled(args.account_name(), value, &context.client).await?;
+    let service = require_service(&args.login_name, Read::Linearizable, context).await?;
+    let account = disable::set_disabled(service, value, &context.client).await?;
     AccountCliOutput::from(account).show(context)
 }
 
-/// Fails if the account is a user, which means that the wrong account was named.
-async fn check_kind(args: &ServiceAccountNameArgs, read: Read, context: &Context) -> CommandResult {
-    let account = context
-        .client
-        .get_account(&args.account_name(), read)
-        .await?;
-    if account.kind == SERVICE {
-        return Ok(());
+/// Resolves a username or UUID. Fails if the account is a user instead of a service account.
+async fn require_service(text: &str, read: Read, context: &Context) -> CommandResult<AccountName> {
+    let name = AccountName::meant_by(text);
+    if context.client.get_account(&name, read).await?.kind == SERVICE {
+        return Ok(name);
     }
-    let name = escape(&args.login_name);
-    Err(
-        CommandFailure::usage(format!("`{name}` is a user, not a service account"))
-            .hint("quorid user --help"),
-    )
-}
-
-impl ServiceAccountNameArgs {
-    fn account_name(&self) -> AccountName {
-        AccountName::meant_by(&self.login_name)
-    }
+    let why = format!("`{}` is a user, not a service account", escape(text));
+    Err(CommandFailure::usage(why).hint("quorid user --help"))
 }

@@ -3,7 +3,7 @@
 mod domain;
 mod saml_keys;
 
-use std::{collections::BTreeMap, fs, path::Path, process::ExitCode};
+use std::{collections::BTreeMap, fs, process::ExitCode};
 
 use clap::{Args, Subcommand};
 use quorid_api::{
@@ -150,8 +150,7 @@ impl AppearanceOptions {
     fn change(self) -> CommandResult<ChangeSsoRequest> {
         let read = |path: String| match path.as_str() {
             "" => Ok(Vec::new()),
-            path => fs::read(Path::new(path))
-                .or_failure(CommandFailure::input, format!("cannot read `{path}`")),
+            path => fs::read(path).or_cannot_read(format!("`{path}`")),
         };
         let texts = [
             (SiteText::HelpContact, self.help_contact),
@@ -296,17 +295,12 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
     }
     let mut rows = Fields::default();
     rows.push("issuer", &sso.issuer);
-    rows.push(
-        "discovery URL",
-        &format!("{}/.well-known/openid-configuration", sso.issuer),
-    );
+    let discovery_url = format!("{issuer}/.well-known/openid-configuration");
+    rows.push("discovery URL", &discovery_url);
     rows.push("name", &sso.name);
     rows.push("color", &sso.color);
-    if !sso.logo.is_empty() {
-        rows.push("logo", &format!("{} bytes", sso.logo.len()));
-    }
-    if !sso.dark_logo.is_empty() {
-        rows.push("dark logo", &format!("{} bytes", sso.dark_logo.len()));
+    for (name, image) in [("logo", &sso.logo), ("dark logo", &sso.dark_logo)] {
+        rows.push_if(!image.is_empty(), name, &format!("{} bytes", image.len()));
     }
     for text in &sso.texts {
         rows.push(&text.name.replace('_', " "), &text.value);
@@ -315,10 +309,8 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
         rows.push("signing key", &describe(key));
     }
     for key in &sso.saml_keys {
-        rows.push(
-            "SAML key",
-            &format!("{}, created {}", key.id, day(&time(key.publish_time))),
-        );
+        let text = format!("{}, created {}", key.id, day(&time(key.publish_time)));
+        rows.push("SAML key", &text);
     }
     let waiting = &format!("no: the leader does not have the cluster secret; {ADVICE}");
     rows.push("ready", if sso.ready { "yes" } else { waiting });
@@ -327,16 +319,13 @@ fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
 
 /// Describes a signing key of single sign-on in one line.
 fn describe(key: &SsoSigningKey) -> String {
-    let state = match (
-        time(key.sign_time).as_str(),
-        time(key.replace_time).as_str(),
-    ) {
-        ("", _) => format!(
-            "published {}, not signing yet",
-            day(&time(key.publish_time))
-        ),
-        (since, "") => format!("signing since {}", day(since)),
-        (_, replaced) => format!("replaced {}", day(replaced)),
+    let state = if key.sign_time.is_none() {
+        let published = time(key.publish_time);
+        format!("published {}, not signing yet", day(&published))
+    } else if key.replace_time.is_none() {
+        format!("signing since {}", day(&time(key.sign_time)))
+    } else {
+        format!("replaced {}", day(&time(key.replace_time)))
     };
     format!("{} ({}), {state}", key.id, key.algorithm)
 }

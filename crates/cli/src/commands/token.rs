@@ -158,13 +158,10 @@ async fn list(args: ListTokensArgs, context: &Context) -> CommandResult {
 }
 
 async fn revoke(args: RevokeTokensArgs, context: &Context) -> CommandResult {
+    let ids = args.ids.iter().map(|id| parse_id(id));
     let selections = match args.all {
         Some(account) => vec![TokenName::Of(context.user(&account).await?)],
-        None => args
-            .ids
-            .iter()
-            .map(|id| TokenName::Id(parse_id(id)))
-            .collect(),
+        None => ids.map(TokenName::Id).collect(),
     };
     for tokens in selections {
         context.client.revoke_tokens(&tokens, None).await?;

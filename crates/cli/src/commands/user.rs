@@ -15,8 +15,9 @@ pub(crate) mod ssh_keys;
 use std::process::ExitCode;
 
 use clap::{Args, Subcommand};
+use quorid_api::AccountKinds;
 
-use super::get::{self, ListObjectsArgs};
+use super::get;
 use crate::shared::{
     consistency::ConsistencyOptions,
     options::ConnectionOptions,
@@ -78,7 +79,9 @@ impl AccountCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::List(c) => client(outer, c, async |args, context| {
-                get::run(ListObjectsArgs::users(args.filter, args.read), context).await
+                let read = args.read.read(context)?;
+                let filter = args.filter.unwrap_or_default();
+                get::usernames(AccountKinds::Persons, &filter, read, context).await
             }),
             Self::Show(c) => client(outer, c, lookup::run),
             Self::Dormant(c) => client(outer, c, inactive::run),

@@ -54,25 +54,15 @@ impl ConsistencyOptions {
     }
 
     fn level(&self, cached_revision: u64) -> CommandResult<Read> {
+        use ReadConsistencyCliValue::{Leased, Linearizable, Session, Stale};
         match (self.consistency, self.min_revision) {
-            (None, None)
-            | (
-                Some(ReadConsistencyCliValue::Linearizable | ReadConsistencyCliValue::Leased),
-                None,
-            ) => Ok(Read::Linearizable),
-            (Some(ReadConsistencyCliValue::Stale), None) => Ok(Read::Stale),
+            (None | Some(Linearizable | Leased), None) => Ok(Read::Linearizable),
+            (Some(Stale), None) => Ok(Read::Stale),
             (None, Some(revision)) => Ok(Read::AtLeast(revision)),
-            (Some(ReadConsistencyCliValue::Session), revision) => {
+            (Some(Session), revision) => {
                 Ok(Read::AtLeast(revision.unwrap_or(0).max(cached_revision)))
             }
-            (
-                Some(
-                    ReadConsistencyCliValue::Linearizable
-                    | ReadConsistencyCliValue::Leased
-                    | ReadConsistencyCliValue::Stale,
-                ),
-                Some(_),
-            ) => Err(CommandFailure::usage(
+            (Some(Linearizable | Leased | Stale), Some(_)) => Err(CommandFailure::usage(
                 "--min-revision can only be combined with --consistency session: a linearizable read is always up to \
                  date, and a stale read has no guarantees",
             )),

@@ -62,10 +62,10 @@ impl CliOutputDestination {
         // The output is appended, because a path such as /dev/stderr may stand for another
         // program's open file, which already has content.
         let opened = spawn_blocking(move || OpenOptions::new().append(true).open(to));
-        match opened
+        let opened = opened
             .await
-            .or_failure(CommandFailure::fault, "opening a file")?
-        {
+            .or_failure(CommandFailure::fault, "opening a file")?;
+        match opened {
             Ok(file) => Ok(Self::Special(path, BufWriter::new(file))),
             Err(error) => Err(not_written(Some(&path), error)),
         }

@@ -9,6 +9,7 @@ mod start;
 mod user;
 
 use std::{
+    fmt::Display,
     fs,
     io::{self, ErrorKind},
     net::{Ipv4Addr, TcpListener},
@@ -134,12 +135,8 @@ impl LocalServerInstallation {
             installation.set_group(dir)?;
         }
         if let Some(invitation) = invitation {
-            write_file(
-                &installation.options.dir.join(JOINING),
-                invitation,
-                0o600,
-                true,
-            )?;
+            let marker = installation.options.dir.join(JOINING);
+            write_file(&marker, invitation, 0o600, true)?;
         }
         Ok(installation)
     }
@@ -245,17 +242,10 @@ impl LocalServerInstallation {
 
     /// Returns the server's name and addresses, given the `host` at which others reach it.
     pub(crate) fn server(&self, host: &str) -> NamedServer {
-        let with_port = |port| {
-            if host.contains(':') {
-                format!("[{host}]:{port}")
-            } else {
-                format!("{host}:{port}")
-            }
-        };
         NamedServer {
             name: self.name.clone(),
-            client_address: with_port(self.options.client_port()),
-            peer_address: with_port(self.options.peer_port),
+            client_address: with_port(host, self.options.client_port()),
+            peer_address: with_port(host, self.options.peer_port),
         }
     }
 
@@ -310,10 +300,8 @@ impl ServerInstallOptions {
     pub(crate) fn refuse_another(&self) -> CommandResult {
         let config = self.dir.join("quorid.toml");
         if config.exists() && !self.force {
-            let why = format!(
-                "there is already a server on this host: {}",
-                config.display()
-            );
+            let config = config.display();
+            let why = format!("there is already a server on this host: {config}");
             let hint = "another --dir and --data-dir; or --force, if that server is gone for good";
             return Err(CommandFailure::usage(why).hint(hint));
         }
@@ -321,10 +309,8 @@ impl ServerInstallOptions {
             !entry.is_ok_and(|entry| entry.file_name() == quorid_server::restore::rebuild::FOLDER)
         };
         if fs::read_dir(&self.data_dir).is_ok_and(|mut entries| entries.any(is_foreign)) {
-            let why = format!(
-                "the data directory {} is not empty",
-                self.data_dir.display()
-            );
+            let data_dir = self.data_dir.display();
+            let why = format!("the data directory {data_dir} is not empty");
             let hint = "if the server that used it is gone for good, move its contents elsewhere; otherwise use \
                 another --data-dir";
             return Err(CommandFailure::usage(why).hint(hint));
@@ -358,6 +344,15 @@ impl ServerInstallOptions {
             })?;
         }
         Ok(())
+    }
+}
+
+/// Joins a host and a port, with brackets around an IPv6 address.
+pub(crate) fn with_port(host: &str, port: impl Display) -> String {
+    if host.contains(':') {
+        format!("[{host}]:{port}")
+    } else {
+        format!("{host}:{port}")
     }
 }
 

@@ -214,6 +214,11 @@ pub(crate) fn time_of_ms(ms: u64) -> String {
     }))
 }
 
+/// Like [`time_of_ms`], but `None` for 0, which the API uses for a missing time.
+pub(crate) fn optional_time(ms: u64) -> Option<String> {
+    (ms > 0).then(|| time_of_ms(ms))
+}
+
 /// Formats a time in seconds since 1970 in the same way as a timestamp of the API.
 pub(crate) fn time_of_seconds(seconds: impl TryInto<i64>) -> String {
     let seconds = seconds.try_into().unwrap_or(i64::MAX);

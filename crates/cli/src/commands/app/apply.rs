@@ -49,10 +49,8 @@ pub(super) async fn run(args: ApplyAppsArgs, context: &Context) -> CommandResult
     let executed = batch.execute(client, |plan, result| match result {
         Ok((app, access)) => {
             context.out.warn_all(&plan.warnings);
-            show(
-                &SsoAppSettingsOutput::new(&issuer, plan, access, app),
-                context,
-            )
+            let settings = SsoAppSettingsOutput::new(&issuer, plan, access, app);
+            show(&settings, context)
         }
         Err(error) => report_failure(&plan.spec.name, error, context),
     });
@@ -72,12 +70,8 @@ async fn preview(batch: &Batch, context: &Context) -> CommandResult {
         }
     }
     batch.conclude(failed)?;
-    Plan::draft(
-        &batch.iter().collect::<Vec<_>>(),
-        &context.client,
-        &context.draft,
-    )
-    .await?;
+    let plans: Vec<_> = batch.iter().collect();
+    Plan::draft(&plans, &context.client, &context.draft).await?;
     context.out.flush()
 }
 
@@ -87,10 +81,9 @@ fn show(settings: &SsoAppSettingsOutput, context: &Context) -> CommandResult {
         return settings.show(context);
     }
     context.out.line(escape(&settings.summary))?;
-    match settings.client_secret.as_str() {
-        "" => Ok(()),
-        secret => context
-            .out
-            .line(format!("  client secret  {}", escape(secret))),
+    let secret = escape(&settings.client_secret);
+    if secret.is_empty() {
+        return Ok(());
     }
+    context.out.line(format!("  client secret  {secret}"))
 }

@@ -79,36 +79,27 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
     let apis = called_apis(&app, read, &names, &context.client).await?;
     let mut saml = None;
     if uses_saml(&to_service(&app)) && matches!(read, Read::Linearizable) {
-        saml = context
-            .client
-            .sso()
-            .await
-            .ok()
-            .and_then(|sso| saml::Settings::for_app(&app, &sso));
+        let sso = context.client.sso().await.ok();
+        saml = sso.and_then(|sso| saml::Settings::for_app(&app, &sso));
     }
     let level = feature_level(&context.client).await;
     let record = SsoAppCliOutput::new(app, &access, &apis, level);
     let mut rows = record.rows(&secrets);
     rows.push("fits --preset", &presets.join(", "));
     let mut text = rows.to_text();
-    text.extend(
-        record
-            .tried_uri_advice()
-            .map(|advice| format!("\n\n{advice}")),
-    );
+    let advice = record.tried_uri_advice();
+    text.extend(advice.map(|advice| format!("\n\n{advice}")));
     text.extend(snippets.iter().map(snippet::to_text));
     text.extend(saml.iter().map(|saml| format!("\n\n{}", saml.to_text())));
     let [snippet] = <[Snippet; 1]>::try_from(snippets).unwrap_or_default();
-    context.show(
-        &Output {
-            record,
-            secrets,
-            presets,
-            snippet,
-            saml,
-        },
-        text,
-    )
+    let output = Output {
+        record,
+        secrets,
+        presets,
+        snippet,
+        saml,
+    };
+    context.show(&output, text)
 }
 
 /// Returns the presets that match the app. Fails if the `requested` one does not.

@@ -120,17 +120,11 @@ impl ArchiveOptions {
                 Ok(None)
             };
         }
-        let choices: Vec<_> = lineages
-            .iter()
-            .map(|lineage| {
-                format!(
-                    "--cluster {}    from {} to {}",
-                    lineage.label(),
-                    lineage.start(),
-                    lineage.end()
-                )
-            })
-            .collect();
+        let describe = |lineage: &Lineage| {
+            let period = format!("from {} to {}", lineage.start(), lineage.end());
+            format!("--cluster {}    {period}", lineage.label())
+        };
+        let choices: Vec<_> = lineages.iter().map(describe).collect();
         let abandoned: Vec<_> = lineages
             .iter()
             .filter(|lineage| lineage.is_abandoned)
@@ -190,21 +184,16 @@ impl Chosen {
             spinner.tick();
         };
         let progress = |step: Progress<'_>| match step {
-            Progress::Loading(backup) => spinner.suspend(|| {
-                out.note(&format!(
-                    "loading {} ({})",
-                    backup.name,
-                    HumanBytes(backup.bytes)
-                ))
-            }),
+            Progress::Loading(backup) => {
+                let text = format!("loading {} ({})", backup.name, HumanBytes(backup.bytes));
+                spinner.suspend(|| out.note(&text));
+            }
             Progress::Skipped(backup, why) => {
                 spinner.suspend(|| out.warn(&format!("skipping {}: {why}", backup.name)))
             }
             Progress::Waiting(why) => {
-                if last_wait_warning
-                    .get()
-                    .is_none_or(|at| at.elapsed() >= PROGRESS_INTERVAL)
-                {
+                let last_warning = last_wait_warning.get();
+                if last_warning.is_none_or(|time| time.elapsed() >= PROGRESS_INTERVAL) {
                     last_wait_warning.set(Some(Instant::now()));
                     spinner.suspend(|| out.warn(&format!("waiting for the bucket: {why}")));
                 }
@@ -263,12 +252,8 @@ impl Chosen {
             );
         }
         let recipients = &rebuilt.summary.recipients;
-        if !recipients.is_empty()
-            && keys
-                .public
-                .iter()
-                .any(|key| !recipients.contains(&key.to_string()))
-        {
+        let mut given_keys = keys.public.iter().map(ToString::to_string);
+        if !recipients.is_empty() && given_keys.any(|key| !recipients.contains(&key)) {
             out.warn(&format!(
                 "new backups are encrypted to the key that was in use at the restore point ({}); \
                  if that key has since been replaced, run: quorid backup set --new-key",

@@ -120,10 +120,8 @@ fn list_location(place: &str, options: &BucketOptions, out: CliOutputWriter) -> 
             windows
                 .push(json!({ "cluster": cluster, "from": to_json(start), "until": to_json(end) }));
         }
-        if let Some((_, last)) = lineage
-            .windows()
-            .pop()
-            .filter(|(_, last)| last.revision < lineage.end().revision)
+        if let Some((_, last)) = lineage.windows().pop()
+            && last.revision < lineage.end().revision
         {
             out.warn(&format!(
                 "the log of cluster {cluster} has a gap after {last}, and then continues to {}",
@@ -131,10 +129,8 @@ fn list_location(place: &str, options: &BucketOptions, out: CliOutputWriter) -> 
             ));
         }
     }
-    out.result(
-        &json!({ "backups": backups, "recoverable": windows }),
-        format!("{backup_table}\n\n{window_table}"),
-    )
+    let json = json!({ "backups": backups, "recoverable": windows });
+    out.result(&json, format!("{backup_table}\n\n{window_table}"))
 }
 
 fn to_json(point: Point) -> Value {

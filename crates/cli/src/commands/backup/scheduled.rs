@@ -21,7 +21,7 @@ use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
     options::ConnectionOptions,
-    record::{now_ms, time_of_ms},
+    record::{now_ms, optional_time},
     run::{ClientArgs, NoArgs, client},
     terminal::escape,
 };
@@ -250,44 +250,30 @@ async fn now(context: &Context) -> CommandResult {
         back_up_now: true,
         ..ChangeSiteRequest::default()
     };
-    let due_revision = context
-        .client
-        .change_site(change)
-        .await?
-        .backup_due_revision;
+    let changed = context.client.change_site(change).await?;
+    let due_revision = changed.backup_due_revision;
     let deadline = Instant::now() + WAIT_MAX;
     loop {
         sleep(POLL_INTERVAL).await;
         let site = context.client.site().await?;
-        let is_bucket_unreported = bucket(&site)
-            .is_some_and(|bucket| !places(&site).iter().any(|place| place.location == *bucket));
-        let is_pending = is_bucket_unreported
-            || places(&site)
-                .iter()
-                .any(|place| place.tried_revision < due_revision);
-        if is_pending && Instant::now() < deadline {
+        let places = places(&site);
+        let is_reported = |bucket: &String| places.iter().any(|place| place.location == *bucket);
+        let is_tried = |place: &BackupPlace| place.tried_revision >= due_revision;
+        let is_finished = bucket(&site).is_none_or(is_reported) && places.iter().all(is_tried);
+        if !is_finished && Instant::now() < deadline {
             continue;
         }
         show(&site, context)?;
-        if is_pending
-            || places(&site)
-                .iter()
-                .any(|place| place.revision < due_revision)
-        {
-            return Err(CommandFailure::check_failed(
-                Cause::CheckFailed,
-                "the backup failed in at least one location",
-            ));
+        if !is_finished || places.iter().any(|place| place.revision < due_revision) {
+            let why = "the backup failed in at least one location";
+            return Err(CommandFailure::check_failed(Cause::CheckFailed, why));
         }
         return Ok(());
     }
 }
 
 fn bucket(site: &SiteSettings) -> Option<&String> {
-    site.backups
-        .as_ref()
-        .map(|backups| &backups.bucket)
-        .filter(|bucket| !bucket.is_empty())
+    Some(&site.backups.as_ref()?.bucket).filter(|bucket| !bucket.is_empty())
 }
 
 pub(super) fn places(site: &SiteSettings) -> &[BackupPlace] {
@@ -305,27 +291,17 @@ fn show(site: &SiteSettings, context: &Context) -> CommandResult {
     ]);
     for place in places(site) {
         let name = format!("{}: {}", place.server, place.location);
+        let warn = |problem: &str| context.out.warn(&format!("{name}: {problem}"));
         if !place.error.is_empty() {
-            context
-                .out
-                .warn(&format!("{name}: the last backup failed: {}", place.error));
+            warn(&format!("the last backup failed: {}", place.error));
         }
         if place.lacks_secret {
-            context.out.warn(&format!(
-                "{name}: {LACKS_SECRET}; try: quorid backup set --new-key"
-            ));
+            warn(&format!("{LACKS_SECRET}; try: quorid backup set --new-key"));
         }
-        let problem = archive_problem(place, Time(now_ms()));
-        context
-            .out
-            .warn_all(problem.map(|problem| format!("{name}: {problem}")));
-        let time = |ms| {
-            if ms == 0 {
-                "none".to_owned()
-            } else {
-                time_of_ms(ms)
-            }
-        };
+        if let Some(problem) = archive_problem(place, Time(now_ms())) {
+            warn(&problem);
+        }
+        let time = |ms| optional_time(ms).unwrap_or_else(|| "none".to_owned());
         let size = HumanBytes(place.bytes).to_string();
         table.row([
             &*escape(&place.server),

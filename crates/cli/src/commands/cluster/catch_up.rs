@@ -6,6 +6,7 @@ use indicatif::HumanBytes;
 use quorid_api::{AddServerRequest, Client, ClusterView, Error, ReplaceServerRequest};
 use tokio::time::{Instant, sleep};
 
+use super::leader::leader_of;
 use crate::shared::{context::Context, terminal::escape};
 
 /// Time-out of one request. It is longer than the 30 s after which the leader reports that the
@@ -100,14 +101,9 @@ async fn print_progress(name: &str, context: &Context) -> Infallible {
 /// advance during a snapshot transfer. `None` if the learner or the leader does not respond.
 async fn progress_note(client: &Client, name: &str) -> Option<String> {
     let view = client.cluster().await.ok()?;
-    let learner = view
-        .servers
-        .iter()
-        .rfind(|server| !server.voter && server.name == name)?;
-    let leader = view
-        .servers
-        .iter()
-        .find(|server| server.id == view.leader_id)?;
+    let mut servers = view.servers.iter();
+    let learner = servers.rfind(|server| !server.voter && server.name == name)?;
+    let leader = leader_of(&view)?;
     let learner = client.server_status(&learner.client_address, false, 0);
     let leader = client.server_status(&leader.client_address, false, 0);
     let (learner, leader) = tokio::try_join!(learner, leader).ok()?;

@@ -142,25 +142,18 @@ impl DirectoryDigestsByServer {
             let names: Vec<_> = list.iter().map(|(name, _)| name.as_str()).collect();
             names.join(", ")
         };
+        let revision = self.revision;
         if !self.are_equal() {
-            return Err(CommandFailure::check_failed(
-                Cause::DigestsDiffer,
-                format!(
-                    "the directories of {} differ at revision {}",
-                    names(&self.by_server),
-                    self.revision
-                ),
-            ));
+            let servers = names(&self.by_server);
+            let why = format!("the directories of {servers} differ at revision {revision}");
+            return Err(CommandFailure::check_failed(Cause::DigestsDiffer, why));
         }
         if !self.missing.is_empty() {
-            return Err(CommandFailure::unavailable(
-                Cause::NotCompared,
-                format!(
-                    "{} could not be compared; the others have the same data at revision {}",
-                    names(&self.missing),
-                    self.revision
-                ),
-            ));
+            let why = format!(
+                "{} could not be compared; the others have the same data at revision {revision}",
+                names(&self.missing)
+            );
+            return Err(CommandFailure::unavailable(Cause::NotCompared, why));
         }
         Ok(())
     }

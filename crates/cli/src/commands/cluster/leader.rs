@@ -39,10 +39,8 @@ pub(super) async fn run(args: ShowLeaderArgs, context: &Context) -> CommandResul
         let leaderless = explain_missing_leader(&view, &members);
         return Err(leaderless.unwrap_or_else(|| {
             let term = view.term;
-            CommandFailure::unavailable(
-                Cause::NoLeader,
-                format!("the leader of term {term} was removed"),
-            )
+            let why = format!("the leader of term {term} was removed");
+            CommandFailure::unavailable(Cause::NoLeader, why)
         }));
     };
     let (name, address) = (escape(&leader.name), escape(&leader.client_address));
@@ -130,7 +128,7 @@ impl LeaderCommandOutputLine {
     }
 }
 
-fn leader_of(view: &ClusterView) -> Option<&Server> {
+pub(super) fn leader_of(view: &ClusterView) -> Option<&Server> {
     let is_leader = |server: &&Server| view.leader_id != 0 && server.id == view.leader_id;
     view.servers.iter().find(is_leader)
 }

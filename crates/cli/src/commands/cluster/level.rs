@@ -6,6 +6,7 @@ use quorid_api::Client;
 use quorid_directory::{DirectorySetting, FeatureLevel};
 use serde_json::json;
 
+use super::leader::leader_of;
 use crate::shared::{
     confirmation::ConfirmationOption, context::Context, errors::CommandResult,
     terminal::escape_lines,
@@ -96,11 +97,7 @@ async fn would_raise_level(requested: Option<u32>, context: &Context) -> Command
 /// the next one.
 async fn leader_levels(client: &Client) -> CommandResult<Option<(u32, u32)>> {
     let view = client.cluster().await?;
-    let Some(leader) = view
-        .servers
-        .iter()
-        .find(|server| server.id == view.leader_id)
-    else {
+    let Some(leader) = leader_of(&view) else {
         return Ok(None);
     };
     let status = client.server_status(&leader.client_address, false, 0).await;

@@ -123,10 +123,8 @@ pub(super) async fn add(args: AddServerArgs, context: &Context) -> CommandResult
         peer_address: args.peer_address,
         learner: args.learner,
     };
-    show(
-        &catch_up::add(request, context.timeout, context).await?,
-        context,
-    )
+    let view = catch_up::add(request, context.timeout, context).await?;
+    show(&view, context)
 }
 
 pub(super) async fn remove(args: RemoveServerArgs, context: &Context) -> CommandResult {
@@ -161,10 +159,8 @@ pub(super) async fn replace(args: ReplaceServerArgs, context: &Context) -> Comma
         client_address: args.client_address.unwrap_or_default(),
         peer_address: args.peer_address.unwrap_or_default(),
     };
-    show(
-        &catch_up::replace(request, context.timeout, context).await?,
-        context,
-    )
+    let view = catch_up::replace(request, context.timeout, context).await?;
+    show(&view, context)
 }
 
 /// Requires a confirmation if the server that is to be replaced is still running.
@@ -184,23 +180,16 @@ pub(crate) async fn confirm_replacement(
 /// the same address does not.
 async fn is_running(name: &str, context: &Context) -> CommandResult<bool> {
     let view = context.client.cluster().await?;
-    let Some(server) = view
-        .servers
-        .iter()
-        .find(|server| server.name == name && server.voter)
-    else {
+    let mut servers = view.servers.iter();
+    let Some(voter) = servers.find(|server| server.name == name && server.voter) else {
         return Ok(false);
     };
-    let status = timeout(
-        PROBE_TIMEOUT,
-        context
-            .client
-            .server_status(&server.client_address, false, 0),
-    )
-    .await;
-    Ok(
-        matches!(status, Ok(Ok(status)) if status.server.as_ref().is_some_and(|reported| reported.id == server.id)),
-    )
+    let address = &voter.client_address;
+    let request = context.client.server_status(address, false, 0);
+    let Ok(Ok(status)) = timeout(PROBE_TIMEOUT, request).await else {
+        return Ok(false);
+    };
+    Ok(status.server.is_some_and(|server| server.id == voter.id))
 }
 
 pub(super) async fn move_server(
@@ -216,10 +205,8 @@ pub(super) async fn move_server(
 }
 
 pub(super) async fn transfer(args: TransferLeadershipArgs, context: &Context) -> CommandResult {
-    let view = context
-        .client
-        .transfer_leadership(args.to.as_deref())
-        .await?;
+    let successor = args.to.as_deref();
+    let view = context.client.transfer_leadership(successor).await?;
     show(&view, context)
 }
 

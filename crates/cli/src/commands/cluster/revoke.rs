@@ -130,11 +130,8 @@ fn show(revoked: &[Revocation], context: &Context) -> CommandResult {
             Holder::Server(name) => ("server", name),
             Holder::Operator(name) => ("operator", name),
         };
-        Some((
-            role,
-            name,
-            time_of_seconds(certificate.issued_until_ms / 1_000),
-        ))
+        let until = time_of_seconds(certificate.issued_until_ms / 1_000);
+        Some((role, name, until))
     });
     if context.out.is_json() {
         let rows = rows.map(

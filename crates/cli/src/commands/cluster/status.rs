@@ -15,8 +15,8 @@ use crate::{
     shared::{
         context::Context,
         errors::{Cause, CommandFailure, CommandResult, hints},
-        record::{time_of_ms, with_remark},
-        terminal::escape,
+        record::{if_empty, optional_time, time_of_ms, with_remark},
+        terminal::{escape, escape_path},
     },
 };
 
@@ -78,11 +78,9 @@ pub(super) async fn run(args: ClusterStatusArgs, context: &Context) -> CommandRe
         None
     };
     let mut text = to_text(&view, &members, context.ca_dir());
-    text.extend(
-        digests
-            .iter()
-            .map(|digest| format!("\n{}", digest.to_text())),
-    );
+    if let Some(digests) = &digests {
+        text += &format!("\n{}", digests.to_text());
+    }
     let json = to_json(&view, &members, digests.as_ref());
     context.out.result(&json, text)?;
     digests.map_or(Ok(()), |digests| digests.check_equal())
@@ -106,10 +104,10 @@ pub(super) async fn request_statuses(
     context: &Context,
     query: StatusQuery,
 ) -> Vec<ClusterMemberStatus> {
-    let asked = view.servers.iter().map(|server| async move {
+    let requests = view.servers.iter().map(|server| async move {
         let deadline = context.deadline();
-        let asked = request_status(&server.client_address, context, query);
-        let answer = tokio::time::timeout(deadline, asked).await;
+        let request = request_status(&server.client_address, context, query);
+        let answer = tokio::time::timeout(deadline, request).await;
         ClusterMemberStatus {
             server: server.clone(),
             is_untrusted: matches!(answer, Ok(Err(Error::Tls(_)))),
@@ -123,7 +121,7 @@ pub(super) async fn request_statuses(
             },
         }
     });
-    join_all(asked).await
+    join_all(requests).await
 }
 
 async fn request_status(
@@ -234,10 +232,9 @@ pub(crate) fn to_text(
         .collect();
     // If all servers have the same version, it is shown above the table of servers, which then fits
     // into 80 columns.
-    let version = if versions.len() == 1 {
-        versions.first()
-    } else {
-        None
+    let version = match versions.len() {
+        1 => versions.first(),
+        _ => None,
     };
     let columns = [
         "server", "role", "term", "applied", "lag", "accounts", "disk", "address", "version",
@@ -317,14 +314,9 @@ fn lease_line(members: &[ClusterMemberStatus]) -> Option<String> {
         .read_lease_ms;
     if length_ms > 0 {
         let holders = answers(members).filter(|(_, status)| status.holds_read_lease);
-        let names: Vec<_> = holders
-            .map(|(server, _)| escape(&server.name).to_string())
-            .collect();
-        let names = if names.is_empty() {
-            "no server".to_owned()
-        } else {
-            names.join(", ")
-        };
+        let names: Vec<_> = holders.map(|(server, _)| escape(&server.name)).collect();
+        let names = names.join(", ");
+        let names = if_empty(&names, "no server");
         return Some(format!("read leases of {length_ms} ms are held by {names}"));
     }
     let max_round_trip_ms = statuses().filter_map(|status| status.round_trip_ms).max()?;
@@ -356,10 +348,8 @@ fn disk_warnings(members: &[ClusterMemberStatus]) -> Vec<String> {
     let mut warnings = Vec::new();
     for (server, status) in answers(members).filter(|(_, status)| status.disk_is_low) {
         let name = escape(&server.name);
-        let (free, reserve) = (
-            bytes(status.disk_free_bytes),
-            bytes(status.disk_reserve_bytes),
-        );
+        let free = bytes(status.disk_free_bytes);
+        let reserve = bytes(status.disk_reserve_bytes);
         warnings.push(format!(
             "the disk of {name} has {free} free, but needs 25% more than its reserve of {reserve}: enlarge the disk, \
              or free up space"
@@ -387,15 +377,14 @@ fn expiry_warnings(members: &[ClusterMemberStatus], ca_dir: &Path) -> Vec<String
                  with its issuer, and copy it to the server"
             ));
         }
-        let (own, ca) = (status.certificate_expires_ms, status.authority_expires_ms);
         if !status.certificate_expires_soon {
             continue;
         }
-        if ca <= own {
-            ca_expiry_ms = Some(ca);
+        if status.authority_expires_ms <= status.certificate_expires_ms {
+            ca_expiry_ms = Some(status.authority_expires_ms);
             continue;
         }
-        let at = time_of_ms(own);
+        let at = time_of_ms(status.certificate_expires_ms);
         // `quorid cert server --force` takes the host names from the existing certificate. If that
         // file is missing, the suggested command must name the hosts.
         let server_files = CertPaths::named(ca_dir, &server.name);
@@ -413,7 +402,7 @@ fn expiry_warnings(members: &[ClusterMemberStatus], ca_dir: &Path) -> Vec<String
             "the certificate of {name} expires at {at}, after which nobody can connect to {name}; \
              create a new certificate on the host that has the CA key, and copy it to {name}: \
              quorid cert server {name}{hosts} --ca {} --force{others}",
-            escape(&ca_dir.display().to_string())
+            escape_path(ca_dir)
         ));
     }
     if let Some(at) = ca_expiry_ms.map(time_of_ms) {
@@ -477,12 +466,6 @@ impl FeatureLevels {
             )
         })
     }
-}
-
-/// Formats a time from a server's status, in ms since 1970. None for 0, which means that the server
-/// did not report the time.
-fn optional_time(ms: u64) -> Option<String> {
-    (ms > 0).then(|| time_of_ms(ms))
 }
 
 pub(crate) fn to_json(

@@ -148,12 +148,11 @@ impl<'a> LdifExporter<'a> {
         let is_posix = has("uidNumber");
         let needs_extensible_object = (is_service && (has("mail") || has("manager")))
             || (!is_posix && POSIX_ATTRIBUTES.into_iter().any(has));
-        let class = if is_service {
-            "account"
+        let mut classes = if is_service {
+            vec!["account"]
         } else {
-            "inetOrgPerson"
+            vec!["inetOrgPerson"]
         };
-        let mut classes = vec![class];
         classes.extend(is_posix.then_some("posixAccount"));
         classes.extend(needs_extensible_object.then_some("extensibleObject"));
         let username = &account.login_name;

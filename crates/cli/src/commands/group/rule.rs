@@ -5,7 +5,7 @@ use quorid_api::GroupName;
 use quorid_plans::rule::Plan;
 use serde_json::json;
 
-use crate::shared::{context::Context, errors::CommandResult, terminal::escape};
+use crate::shared::{context::Context, errors::CommandResult, terminal::escape_lines};
 
 pub(super) const EXAMPLES: &str = "\
 Examples:
@@ -53,14 +53,8 @@ pub(super) async fn run(args: RuleArgs, context: &Context) -> CommandResult {
         threshold_check.clone()?;
         plan.run(&context.client).await?;
     }
-    let joining = plan
-        .joining
-        .iter()
-        .map(|name| format!("+ {}", escape(name)));
-    let leaving = plan
-        .leaving
-        .iter()
-        .map(|name| format!("- {}", escape(name)));
+    let joining = plan.joining.iter().map(|name| format!("+ {name}"));
+    let leaving = plan.leaving.iter().map(|name| format!("- {name}"));
     let lines: Vec<_> = joining.chain(leaving).chain([summary]).collect();
     let json = json!({
         "joining": plan.joining,
@@ -68,6 +62,6 @@ pub(super) async fn run(args: RuleArgs, context: &Context) -> CommandResult {
         "staying": plan.staying,
         "dry_run": args.dry_run,
     });
-    context.show(&json, lines.join("\n"))?;
+    context.show(&json, escape_lines(&lines))?;
     Ok(threshold_check?)
 }

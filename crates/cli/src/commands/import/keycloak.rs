@@ -177,7 +177,7 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     report.begin_sync();
     let mut report = Recorder::new(report, &import);
     let result = tokio::select! {
-        result = Box::pin(migrate(export, rules, planner, (&args, &import, context), &mut report)) => result,
+        result = Box::pin(migrate(export, rules, planner, &args, &import, context, &mut report)) => result,
         () = interrupted() => Err(CommandFailure::interrupted()),
     };
     report.into_report().finish(&origin.name, result.err())
@@ -187,7 +187,9 @@ async fn migrate(
     export: Export,
     mut rules: UserRules,
     mut planner: RealmPlanner,
-    (args, import, context): (&KeycloakArgs, &Import, &Context),
+    args: &KeycloakArgs,
+    import: &Import,
+    context: &Context,
     report: &mut Report,
 ) -> CommandResult {
     let client = &import.client;
@@ -380,8 +382,8 @@ async fn warn_about_session_limits(site: &Site, context: &Context) -> CommandRes
     for (setting, limit_s) in session_settings.into_iter().zip(site.session_limits_s) {
         let Some(limit_s) = limit_s else { continue };
         let limit_ms = limit_s.saturating_mul(1_000).max(setting.min_value());
-        let mut stored = settings.iter();
-        if stored.any(|stored| stored.name == setting.as_str() && stored.value > limit_ms) {
+        let mut settings = settings.iter();
+        if settings.any(|stored| stored.name == setting.as_str() && stored.value > limit_ms) {
             let minutes = limit_ms / 60_000;
             context.out.warn(&format!(
                 "sessions last longer here than in Keycloak; to match Keycloak: quorid cluster \

@@ -30,6 +30,20 @@ pub(crate) struct Noun {
     many: &'static str,
 }
 
+impl Noun {
+    /// Formats a clause such as `2 lines were rejected`. `None` if the count is 0.
+    fn clause(self, count: u64, outcome: &str, dry_run: bool) -> Option<String> {
+        let Self { one, many } = self;
+        match (dry_run, count) {
+            (_, 0) => None,
+            (true, 1) => Some(format!("1 {one} would be {outcome}")),
+            (true, _) => Some(format!("{count} {many} would be {outcome}")),
+            (false, 1) => Some(format!("1 {one} was {outcome}")),
+            (false, _) => Some(format!("{count} {many} were {outcome}")),
+        }
+    }
+}
+
 /// The word for lines of an import file in messages, in the singular and in the plural.
 pub(crate) const LINES: Noun = Noun {
     one: "line",
@@ -163,13 +177,11 @@ impl ImportProgressReporter {
     /// Prints the result of an imported line to standard output, or to standard error if standard
     /// output receives the rejected lines.
     fn show(&self, text: &str) -> CommandResult {
-        self.progress.suspend(|| {
-            if matches!(self.file, Some(CliOutputDestination::Stdout(_))) {
-                note(text);
-                return Ok(());
-            }
-            self.out.line(text)
-        })
+        if matches!(self.file, Some(CliOutputDestination::Stdout(_))) {
+            note(text);
+            return Ok(());
+        }
+        self.out.line(text)
     }
 
     pub(super) fn begin_sync(&mut self) {
@@ -369,17 +381,9 @@ impl ImportProgressReporter {
                 Err(failure.after(&done).hint(retry_hint))
             }
             None if rejected + self.invalid_values > 0 => {
-                let clause =
-                    |count: u64, Noun { one, many }: Noun, done: &str| match (dry_run, count) {
-                        (_, 0) => None,
-                        (true, 1) => Some(format!("1 {one} would be {done}")),
-                        (true, _) => Some(format!("{count} {many} would be {done}")),
-                        (false, 1) => Some(format!("1 {one} was {done}")),
-                        (false, _) => Some(format!("{count} {many} were {done}")),
-                    };
                 let clauses = [
-                    clause(rejected, self.unit, "rejected"),
-                    clause(self.invalid_values, VALUES, "left out"),
+                    self.unit.clause(rejected, "rejected", dry_run),
+                    VALUES.clause(self.invalid_values, "left out", dry_run),
                 ];
                 let clauses: Vec<_> = clauses.into_iter().flatten().collect();
                 let why = format!("{source}: {}", clauses.join(", and "));
@@ -414,7 +418,7 @@ impl Report for ImportProgressReporter {
         } else {
             planned_text(self.unit, position.line, &object)
         };
-        self.show(&text)
+        self.progress.suspend(|| self.show(&text))
     }
 
     fn deleted(&mut self, username: &str) -> CommandResult {
@@ -424,7 +428,7 @@ impl Report for ImportProgressReporter {
             (false, true) => format!("{} would be deleted", escape(username)),
             (false, false) => format!("{} was deleted", escape(username)),
         };
-        self.show(&text)
+        self.progress.suspend(|| self.show(&text))
     }
 
     fn loses(&mut self, username: &str, loss: &Loss) -> CommandResult {
@@ -438,7 +442,7 @@ impl Report for ImportProgressReporter {
             let steps: Vec<_> = disable.into_iter().chain(removals).collect();
             escape(&format!("{username}: {}", steps.join(", "))).into_owned()
         };
-        self.show(&text)
+        self.progress.suspend(|| self.show(&text))
     }
 
     /// JSON output lists these users in the summary only, because new kinds of lines could break
@@ -458,7 +462,7 @@ impl Report for ImportProgressReporter {
             return Ok(());
         }
         let text = format!("{}: {}", escape(username), steps.join(", "));
-        self.show(&text)
+        self.progress.suspend(|| self.show(&text))
     }
 
     fn rejected(&mut self, position: FilePosition, line: Rejection) -> CommandResult {

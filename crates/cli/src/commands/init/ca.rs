@@ -73,12 +73,8 @@ impl ClusterCa {
             self.authority.save_key(&admin.dir)?;
         }
         let certificate = to_pem(self.authority.certificate());
-        Ok(write_file(
-            &self.files.certificate,
-            &certificate,
-            0o644,
-            true,
-        )?)
+        write_file(&self.files.certificate, &certificate, 0o644, true)?;
+        Ok(())
     }
 
     /// Stores the encrypted key and the first server's certificate renewals in the running cluster.

@@ -81,21 +81,15 @@ impl HttpsOptions {
             profile: self.acme_profile.clone(),
         };
         let request = options.request(stored)?;
-        check_acme(
-            url.host(),
-            &request.acme.clone().unwrap_or_default(),
-            &request.eab_key,
-        )
-        .map_err(|error| CommandFailure::usage(error.to_string()))?;
+        let settings = request.acme.clone().unwrap_or_default();
+        check_acme(url.host(), &settings, &request.eab_key)
+            .map_err(|error| CommandFailure::usage(error.to_string()))?;
         // Port 80 is not checked, because it only serves the redirect.
         if env::var_os("QUORID_ACME_HTTPS_LISTEN").is_none()
             && let Err(error) = TcpListener::bind((Ipv4Addr::UNSPECIFIED, url.port()))
         {
-            return Err(CommandFailure::usage(format!(
-                "cannot listen on port {}: {error}",
-                url.port()
-            ))
-            .hint(
+            let why = format!("cannot listen on port {}: {error}", url.port());
+            return Err(CommandFailure::usage(why).hint(
                 "run this as root, and stop the process that is using the port; or use --behind-proxy",
             ));
         }
@@ -108,10 +102,8 @@ impl HttpsOptions {
             return Ok(None);
         };
         if is_local(address) {
-            return Err(CommandFailure::usage(format!(
-                "this host already has the address {address}"
-            ))
-            .hint("an unused IP address in the same subnet"));
+            let why = format!("this host already has the address {address}");
+            return Err(CommandFailure::usage(why).hint("an unused IP address in the same subnet"));
         }
         let floating = FloatingIp::new(address, None)?;
         floating.check_installable()?;

@@ -137,13 +137,9 @@ impl RecoveryOptions {
         }
         let mut keys = self.keys.keys()?;
         let mut opened = open_verified(file, &keys);
-        if matches!(
-            opened,
-            Err(BackupRestoreError::Backup {
-                error: BackupFileError::Encrypted,
-                ..
-            })
-        ) && password::can_ask()
+        if let Err(BackupRestoreError::Backup { error, .. }) = &opened
+            && matches!(error, BackupFileError::Encrypted)
+            && password::can_ask()
         {
             ask_key(&mut keys)?;
             opened = open_verified(file, &keys);
@@ -222,10 +218,8 @@ impl Source<'_> {
         if self.wants_new_ca || sealed.is_empty() {
             return None;
         }
-        let why = match ca_key::open(
-            sealed.iter().map(|key| key.ciphertext.as_slice()),
-            &self.keys,
-        ) {
+        let ciphertexts = sealed.iter().map(|key| key.ciphertext.as_slice());
+        let why = match ca_key::open(ciphertexts, &self.keys) {
             Ok(Some(ca)) => return Some(ca),
             Ok(None) => "no --identity key can decrypt it".to_owned(),
             Err(failure) => failure.message,

@@ -89,19 +89,12 @@ pub(super) struct EmailOptions {
 impl EmailOptions {
     /// Request that stores validated settings for all servers. The SMTP server may not be up yet.
     pub(super) fn request(email: SharedMailSettings, password: String) -> ChangeSiteRequest {
-        let SharedMailSettings {
-            server,
-            from,
-            tls,
-            user,
-            ..
-        } = email;
         ChangeSiteRequest {
             mail: Some(MailSettings {
-                server,
-                from,
-                tls,
-                user,
+                server: email.server,
+                from: email.from,
+                tls: email.tls,
+                user: email.user,
                 ..MailSettings::default()
             }),
             mail_secret: password,

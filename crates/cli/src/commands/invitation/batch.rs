@@ -134,7 +134,8 @@ impl Tally {
                     context.out.warn(&format!("{name}: {why}"));
                 }
                 let reason = tally.skipped.0.entry(result.skipped);
-                reason.or_insert((0, result.message)).0 += 1;
+                let (count, _) = reason.or_insert((0, result.message));
+                *count += 1;
             }
         }
         Ok(tally)
@@ -160,25 +161,14 @@ impl Skipped {
         if has(InvitationObstacle::NotFound) {
             return Err(CommandFailure::not_found(Reason::AccountNotFound, message));
         }
-        let hints = [
-            (
-                InvitationObstacle::AlreadyInvited,
-                "--again, to resend the invitation",
-            ),
-            (
-                InvitationObstacle::CanLogIn,
-                "quorid password-link NAME, for a password reset link",
-            ),
-            (
-                InvitationObstacle::NoAddress,
-                "quorid user modify NAME --set email=ADDRESS",
-            ),
-        ];
-        let hints = hints
-            .into_iter()
-            .filter(|hint| has(hint.0))
-            .map(|hint| hint.1);
-        Err(CommandFailure::partly_done(Cause::NotInvited, message).hints(hints))
+        let hint = |obstacle, text: &'static str| has(obstacle).then_some(text);
+        let again = "--again, to resend the invitation";
+        let link = "quorid password-link NAME, for a password reset link";
+        let email = "quorid user modify NAME --set email=ADDRESS";
+        Err(CommandFailure::partly_done(Cause::NotInvited, message)
+            .hints(hint(InvitationObstacle::AlreadyInvited, again))
+            .hints(hint(InvitationObstacle::CanLogIn, link))
+            .hints(hint(InvitationObstacle::NoAddress, email)))
     }
 }
 

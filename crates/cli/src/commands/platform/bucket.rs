@@ -87,17 +87,12 @@ pub(super) async fn certificates(args: &CertificatesArgs, out: CliOutputWriter) 
         (SERVER_CERT, &config.tls.cert),
         (SERVER_KEY, &config.tls.key),
     ];
+    let object = |name: &str| format!("{own_prefix}{name}");
     let mut poll = Poll::new(out);
     loop {
         // A new IAM role can take a minute to become effective, so keep waiting after errors.
         let status = match store.names().await {
-            Ok(names)
-                if files
-                    .iter()
-                    .all(|(name, _)| names.contains(&format!("{own_prefix}{name}"))) =>
-            {
-                break;
-            }
+            Ok(names) if files.iter().all(|(name, _)| names.contains(&object(name))) => break,
             Ok(names) if may_create(&config, &admin, &names) => {
                 create(&store, &config, &admin, &names).await?;
                 out.note("created the CA and the certificates");
@@ -109,12 +104,7 @@ pub(super) async fn certificates(args: &CertificatesArgs, out: CliOutputWriter) 
         poll.pause(status).await;
     }
     for (name, path) in files {
-        write_file(
-            path,
-            &store.get(&format!("{own_prefix}{name}")).await?,
-            0o600,
-            true,
-        )?;
+        write_file(path, &store.get(&object(name)).await?, 0o600, true)?;
     }
     let text = format!("installed the certificate of {}", config.own.name);
     out.result(&json!({ "server": config.own.name }), text)

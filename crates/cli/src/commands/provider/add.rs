@@ -98,13 +98,16 @@ fn quirk_names() -> PossibleValuesParser {
 }
 
 impl AddArgs {
+    /// The issuer from `--issuer` or `--tenant`.
+    fn given_issuer(&self) -> Option<String> {
+        let tenant_issuer = self.tenant.as_deref().map(Preset::tenant_issuer);
+        self.issuer.clone().or(tenant_issuer)
+    }
+
     /// Chooses the preset to store. If the issuer is unchanged, the stored preset is kept, because
     /// existing links depend on it.
     fn preset(&self, stored: &ProviderSettings) -> Preset {
-        let issuer = self
-            .issuer
-            .clone()
-            .or(self.tenant.as_deref().map(Preset::tenant_issuer));
+        let issuer = self.given_issuer();
         let new_issuer = issuer.filter(|issuer| *issuer != stored.issuer);
         self.preset
             .as_deref()
@@ -123,12 +126,8 @@ impl AddArgs {
         ]
         .into_iter()
         .filter(|(_, is_given)| *is_given)
-        .map(|(permission, _)| {
-            AttributeEdit::replace(
-                names.by_number(permission.attribute()),
-                vec!["true".to_owned()],
-            )
-        })
+        .map(|(permission, _)| names.by_number(permission.attribute()))
+        .map(|attribute| AttributeEdit::replace(attribute, ["true".to_owned()]))
         .collect()
     }
 
@@ -141,28 +140,17 @@ impl AddArgs {
         if self.tenant.is_some() && preset != Preset::Entra {
             return Err(CommandFailure::usage("only Entra ID uses --tenant").hint("--preset entra"));
         }
+        let issuer = self.given_issuer();
+        let keys = self.keys_file.as_deref().map(read_keys).transpose()?;
         let domains = self.domains.iter().map(|domain| preset.domain(domain));
-        let mut admits: Vec<_> = domains
-            .chain(
-                self.organisations
-                    .iter()
-                    .map(|organisation| preset.organisation(organisation)),
-            )
-            .chain(self.admits)
-            .collect();
+        let organizations = self.organisations.iter();
+        let organizations = organizations.map(|name| preset.organisation(name));
+        let mut admits: Vec<_> = domains.chain(organizations).chain(self.admits).collect();
         // Replace only the rules for the given claims, so that a new domain does not lift a
         // restriction to an organization.
-        let claim = |mapping: &str| {
-            mapping
-                .split('=')
-                .next()
-                .map(|claim| claim.trim().to_owned())
-        };
-        let kept: Vec<_> = stored
-            .admits
-            .into_iter()
-            .filter(|old| admits.iter().all(|new| claim(new) != claim(old)))
-            .collect();
+        let claim = |rule: &str| rule.split('=').next().map(|claim| claim.trim().to_owned());
+        let mut kept = stored.admits;
+        kept.retain(|old| admits.iter().all(|new| claim(new) != claim(old)));
         admits.extend(kept);
         let given_or_stored =
             |given: Vec<String>, stored| if given.is_empty() { stored } else { given };
@@ -170,22 +158,14 @@ impl AddArgs {
             name: self.name,
             label: self.display_name.unwrap_or(stored.label),
             preset: preset.as_str().to_owned(),
-            issuer: self
-                .issuer
-                .or(self.tenant.as_deref().map(Preset::tenant_issuer))
-                .unwrap_or(stored.issuer),
+            issuer: issuer.unwrap_or(stored.issuer),
             client_id: self.client_id.unwrap_or(stored.client_id),
             scopes: given_or_stored(self.scopes, stored.scopes),
             admits,
             creates: self.create_accounts || stored.creates,
             links_by: self.link_by.unwrap_or(stored.links_by),
             trusted_amr: given_or_stored(self.trusted_amr, stored.trusted_amr),
-            keys: self
-                .keys_file
-                .as_deref()
-                .map(read_keys)
-                .transpose()?
-                .unwrap_or(stored.keys),
+            keys: keys.unwrap_or(stored.keys),
         })
     }
 }
@@ -230,13 +210,9 @@ pub(super) async fn add(
         .and_then(|provider| provider.settings.clone())
         .unwrap_or_default();
     let preset = args.preset(&stored);
-    if existing.is_none()
-        && args.client_id.is_none()
-        && args.issuer.is_none()
-        && args.tenant.is_none()
-    {
+    if existing.is_none() && args.client_id.is_none() && args.given_issuer().is_none() {
         let why = format!(
-            "{} Its redirect URI is {}",
+            "the identity provider needs a client ID. {} Its redirect URI is {}",
             preset.registration(),
             redirect_uri(&issuer, &args.name)
         );
@@ -247,28 +223,18 @@ pub(super) async fn add(
         };
         let hint =
             format!("the same command with{issuer_option} --client-id ID --secret-file FILE");
-        return Err(CommandFailure::usage(format!(
-            "the identity provider needs a client ID. {why}"
-        ))
-        .hint(hint));
+        return Err(CommandFailure::usage(why).hint(hint));
     }
     let former_issuer = stored.issuer.clone();
     let names = Names::read(&context.client, Read::Linearizable).await?;
     let mut edits = args.permission_edits(&names);
     if !args.quirks.is_empty() {
-        edits.push(AttributeEdit::add(
-            names.by_number(PROVIDER_QUIRK),
-            args.quirks.clone(),
-        ));
+        let attribute = names.by_number(PROVIDER_QUIRK);
+        edits.push(AttributeEdit::add(attribute, args.quirks.clone()));
     }
     let settings = args.merge_into(stored, preset)?;
-    let saved = context
-        .client
-        .save_provider(
-            settings,
-            secret.as_ref().map_or("", |secret| secret.reveal().trim()),
-        )
-        .await?;
+    let secret = secret.as_ref().map_or("", |secret| secret.reveal().trim());
+    let saved = context.client.save_provider(settings, secret).await?;
     if !edits.is_empty() {
         let update = UpdateAccount {
             edits,
@@ -277,9 +243,9 @@ pub(super) async fn add(
         context.client.update_account(update).await?;
     }
     let output = Output::read(saved, &names, context).await?;
-    if let Some(existing) = existing
-        .as_ref()
-        .filter(|provider| provider.links > 0 && former_issuer != output.settings().issuer)
+    if let Some(existing) = &existing
+        && existing.links > 0
+        && former_issuer != output.settings().issuer
     {
         context.out.warn(&format!(
             "{} linked accounts work only with the previous issuer, {}",
@@ -292,12 +258,7 @@ pub(super) async fn add(
     } else {
         "created"
     };
-    context.show(
-        &output,
-        format!(
-            "{done} identity provider {}\n\n{}",
-            escape(&output.settings().name),
-            output.to_text()
-        ),
-    )
+    let name = output.settings().name;
+    let summary = format!("{done} identity provider {}", escape(&name));
+    context.show(&output, format!("{summary}\n\n{}", output.to_text()))
 }

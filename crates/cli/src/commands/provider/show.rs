@@ -3,7 +3,7 @@
 use std::pin::pin;
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{AccountName, Provider, ProviderSettings, Read, proto::ProviderLink};
+use quorid_api::{AccountName, Provider, ProviderLink, ProviderSettings, Read};
 use quorid_directory::{
     CONFIRMED_LOGIN_NAME, PROVIDER_QUIRK, SSH_PUBLIC_KEY, providers::Permission,
 };
@@ -79,10 +79,8 @@ impl Output {
         names: &Names,
         context: &Context,
     ) -> CommandResult<Self> {
-        let account = context
-            .client
-            .get_account(&AccountName::meant_by(&provider.id), Read::Linearizable)
-            .await?;
+        let id = AccountName::meant_by(&provider.id);
+        let account = context.client.get_account(&id, Read::Linearizable).await?;
         let has =
             |permission: Permission| names.is_set(&account.attributes, permission.attribute());
         Ok(Self {
@@ -106,10 +104,8 @@ impl Output {
         let settings = self.settings();
         let mut rows = Fields::default();
         rows.push("name", &settings.name);
-        rows.push(
-            "state",
-            &format!("{}: {}", provider.state, provider.explanation),
-        );
+        let state = format!("{}: {}", provider.state, provider.explanation);
+        rows.push("state", &state);
         rows.push("preset", &settings.preset);
         rows.push("issuer", &settings.issuer);
         rows.push_if(!settings.keys.is_empty(), "keys", "stored, not fetched");
@@ -122,14 +118,12 @@ impl Output {
         rows.all("scope", &settings.scopes);
         rows.all("quirk", &self.quirks);
         rows.all("admits", &settings.admits);
-        rows.push(
-            "new users",
-            if settings.creates {
-                "get an account"
-            } else {
-                "link their account on the My account page, or via an invitation"
-            },
-        );
+        let new_users = if settings.creates {
+            "get an account"
+        } else {
+            "link their account on the My account page, or via an invitation"
+        };
+        rows.push("new users", new_users);
         let permissions = &self.permissions;
         rows.push_if(permissions.allows_local_logins, "local logins", "allowed");
         rows.push_if(permissions.allows_guests, "guests", "allowed");

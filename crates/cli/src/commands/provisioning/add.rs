@@ -102,10 +102,8 @@ impl Secret {
             "configure {} to verify webhooks with this secret, which is shown only once:",
             escape(app)
         ));
-        context.show(
-            &json!({"app": app, "protocol": protocol, "secret": self.text}),
-            self.text.clone(),
-        )
+        let json = json!({"app": app, "protocol": protocol, "secret": self.text});
+        context.show(&json, self.text)
     }
 }
 
@@ -151,12 +149,8 @@ pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> Comma
 
 pub(super) async fn replace_header(args: HeaderArgs, context: &Context) -> CommandResult {
     let header = read_header(args.header_file.as_deref())?;
-    super::control(
-        args.app.into_selection(Protocol::Webhook),
-        Control::Header(header),
-        context,
-    )
-    .await
+    let selection = args.app.into_selection(Protocol::Webhook);
+    super::control(selection, Control::Header(header), context).await
 }
 
 /// Without a file, the header is empty.

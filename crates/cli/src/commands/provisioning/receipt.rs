@@ -127,11 +127,8 @@ impl Line {
             Status::ManualStep => format!("manual step: {}", self.reason),
             Status::Pending | Status::NotConfirmed => format!("has NOT confirmed: {}", self.reason),
         };
-        escape(&format!(
-            "  {}: {answer}",
-            with_remark(&self.app, &self.protocol)
-        ))
-        .into_owned()
+        let app = with_remark(&self.app, &self.protocol);
+        escape(&format!("  {app}: {answer}")).into_owned()
     }
 }
 
@@ -203,19 +200,15 @@ pub(super) async fn show(args: ReceiptArgs, context: &Context) -> CommandResult 
     let receipt = if args.wait {
         Receipt::wait(&account, &args.login_name, false, context).await?
     } else {
-        Receipt::new(
-            context.client.receipt(&account, Duration::ZERO).await?,
-            &args.login_name,
-        )
+        let status = context.client.receipt(&account, Duration::ZERO).await?;
+        Receipt::new(status, &args.login_name)
     };
     context.show(&receipt, receipt.to_text())?;
     receipt.check()?;
     let manual_steps = receipt.apps_with(&[Status::ManualStep]);
     if args.strict && !manual_steps.is_empty() {
-        return Err(CommandFailure::partly_done(
-            Cause::NotDelivered,
-            format!("not marked as done: {}", manual_steps.join(", ")),
-        ));
+        let why = format!("not marked as done: {}", manual_steps.join(", "));
+        return Err(CommandFailure::partly_done(Cause::NotDelivered, why));
     }
     Ok(())
 }
@@ -224,10 +217,8 @@ pub(super) async fn tick(args: TickArgs, context: &Context) -> CommandResult {
     let account = context.user(&args.login_name).await?;
     let mut receipt = proto::Receipt::default();
     for app in &args.apps {
-        receipt = context
-            .client
-            .tick_off(&account, &AccountName::meant_by(app), !args.undo)
-            .await?;
+        let app = AccountName::meant_by(app);
+        receipt = context.client.tick_off(&account, &app, !args.undo).await?;
     }
     let receipt = Receipt::new(receipt, &args.login_name);
     context.show(&receipt, receipt.to_text())

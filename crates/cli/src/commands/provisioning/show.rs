@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, pin::pin};
 
 use futures_util::TryStreamExt as _;
-use quorid_api::{PlannedDelivery, Receiver};
+use quorid_api::Receiver;
 use quorid_lab::table::TextColumn;
 use serde_json::json;
 
@@ -20,33 +20,18 @@ fn describe(target: &Receiver) -> String {
     let mut rows = Fields::default();
     rows.push("app", &target.app);
     rows.push(&target.protocol, &target.address);
-    rows.push(
-        "state",
-        &format!("{}: {}", target.state, target.explanation),
+    let state = format!("{}: {}", target.state, target.explanation);
+    rows.push("state", &state);
+    let lag_s = target.lag_ms / 1_000;
+    let cursor = format!("revision {}, lag {lag_s} s", target.cursor);
+    rows.push("cursor", &cursor);
+    let last_error = with_remark(&target.last_error, &time(target.last_error_time));
+    rows.push_if(!target.last_error.is_empty(), "last error", &last_error);
+    let accounts = format!(
+        "{} active, {} objects failed",
+        target.accounts, target.failed
     );
-    rows.push(
-        "cursor",
-        &format!(
-            "revision {}, lag {} s",
-            target.cursor,
-            target.lag_ms / 1_000
-        ),
-    );
-    if !target.last_error.is_empty() {
-        rows.push(
-            "last error",
-            &with_remark(&target.last_error, &time(target.last_error_time)),
-        );
-    }
-    if target.protocol == "scim" {
-        rows.push(
-            "accounts",
-            &format!(
-                "{} active, {} objects failed",
-                target.accounts, target.failed
-            ),
-        );
-    }
+    rows.push_if(target.protocol == "scim", "accounts", &accounts);
     rows.push("compared", &time(target.read_time));
     if target.existing > 0 {
         let advice = format!("quorid provisioning existing {}", target.app);
@@ -74,14 +59,9 @@ fn describe(target: &Receiver) -> String {
     }
     for failure in &target.failures {
         let name = with_remark(&failure.name, &failure.group);
-        rows.push(
-            "failed",
-            &format!(
-                "{name}: {}; next attempt at {}",
-                failure.error,
-                time(failure.retry_time)
-            ),
-        );
+        let retry_time = time(failure.retry_time);
+        let text = format!("{name}: {}; next attempt at {retry_time}", failure.error);
+        rows.push("failed", &text);
     }
     rows.to_text()
 }
@@ -118,24 +98,18 @@ pub(super) async fn show(selection: Selection, context: &Context) -> CommandResu
 pub(super) async fn plan(selection: Selection, context: &Context) -> CommandResult {
     let mut counts = BTreeMap::<String, u64>::new();
     for Receiver { protocol, .. } in selection.receivers(context).await? {
-        let mut planned = pin!(
-            context
-                .client
-                .planned_deliveries(&selection.app.name(), &protocol)
-        );
-        while let Some(PlannedDelivery {
-            action,
-            name,
-            detail,
-        }) = planned.try_next().await?
-        {
-            let json =
-                json!({"protocol": protocol, "action": action, "name": name, "detail": detail});
-            context.out.result(
-                &json,
-                escape(&format!("{action} {}", with_remark(&name, &detail))),
-            )?;
-            *counts.entry(action).or_default() += 1;
+        let app = selection.app.name();
+        let mut planned = pin!(context.client.planned_deliveries(&app, &protocol));
+        while let Some(step) = planned.try_next().await? {
+            let json = json!({
+                "protocol": protocol,
+                "action": step.action,
+                "name": step.name,
+                "detail": step.detail,
+            });
+            let text = format!("{} {}", step.action, with_remark(&step.name, &step.detail));
+            context.out.result(&json, escape(&text))?;
+            *counts.entry(step.action).or_default() += 1;
         }
     }
     let counts: Vec<_> = counts
@@ -157,10 +131,8 @@ pub(super) async fn existing(args: AppArgs, context: &Context) -> CommandResult 
     let mut existing = pin!(context.client.existing_users(&args.name()));
     while let Some(user) = existing.try_next().await? {
         let text = with_remark(&user.name, &format!("remote ID {}", user.detail));
-        context.out.result(
-            &json!({"login_name": user.name, "remote_id": user.detail}),
-            escape(&text),
-        )?;
+        let json = json!({"login_name": user.name, "remote_id": user.detail});
+        context.out.result(&json, escape(&text))?;
     }
     Ok(())
 }

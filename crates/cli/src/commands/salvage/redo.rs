@@ -266,8 +266,8 @@ impl<'a> LostChangeWriter<'a> {
         let mut password = PasswordChange::Keep;
         if effect.has_new_password && !effect.is_created {
             if self.later(id).is_some_and(|later| later.has_new_password) {
-                let why = "its password is unchanged, because it has since been set in the cluster by a \
-                     user or by an earlier run of this command";
+                let why = "its password is unchanged, because it has since been set in the cluster \
+                    by a user or by an earlier run of this command";
                 self.warn(effect, why);
             } else {
                 let hash = self.password_hash(effect)?;

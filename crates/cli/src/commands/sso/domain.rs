@@ -54,12 +54,9 @@ pub(super) async fn confirm(
         Err(error) => return Err(error.into()),
     };
     let new = OidcIssuerUrl::normalize(url).ok();
-    if !dry_run
-        && (current_issuer.is_empty()
-            || new
-                .as_ref()
-                .is_none_or(|new| new.as_str() == current_issuer))
-    {
+    let is_different = |new: &OidcIssuerUrl| new.as_str() != current_issuer;
+    let replaces_issuer = !current_issuer.is_empty() && new.as_ref().is_some_and(is_different);
+    if !dry_run && !replaces_issuer {
         return Ok(None);
     }
     let stranded = Stranded::at(url, &context.client).await?;
@@ -82,13 +79,9 @@ pub(super) async fn confirm(
         .collect();
     if dry_run {
         let json = json!({ "dry_run": true, "locked_out": names, "others": stranded.others });
-        context.out.result(
-            &json,
-            format!(
-                "would change the public URL; users locked out: {}",
-                names.len()
-            ),
-        )?;
+        let count = names.len();
+        let text = format!("would change the public URL; users locked out: {count}");
+        context.out.result(&json, text)?;
     } else if should_prompt && !(names.is_empty() && stranded.without_password.is_empty()) {
         terminal::confirm("Change the public URL?".to_owned(), "nothing was changed").await?;
     }
@@ -129,14 +122,13 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
         Ok(())
     };
     if args.dry_run {
-        let locked_out = stranded.locked_out.iter().map(|user| &user.login_name);
-        let invited = stranded
-            .invitations
-            .iter()
-            .map(|invitation| &invitation.login_name);
-        return locked_out
-            .chain(invited)
-            .try_for_each(|name| report(name, Ok(())));
+        for user in &stranded.locked_out {
+            report(&user.login_name, Ok(()))?;
+        }
+        for invitation in &stranded.invitations {
+            report(&invitation.login_name, Ok(()))?;
+        }
+        return Ok(());
     }
     for user in &stranded.locked_out {
         let invited = user.invite_again(&context.client).await?;
@@ -151,10 +143,8 @@ pub(super) async fn reinvite(args: ReinviteArgs, context: &Context) -> CommandRe
         report(&resent.login_name, invited)?;
     }
     if failed_count > 0 {
-        let failure = CommandFailure::partly_done(
-            Cause::CheckFailed,
-            format!("{failed_count} could not be invited"),
-        );
+        let why = format!("{failed_count} could not be invited");
+        let failure = CommandFailure::partly_done(Cause::CheckFailed, why);
         return Err(failure.hint("quorid mfa reset NAME --link, then give the link to the user"));
     }
     Ok(())

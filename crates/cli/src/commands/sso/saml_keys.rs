@@ -63,23 +63,15 @@ async fn add(_: NoArgs, context: &Context) -> CommandResult {
 
 async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResult {
     let (client, read) = (&context.client, Read::Linearizable);
-    let ids: Vec<_> = client
-        .sso()
-        .await?
-        .saml_keys
-        .into_iter()
-        .map(|key| key.id)
-        .collect();
+    let keys = client.sso().await?.saml_keys;
+    let ids: Vec<_> = keys.into_iter().map(|key| key.id).collect();
     if !ids.contains(&id) || ids.len() == 1 {
         let why = format!("`{id}` is not a SAML key, or is the only SAML key");
         return Err(CommandFailure::usage(why).hint("quorid sso show"));
     }
     let names = Names::read(client, read).await?;
-    let apps = client.accounts_of(
-        AccountKinds::Services,
-        &format!("{}=*", names.by_number(SAML_ENTITY)),
-        read,
-    );
+    let filter = format!("{}=*", names.by_number(SAML_ENTITY));
+    let apps = client.accounts_of(AccountKinds::Services, &filter, read);
     let apps: Vec<_> = apps.try_collect().await?;
     let uses_key = |app: &&Account| {
         let chosen = values(&app.attributes, names.by_number(SAML_KEY))

@@ -34,20 +34,13 @@ pub(crate) struct CheckPasswordArgs {
 pub(crate) async fn run(args: CheckPasswordArgs, context: &Context) -> CommandResult {
     let source = args.password.source().unwrap_or(PasswordInputSource::Ask);
     let password = read_current_password(source, &args.login_name, context)?;
-    let account = context
-        .client
-        .check_password(
-            &AccountName::meant_by(&args.login_name),
-            &password,
-            args.read.read(context)?,
-        )
-        .await?;
-    if context.out.is_json() {
-        AccountCliOutput::from(account).show(context)
-    } else {
-        context.out.line(format!(
-            "the password is correct for {}",
-            escape(&account.login_name)
-        ))
-    }
+    let name = AccountName::meant_by(&args.login_name);
+    let read = args.read.read(context)?;
+    let client = &context.client;
+    let account = client.check_password(&name, &password, read).await?;
+    let text = format!(
+        "the password is correct for {}",
+        escape(&account.login_name)
+    );
+    context.show(&AccountCliOutput::from(account), text)
 }

@@ -15,6 +15,7 @@ use crate::{
         errors::{CommandFailure, CommandResult},
         password::{self, PasswordInputCliOptions, PasswordPrompt},
         record::AccountCliOutput,
+        terminal::escape,
     },
 };
 
@@ -73,10 +74,8 @@ impl CreateAccountArgs {
 }
 
 pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandResult {
-    if let Some(given) = args
-        .real_name
-        .as_ref()
-        .filter(|name| looks_like_assignment(name))
+    if let Some(given) = &args.real_name
+        && looks_like_assignment(given)
     {
         let why = format!("`{given}` would become the full name, but looks like ATTRIBUTE=VALUE");
         return Err(CommandFailure::usage(why).hint(format!("--set {given}")));
@@ -95,10 +94,7 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
         invitation::check_possible(context).await?;
     }
     let prompt = PasswordPrompt {
-        text: &format!(
-            "Password for {}: ",
-            crate::shared::terminal::escape(&args.login_name)
-        ),
+        text: &format!("Password for {}: ", escape(&args.login_name)),
         twice: true,
         option: "--password",
     };
@@ -107,18 +103,16 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
         .source()
         .map(|source| password::read(source, prompt, context.out))
         .transpose()?;
-    let account = context
-        .client(args.dry_run)
-        .create_account(NewAccount {
-            login_name: args.login_name,
-            real_name: full_name,
-            service: args.service,
-            assign_posix_number,
-            attributes,
-            password,
-            ..NewAccount::default()
-        })
-        .await?;
+    let new = NewAccount {
+        login_name: args.login_name,
+        real_name: full_name,
+        service: args.service,
+        assign_posix_number,
+        attributes,
+        password,
+        ..NewAccount::default()
+    };
+    let account = context.client(args.dry_run).create_account(new).await?;
     let record = AccountCliOutput::from(account);
     if context.out.is_json() || args.dry_run {
         record.show(context)?;

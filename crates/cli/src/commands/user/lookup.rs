@@ -1,7 +1,7 @@
 //! `quorid lookup`: shows the account with a username, an email address or a UUID.
 
 use clap::Args;
-use quorid_api::AccountName;
+use quorid_api::{AccountName, Read};
 
 use crate::shared::{
     consistency::ConsistencyOptions, context::Context, errors::CommandResult,
@@ -26,23 +26,12 @@ pub(crate) struct LookupAccountArgs {
 
 pub(crate) async fn run(args: LookupAccountArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
-    show(
-        context.user_at(&args.login_name, read).await?,
-        &args.read,
-        context,
-    )
-    .await
+    let name = context.user_at(&args.login_name, read).await?;
+    show(name, read, context).await
 }
 
 /// Shows an account by its username or UUID.
-pub(crate) async fn show(
-    name: AccountName,
-    read: &ConsistencyOptions,
-    context: &Context,
-) -> CommandResult {
-    let account = context
-        .client
-        .get_account_with_groups(&name, read.read(context)?)
-        .await?;
+pub(crate) async fn show(name: AccountName, read: Read, context: &Context) -> CommandResult {
+    let account = context.client.get_account_with_groups(&name, read).await?;
     AccountCliOutput::with_groups(account).show(context)
 }

@@ -53,10 +53,8 @@ pub(crate) struct ModifyAccountArgs {
 }
 
 pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandResult {
-    if let Some(name) = args
-        .new_login_name
-        .as_ref()
-        .filter(|name| name.contains('='))
+    if let Some(name) = &args.new_login_name
+        && name.contains('=')
     {
         let why = format!("`{name}` cannot be the new username, because it contains `=`");
         return Err(CommandFailure::usage(why).hint(format!("--set {name}")));
@@ -66,12 +64,12 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
         .source()
         .map(|source| read_current_password(source, &args.old_login_name, context))
         .transpose()?;
-    let password = match args.new_password.source() {
-        _ if args.new_password.remove_password => PasswordChange::Remove,
-        Some(source) => {
-            PasswordChange::Set(read_new_password(source, &args.old_login_name, context)?)
-        }
-        None => PasswordChange::Keep,
+    let password = if args.new_password.remove_password {
+        PasswordChange::Remove
+    } else if let Some(source) = args.new_password.source() {
+        PasswordChange::Set(read_new_password(source, &args.old_login_name, context)?)
+    } else {
+        PasswordChange::Keep
     };
     let edits = args.attributes.edits();
     if args.new_login_name.is_none()

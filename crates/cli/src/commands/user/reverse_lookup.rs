@@ -29,5 +29,5 @@ fn uuid(text: &str) -> Result<Uuid, String> {
 }
 
 pub(crate) async fn run(args: LookupByUuidArgs, context: &Context) -> CommandResult {
-    lookup::show(AccountName::Id(args.id), &args.read, context).await
+    lookup::show(AccountName::Id(args.id), args.read.read(context)?, context).await
 }

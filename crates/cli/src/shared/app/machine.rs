@@ -78,14 +78,13 @@ fn membership_hints(machine: &str, api: &Account, access: &AppGroups) -> Vec<Str
         .api_scopes
         .into_iter()
         .map(|scope| {
-            let command = scope.groups.first().map_or_else(
-                || {
-                    let option = quoted(&format!("{}=GROUP", scope.name));
-                    let add = format!("quorid app modify {} --scope {option}", quoted(name));
-                    format!("{add} && {}", join("GROUP"))
-                },
-                |group| join(group),
-            );
+            let command = if let Some(group) = scope.groups.first() {
+                join(group)
+            } else {
+                let option = quoted(&format!("{}=GROUP", scope.name));
+                let add = format!("quorid app modify {} --scope {option}", quoted(name));
+                format!("{add} && {}", join("GROUP"))
+            };
             format!("For {} of {name}: {command}", scope.name)
         });
     api_access.into_iter().chain(scopes).collect()

@@ -187,21 +187,21 @@ impl SsoAppCliOutput {
     pub(crate) fn tried_uri_advice(&self) -> Option<String> {
         let name = &self.name;
         let tried = [&self.tried_redirect_uris, &self.tried_logout_uris];
-        let full_hint = if tried
-            .iter()
-            .any(|list| list.len() == TriedAddress::LISTED_MAX)
-        {
-            format!(
-                "\nthe list is full; to clear it: quorid modify {name} --clear tried_redirect_uri --clear \
-                 tried_logout_uri"
-            )
-        } else {
-            String::new()
-        };
-        tried.iter().any(|list| !list.is_empty()).then(|| {
-            format!("anyone can add a URL to this list, so accept only URLs that belong to the app: quorid app \
-                modify {name} --redirect-uri URI, or --logout-uri URI{full_hint}")
-        })
+        if tried.iter().all(|list| list.is_empty()) {
+            return None;
+        }
+        let mut advice = format!(
+            "anyone can add a URL to this list, so accept only URLs that belong to the app: \
+            quorid app modify {name} --redirect-uri URI, or --logout-uri URI"
+        );
+        let is_full = |list: &Vec<String>| list.len() == TriedAddress::LISTED_MAX;
+        if tried.into_iter().any(is_full) {
+            advice += &format!(
+                "\nthe list is full; to clear it: quorid modify {name} --clear tried_redirect_uri \
+                --clear tried_logout_uri"
+            );
+        }
+        Some(advice)
     }
 
     /// Describes who has access to the app.
@@ -266,7 +266,7 @@ impl SsoAppCliOutput {
                 Section::Access,
             ],
         );
-        rows.push("disabled", if self.disabled { "yes" } else { "" });
+        rows.push_if(self.disabled, "disabled", "yes");
         for key in &self.key_fingerprints {
             rows.push("client key", &format!("SHA-256 {key}"));
         }
@@ -303,10 +303,8 @@ pub(crate) fn add_grants(rows: &mut Fields, grants: &Grants) {
     for (title, grants) in [("API scope", &grants.api_scopes), ("role", &grants.roles)] {
         for Grant { name, groups } in grants {
             let groups = groups.join(", ");
-            rows.push(
-                title,
-                &format!("{name}, granted by {}", if_empty(&groups, "no group")),
-            );
+            let groups = if_empty(&groups, "no group");
+            rows.push(title, &format!("{name}, granted by {groups}"));
         }
     }
 }

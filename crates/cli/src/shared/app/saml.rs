@@ -23,11 +23,10 @@ pub(crate) struct Settings {
 
 impl Settings {
     pub(crate) fn for_app(app: &Account, sso: &SsoConfiguration) -> Option<Self> {
-        let chosen = sso
-            .saml_keys
-            .iter()
-            .find(|key| values(app, SAML_KEY).contains(&key.id));
-        let (key, issuer) = (&chosen.or(sso.saml_keys.first())?.id, &sso.issuer);
+        let mut keys = sso.saml_keys.iter();
+        let chosen = keys.find(|key| values(app, SAML_KEY).contains(&key.id));
+        let key = &chosen.or(sso.saml_keys.first())?.id;
+        let issuer = &sso.issuer;
         Some(Self {
             entity_id: format!("{issuer}{METADATA_PATH}"),
             metadata_url: format!("{issuer}{METADATA_PATH}?key={key}"),

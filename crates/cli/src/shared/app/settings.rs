@@ -115,9 +115,8 @@ pub(crate) fn report_failure(
         let error = json!({"name": name, "outcome": "failed", "error": failure.to_json()});
         return context.out.json(&error);
     }
-    context
-        .out
-        .warn(&format!("app `{name}`: {}", failure.message));
+    let warning = format!("app `{name}`: {}", failure.message);
+    context.out.warn(&warning);
     Ok(())
 }
 
@@ -134,10 +133,8 @@ fn changed(plan: &Plan) -> Vec<String> {
     if plan.outcome() == Outcome::Created {
         return Vec::new();
     }
-    plan.changes
-        .iter()
-        .map(|change| change.name.clone())
-        .collect()
+    let changes = plan.changes.iter();
+    changes.map(|change| change.name.clone()).collect()
 }
 
 /// Describes in one line what was or would be done, and who has access to the app.
@@ -153,10 +150,8 @@ fn summary(plan: &Plan, dry_run: bool) -> String {
         (Outcome::Unchanged, _) => format!("the {kind} {name} already exists"),
     };
     if plan.kind != Kind::Machine {
-        line += &format!(
-            "; assigned to {}",
-            open_to(plan.is_for_everybody(), plan.groups(), plan.needs_scope)
-        );
+        let assigned = open_to(plan.is_for_everybody(), plan.groups(), plan.needs_scope);
+        line += &format!("; assigned to {assigned}");
     }
     if !plan.redirect_hosts.is_empty() {
         line += &format!("; logins redirect to {}", plan.redirect_hosts.join(", "));
@@ -173,16 +168,13 @@ impl SsoAppSettingsOutput {
             None if plan.kind == Kind::Machine => {
                 machine::snippet(account, apis, access, issuer, &secret)
             }
-            None => Snippet {
-                notes: plan
-                    .spec
-                    .saml
-                    .preset
-                    .map(|preset| preset.steps.to_owned())
-                    .into_iter()
-                    .collect(),
-                ..Snippet::default()
-            },
+            None => {
+                let steps = plan.spec.saml.preset.map(|preset| preset.steps.to_owned());
+                Snippet {
+                    notes: steps.into_iter().collect(),
+                    ..Snippet::default()
+                }
+            }
         };
         let resources = apis.iter().flat_map(|api| values(api, API_ADDRESS));
         let token_url = issuer.token_url();
@@ -221,11 +213,9 @@ impl SsoAppSettingsOutput {
     /// Prints whether the app was created or changed, and the settings to enter in the app.
     pub(crate) fn show(&self, context: &Context) -> CommandResult {
         if let Some(saml) = &self.saml {
-            let parts = [escape(&self.summary).into_owned(), saml.to_text()];
-            return context.show(
-                self,
-                [&parts[..], &self.snippet.notes].concat().join("\n\n"),
-            );
+            let mut parts = vec![escape(&self.summary).into_owned(), saml.to_text()];
+            parts.extend_from_slice(&self.snippet.notes);
+            return context.show(self, parts.join("\n\n"));
         }
         let mut rows = Fields::default();
         rows.push("issuer", &self.issuer);
@@ -235,9 +225,7 @@ impl SsoAppSettingsOutput {
             rows.push("JWKS URL", &self.jwks_url);
             rows.push("introspection URL", &self.introspection_url);
         }
-        if !self.calls.is_empty() {
-            rows.push("token URL", &self.token_url);
-        }
+        rows.push_if(!self.calls.is_empty(), "token URL", &self.token_url);
         rows.push("client id", &self.client_id);
         rows.push("client secret", &self.secret_text());
         rows.push("scopes", self.scopes);

@@ -12,7 +12,8 @@ use quorid_presets::{PUBLIC_AUTHORITIES, Snippet, SnippetValues, SsoAppPreset};
 use crate::shared::{
     context::Context,
     errors::{CommandFailure, CommandResult},
-    terminal::{STRONG, escape},
+    record::prefixed,
+    terminal::{STRONG, escape_lines},
 };
 
 /// The issuer, as apps reach it.
@@ -82,17 +83,14 @@ fn is_private(url: &str) -> bool {
 
 /// Returns paragraphs to append to the description of an app.
 pub(crate) fn to_text(snippet: &Snippet) -> String {
-    let Snippet {
-        settings,
-        notes,
-        place,
-    } = snippet;
-    if settings.is_empty() {
+    if snippet.settings.is_empty() {
         return String::new();
     }
-    let notes = notes.iter().map(|note| format!("\n{}", escape(note)));
-    let notes: String = notes.collect();
-    let gap = if notes.is_empty() { "" } else { "\n" };
+    let notes = prefixed("\n\n", &escape_lines(&snippet.notes));
+    let place = snippet.place;
     // The settings need no escaping: they consist of a built-in template and validated values.
-    format!("{gap}{notes}\n\n{STRONG}{place}:{STRONG:#}\n\n{settings}")
+    format!(
+        "{notes}\n\n{STRONG}{place}:{STRONG:#}\n\n{}",
+        snippet.settings
+    )
 }

@@ -3,10 +3,7 @@
 use std::{env, path::PathBuf};
 
 use clap::Args;
-use quorid_api::Client;
-use quorid_api::ClientConfig;
-use quorid_api::ClientTlsFiles;
-use quorid_api::tls;
+use quorid_api::{Client, ClientConfig, ClientTlsFiles, tls};
 use quorid_net::certs::{CertPaths, write_file};
 
 use crate::shared::{

@@ -76,10 +76,8 @@ impl LocalServerInstallation {
             base => {
                 // `quorid init` names only the ports.
                 let addresses = if ldap_listen.is_empty() {
-                    ldap_ports
-                        .iter()
-                        .map(|port| format!("{}:{port}", listen.any))
-                        .collect()
+                    let ports = ldap_ports.iter();
+                    ports.map(|port| format!("{}:{port}", listen.any)).collect()
                 } else {
                     listen.counterparts(ldap_listen)
                 };
@@ -217,12 +215,11 @@ impl LocalServerInstallation {
 
     /// Returns warnings about features that the other servers have and this one is still missing.
     pub(crate) fn gaps(&self, shared: &SharedSettings) -> Vec<String> {
-        let (mut gaps, config) = (Vec::new(), self.config());
+        let mut gaps = Vec::new();
+        let config = self.config();
         let config = config.display();
-        if shared
-            .mail
-            .as_ref()
-            .is_some_and(|email| self.is_email_file_missing(email))
+        if let Some(email) = &shared.mail
+            && self.is_email_file_missing(email)
         {
             gaps.push(format!(
                 "this server cannot send email yet: copy the files listed in the [mail] table of {config} from \

@@ -29,16 +29,13 @@ impl FloatingIp {
     /// If `interface` is `None`, uses the interface whose subnet contains the address.
     pub(crate) fn new(address: Ipv4Addr, interface: Option<String>) -> CommandResult<Self> {
         let routes = || fs::read_to_string("/proc/net/route").unwrap_or_default();
-        let interface = interface
-            .or_else(|| interface_of(address, &routes()))
-            .ok_or_else(|| {
-                CommandFailure::usage(format!("{address} is not in any subnet of this host")).hint(
-                    format!(
-                        "another address, or set it up later with: quorid keepalived \
-                    {address} --interface NAME --install"
-                    ),
-                )
-            })?;
+        let Some(interface) = interface.or_else(|| interface_of(address, &routes())) else {
+            let why = format!("{address} is not in any subnet of this host");
+            return Err(CommandFailure::usage(why).hint(format!(
+                "another address, or set it up later with: quorid keepalived {address} \
+                --interface NAME --install"
+            )));
+        };
         Ok(Self { address, interface })
     }
 
@@ -98,12 +95,9 @@ vrrp_instance quorid {{
     pub(crate) fn check_installable(&self) -> CommandResult<PathBuf> {
         let address = self.address;
         if fs::read_to_string(CONFIG).is_ok_and(|text| !text.starts_with(HEADER)) {
-            return Err(CommandFailure::usage(format!(
-                "{CONFIG} contains a different configuration"
-            ))
-            .hint(format!(
-                "merge the output of `quorid keepalived {address}` into that file"
-            )));
+            let why = format!("{CONFIG} contains a different configuration");
+            let hint = format!("merge the output of `quorid keepalived {address}` into that file");
+            return Err(CommandFailure::usage(why).hint(hint));
         }
         let path = env::var_os("PATH").unwrap_or_default();
         let mut candidates = env::split_paths(&path)
@@ -118,12 +112,8 @@ vrrp_instance quorid {{
     /// Writes the configuration, and starts or reloads keepalived.
     pub(crate) fn install(&self, server_config: &Path) -> CommandResult {
         let program = self.check_installable()?;
-        write_file(
-            Path::new(CONFIG),
-            &self.configuration(server_config)?,
-            0o644,
-            true,
-        )?;
+        let text = self.configuration(server_config)?;
+        write_file(Path::new(CONFIG), &text, 0o644, true)?;
         if has_systemd() {
             systemctl(["enable", "keepalived"])?;
             return systemctl(["reload-or-restart", "keepalived"]);
@@ -132,19 +122,15 @@ vrrp_instance quorid {{
             return kill_process(pid, Signal::HUP)
                 .or_failure(CommandFailure::io, "cannot reload keepalived");
         }
-        let mut daemon = Command::new(program);
-        daemon
+        let status = Command::new(program)
             .stdin(Stdio::null())
             .stdout(Stdio::null())
-            .stderr(Stdio::null());
-        let status = daemon
+            .stderr(Stdio::null())
             .status()
             .or_failure(CommandFailure::io, "cannot start keepalived")?;
         if !status.success() {
-            return Err(
-                CommandFailure::fault(format!("keepalived did not start: {status}"))
-                    .hint("keepalived --config-test"),
-            );
+            let why = format!("keepalived did not start: {status}");
+            return Err(CommandFailure::fault(why).hint("keepalived --config-test"));
         }
         Ok(())
     }

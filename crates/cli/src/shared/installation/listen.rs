@@ -73,10 +73,7 @@ impl ListenAddresses {
 }
 
 fn ip_of(address: &str) -> Option<IpAddr> {
-    address
-        .parse::<SocketAddr>()
-        .ok()
-        .map(|address| address.ip())
+    Some(address.parse::<SocketAddr>().ok()?.ip())
 }
 
 #[cfg(test)]

@@ -48,7 +48,8 @@ pub(super) struct InviterSession<'a> {
     invitee: Option<Invitee>,
     /// The invitee's last request and the answer to it, each authenticated with the invitation's
     /// secret.
-    last_exchange: (Vec<u8>, Vec<u8>),
+    last_request: Vec<u8>,
+    last_answer: Vec<u8>,
 }
 
 struct Invitee {
@@ -104,7 +105,8 @@ impl<'a> InviterSession<'a> {
                 .map(|server| (server.name.clone(), host_of(&server.client_address)))
                 .collect(),
             invitee: None,
-            last_exchange: (Vec::new(), Vec::new()),
+            last_request: Vec::new(),
+            last_answer: Vec::new(),
         };
         inviter.print_token()?;
         Ok(inviter)
@@ -204,8 +206,7 @@ impl<'a> InviterSession<'a> {
             Err(error) => return Ok(refused(Refusal::Hosts, error.to_string())),
         };
         let authorities = std::fs::read_to_string(&self.context.ca);
-        let authorities =
-            authorities.or_failure(CommandFailure::input, "cannot read the CA certificate")?;
+        let authorities = authorities.or_cannot_read("the CA certificate")?;
         let hosts = match request.hosts.as_slice() {
             [] => String::new(),
             hosts => format!(" for {}", hosts.join(", ")),
@@ -231,9 +232,10 @@ impl<'a> InviterSession<'a> {
     async fn next_request(&mut self) -> CommandResult<(InvitedRequest, String)> {
         loop {
             match self.exchange(false).await {
-                Ok(waiting) if waiting.request != self.last_exchange.0 => {
+                Ok(waiting) if waiting.request != self.last_request => {
                     if let Some(request) = self.invitation.open_request(&waiting.request) {
-                        self.last_exchange = (waiting.request, Vec::new());
+                        self.last_request = waiting.request;
+                        self.last_answer.clear();
                         return Ok((request, host_of(&waiting.client_address)));
                     }
                 }
@@ -289,21 +291,16 @@ impl<'a> InviterSession<'a> {
     /// default.
     pub(super) async fn add_renewals(&self, name: &str) {
         let client = &self.context.client;
-        let pem = self
-            .invitee
-            .as_ref()
-            .map_or("", |invitee| &invitee.certificate);
+        let Some(invitee) = &self.invitee else { return };
         let (Ok(status), Ok(certificate)) = (
             client.certificates().await,
-            CertificateDer::from_pem_slice(pem.as_bytes()),
+            CertificateDer::from_pem_slice(invitee.certificate.as_bytes()),
         ) else {
             return;
         };
-        let is_managed = !status.ca_key.is_empty()
-            || status
-                .servers
-                .iter()
-                .any(|server| server.renewals_signed_ms > 0);
+        let mut servers = status.servers.iter();
+        let is_managed =
+            !status.ca_key.is_empty() || servers.any(|server| server.renewals_signed_ms > 0);
         if is_managed
             && self.days == LEAF_DAYS
             && let Err(failure) =
@@ -336,18 +333,17 @@ impl<'a> InviterSession<'a> {
     }
 
     fn seal(&mut self, answer: &InvitedAnswer) {
-        self.last_exchange.1 = self.invitation.seal_answer(&self.last_exchange.0, answer);
+        self.last_answer = self.invitation.seal_answer(&self.last_request, answer);
     }
 
     /// Renews the invitation at the leader, and sends the last answer for the invitee. A newly
-    /// elected leader learns of the invitation from this message.
+    /// elected leader learns of the invitation from this message. `last` closes the invitation.
     async fn exchange(&self, last: bool) -> Result<HoldResponse, Error> {
-        let (request, answer) = self.last_exchange.clone();
         let hold = HoldRequest {
             invitation_id: self.invitation.id(),
             invited: self.invited.to_string(),
-            request,
-            answer,
+            request: self.last_request.clone(),
+            answer: self.last_answer.clone(),
             last,
         };
         self.context.client.hold_invitation(hold).await

@@ -15,6 +15,7 @@ use crate::{
     shared::{
         errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
         files::tls_trusting,
+        installation::with_port,
     },
 };
 
@@ -44,11 +45,8 @@ pub(crate) struct StatefulSet {
 impl Api {
     pub(crate) fn in_pod() -> CommandResult<Self> {
         let variable = |name| {
-            let value = env::var(name);
-            value.or_failure(
-                CommandFailure::usage,
-                format!("not running in a Kubernetes pod: {name}"),
-            )
+            let why = format!("not running in a Kubernetes pod: {name}");
+            env::var(name).or_failure(CommandFailure::usage, why)
         };
         let host = variable("KUBERNETES_SERVICE_HOST")?;
         let port = variable("KUBERNETES_SERVICE_PORT")?;
@@ -56,11 +54,7 @@ impl Api {
         let tls = tls_trusting(&account.join("ca.crt"))?;
         Ok(Self {
             http: Client::new(Arc::new(TcpNetwork), Some(tls)),
-            origin: if host.contains(':') {
-                format!("https://[{host}]:{port}")
-            } else {
-                format!("https://{host}:{port}")
-            },
+            origin: format!("https://{}", with_port(&host, port)),
             namespace: read(&account.join("namespace"))?,
         })
     }
@@ -93,30 +87,23 @@ impl Api {
         let data: Map<_, _> = data
             .map(|(name, text)| (name.clone(), BASE64.encode(text.as_bytes()).into()))
             .collect();
-        let (method, path, metadata) = match old {
-            Some(old) => (
-                Method::PATCH,
-                self.core_api_path(&format!("secrets/{name}")),
-                json!({ "resourceVersion": old.version }),
-            ),
-            None => (
-                Method::POST,
-                self.core_api_path("secrets"),
-                json!({ "name": name }),
-            ),
+        let written = if let Some(old) = old {
+            let path = self.core_api_path(&format!("secrets/{name}"));
+            let body = json!({ "metadata": { "resourceVersion": old.version }, "data": data });
+            self.send(Method::PATCH, &path, Some(body)).await?
+        } else {
+            let path = self.core_api_path("secrets");
+            let body = json!({ "metadata": { "name": name }, "data": data });
+            self.send(Method::POST, &path, Some(body)).await?
         };
-        let body = json!({ "metadata": metadata, "data": data });
-        let written = self.send(method, &path, Some(body)).await?;
         written.map(drop).ok_or_else(|| {
             CommandFailure::io(format!("the Secret {name} was deleted in the meantime"))
         })
     }
 
     pub(crate) async fn statefulset(&self, name: &str) -> CommandResult<StatefulSet> {
-        let path = format!(
-            "/apis/apps/v1/namespaces/{}/statefulsets/{name}",
-            self.namespace
-        );
+        let namespace = &self.namespace;
+        let path = format!("/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}");
         let set = self.send(Method::GET, &path, None).await?;
         let set =
             set.ok_or_else(|| CommandFailure::io(format!("there is no StatefulSet {name}")))?;
@@ -171,10 +158,8 @@ impl Api {
         if !answer.status.is_success() {
             let object = object.unwrap_or_default();
             let message = object["message"].as_str().unwrap_or_default();
-            return Err(CommandFailure::io(format!(
-                "{what}: {}: {message}",
-                answer.status
-            )));
+            let why = format!("{what}: {}: {message}", answer.status);
+            return Err(CommandFailure::io(why));
         }
         object.map(Some).or_failure(CommandFailure::io, &what)
     }

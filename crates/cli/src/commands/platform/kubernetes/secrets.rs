@@ -39,11 +39,8 @@ pub(super) struct Secrets<'a> {
 impl Secrets<'_> {
     /// Completes the Secrets of the admin and of the servers. Returns the admin's files.
     pub(super) async fn ensure(&self, revoked: &[Revocation]) -> CommandResult<Files> {
-        let OperatorArgs {
-            admin_secret,
-            server_secret,
-            ..
-        } = self.args;
+        let admin_secret = &self.args.admin_secret;
+        let server_secret = &self.args.server_secret;
         let admin = self.read(admin_secret).await?;
         let servers = self.read(server_secret).await?;
         if admin.is_none() && servers.is_some() {
@@ -82,10 +79,8 @@ impl Secrets<'_> {
     }
 
     fn is_external(&self, name: &str) -> bool {
-        self.args
-            .external_secrets
-            .iter()
-            .any(|external| external == name)
+        let mut external_secrets = self.args.external_secrets.iter();
+        external_secrets.any(|external| external == name)
     }
 
     /// Returns `None` only for a Secret that the operator may create.
@@ -170,13 +165,11 @@ impl KeyStore for Secrets<'_> {
             self.api.secret(name).await?
         };
         match secret {
-            Some(mut secret) => secret
-                .files
-                .remove(BACKUP_KEY_FILE)
-                .map(Some)
-                .ok_or_else(|| {
-                    CommandFailure::input(format!("the Secret {name} has no {BACKUP_KEY_FILE}"))
-                }),
+            Some(mut secret) => {
+                let why = format!("the Secret {name} has no {BACKUP_KEY_FILE}");
+                let key = secret.files.remove(BACKUP_KEY_FILE);
+                key.map(Some).ok_or_else(|| CommandFailure::input(why))
+            }
             None if may_create => {
                 let key = BackupPublicKey::generate().1.to_string();
                 let files = Files::from([(BACKUP_KEY_FILE.to_owned(), key.clone())]);
