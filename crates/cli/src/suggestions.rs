@@ -263,7 +263,8 @@ fn first_example(cli: &Command, words: &[String]) -> Option<String> {
 fn password_option_tip(words: &[String]) -> Option<String> {
     let is_option = |word: &String| ["--password", "--new-password"].contains(&word.as_str());
     let at = words.iter().position(is_option)?;
-    let (option, next) = (&words[at], words.get(at + 1)?);
+    let option = &words[at];
+    let next = words.get(at + 1)?;
     let is_taken = !next.starts_with('-');
     is_taken
         .then(|| format!("put {option} last: the word after it, `{next}`, is read as the password"))

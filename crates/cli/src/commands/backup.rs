@@ -70,7 +70,8 @@ pub(crate) struct BackupCliCommand {
 
 impl BackupCliCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
-        let (args, options) = (self.args, self.options);
+        let args = self.args;
+        let options = self.options;
         match self.task {
             Some(task) => task.run(outer),
             None => client(outer, ClientArgs { args, options }, run),

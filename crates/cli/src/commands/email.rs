@@ -196,7 +196,8 @@ struct Outcome<'a> {
 }
 
 async fn test(args: TestEmailArgs, context: &Context) -> CommandResult {
-    let (client, servers) = (&context.client, context.client.cluster().await?.servers);
+    let client = &context.client;
+    let servers = context.client.cluster().await?.servers;
     let sending = servers
         .iter()
         .map(|server| client.send_test_mail(&server.client_address, &args.address));

@@ -118,7 +118,8 @@ async fn send(args: SendArgs, context: &Context) -> CommandResult {
 }
 
 async fn list(args: ListArgs, context: &Context) -> CommandResult {
-    let (client, read) = (&context.client, args.read.read(context)?);
+    let client = &context.client;
+    let read = args.read.read(context)?;
     let invitations = client.invitations(&args.state.unwrap_or_default(), read);
     let printed = context.out.table(
         invitations,
@@ -141,11 +142,13 @@ async fn list(args: ListArgs, context: &Context) -> CommandResult {
 }
 
 async fn cancel(args: CancelArgs, context: &Context) -> CommandResult {
-    let (client, is_named) = (context.client(args.dry_run), args.selection.is_named());
+    let client = context.client(args.dry_run);
+    let is_named = args.selection.is_named();
     let accounts = args.selection.accounts(context).await?;
     let cancel = async |chunk| client.cancel_invitations(chunk, None).await;
     let tally = Tally::run_batches(&accounts, is_named, context, cancel).await?;
-    let (count, skipped) = (tally.accounts.len(), &tally.skipped);
+    let count = tally.accounts.len();
+    let skipped = &tally.skipped;
     let json = serde_json::json!({"cancelled": count, "skipped": skipped, "dry_run": args.dry_run});
     let text = if args.dry_run {
         format!("dry run: {count} would be canceled{skipped}; nothing was changed")

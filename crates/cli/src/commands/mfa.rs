@@ -184,7 +184,8 @@ async fn reset(args: ResetFactorsArgs, context: &Context) -> CommandResult {
     let account = context.user(&args.account).await?;
     let reset = client.reset_factors(&account, None).await?;
     if !reset.mail_error.is_empty() {
-        let (name, why) = (&reset.login_name, &reset.mail_error);
+        let name = &reset.login_name;
+        let why = &reset.mail_error;
         let warning = format!("no email was sent: {why}; tell {name} about the reset yourself");
         context.out.warn(&warning);
     }
@@ -205,7 +206,8 @@ async fn reset(args: ResetFactorsArgs, context: &Context) -> CommandResult {
             "revision": context.client.session_revision(),
         }));
     }
-    let (name, address) = (escape(&reset.login_name), escape(&reset.mail_address));
+    let name = escape(&reset.login_name);
+    let address = escape(&reset.mail_address);
     context.out.line(if !reset.had_factors {
         format!("{name} has no MFA methods")
     } else if args.dry_run {

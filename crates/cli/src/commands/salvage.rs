@@ -71,7 +71,8 @@ struct LaterChanges {
 }
 
 pub(crate) async fn run(args: SalvageChangesArgs, context: &Context) -> CommandResult {
-    let (client, out) = (&context.client, context.out);
+    let client = &context.client;
+    let out = context.out;
     let copy = open(&args.path)?;
     let difference = compare(&copy, client).await?;
     let cluster_id = client.cluster().await?.cluster_id;

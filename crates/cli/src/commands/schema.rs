@@ -58,7 +58,8 @@ async fn add(args: AttributeSpec, context: &Context) -> CommandResult {
     let added = context.client.add_attribute(new).await?;
     if Schema::builtin().by_name(&added.name).is_ok() {
         let names = Names::read(&context.client, Read::Session).await?;
-        let (name, actual) = (&added.name, names.actual(&added.name));
+        let name = &added.name;
+        let actual = names.actual(&added.name);
         // A server of the previous release may not have the built-in attribute.
         if name != actual {
             context.out.warn(&format!(

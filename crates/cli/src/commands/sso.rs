@@ -262,7 +262,8 @@ async fn server_url(context: &Context) -> CommandResult<String> {
 }
 
 fn show(sso: &SsoConfiguration, context: &Context) -> CommandResult {
-    let (issuer, url) = (&sso.issuer, &sso.server_url);
+    let issuer = &sso.issuer;
+    let url = &sso.server_url;
     if !issuer.is_empty() && !url.is_empty() && issuer != url {
         context.out.warn(&format!(
             "links use the servers' `url` setting ({url:?}), but passkeys and apps work only at \

@@ -125,7 +125,8 @@ pub(crate) fn check_not_overwritten(input: &Path, output: &Path, option: &str) -
     if input_id.is_none() || (input_id != file_id(output, io::stdout()) && input_id != temp_id) {
         return Ok(());
     }
-    let (input, output) = (input.display(), output.display());
+    let input = input.display();
+    let output = output.display();
     let why = format!("{option} `{output}` would overwrite the input file `{input}`");
     Err(CommandFailure::usage(why).hint(format!("{option} with another name")))
 }

@@ -207,7 +207,8 @@ pub(crate) fn time(time: Option<Timestamp>) -> String {
 
 /// Formats a time in ms since 1970 in the same way as a timestamp of the API.
 pub(crate) fn time_of_ms(ms: u64) -> String {
-    let (seconds, ms) = (ms / 1000, ms % 1000);
+    let seconds = ms / 1000;
+    let ms = ms % 1000;
     time(Some(Timestamp {
         seconds: i64::try_from(seconds).unwrap_or(i64::MAX),
         nanos: i32::try_from(ms * 1_000_000).unwrap_or_default(),

@@ -91,7 +91,8 @@ fn claims(json: &str) -> CommandResult<Option<Claims>> {
 
 impl Preview {
     fn to_text(&self) -> String {
-        let (app, user) = (&self.name, &self.login_name);
+        let app = &self.name;
+        let user = &self.login_name;
         let verdict = match (self.allowed, app == user) {
             (true, true) => format!("{app} gets a token"),
             (true, false) => format!("{user} has access to {app}"),

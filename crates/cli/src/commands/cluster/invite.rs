@@ -116,7 +116,8 @@ impl JoinMode {
             Self::Added { learner: true } => format!("add {name} --learner"),
             Self::InPlaceOf(lost) => format!("replace {lost} --name {name}"),
         };
-        let (client, peers) = (&request.client_address, &request.peer_address);
+        let client = &request.client_address;
+        let peers = &request.peer_address;
         format!("quorid cluster {what} --client-address {client} --peer-address {peers}")
     }
 }

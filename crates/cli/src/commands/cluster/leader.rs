@@ -43,7 +43,8 @@ pub(super) async fn run(args: ShowLeaderArgs, context: &Context) -> CommandResul
             CommandFailure::unavailable(Cause::NoLeader, why)
         }));
     };
-    let (name, address) = (escape(&leader.name), escape(&leader.client_address));
+    let name = escape(&leader.name);
+    let address = escape(&leader.client_address);
     let text = format!("{name} {address} (term {})", view.term);
     let report = LeaderCommandOutputLine::new(&view, LeaderInformationSource::Asked, None);
     context.out.result(&report, text)

@@ -240,7 +240,8 @@ pub(crate) fn view_table(view: &ClusterView) -> String {
             (false, true) => "voter",
             (false, false) => "learner",
         };
-        let (clients, peers) = (&server.client_address, &server.peer_address);
+        let clients = &server.client_address;
+        let peers = &server.peer_address;
         table.row([&*server.name, &server.id.to_string(), role, clients, peers]);
     }
     table.to_string()

@@ -246,7 +246,8 @@ pub(crate) fn to_text(
     };
     let mut table = TextTable::new(&columns[..column_count]);
     for member in members {
-        let (name, address) = (&*member.server.name, &*member.server.client_address);
+        let name = &*member.server.name;
+        let address = &*member.server.client_address;
         let row: [&str; 9] = match &member.status {
             Ok(status) => [
                 name,
@@ -284,12 +285,14 @@ pub(crate) fn to_text(
     )];
     for member in members {
         if let Err(reason) = &member.status {
-            let (name, reason) = (escape(&member.server.name), escape(reason));
+            let name = escape(&member.server.name);
+            let reason = escape(reason);
             lines.push(format!("{name} is {}: {reason}", member.unavailable_role()));
         }
     }
     for (server, status) in answers(members).filter(|(_, status)| status.clock_is_wrong) {
-        let (name, ahead) = (escape(&server.name), status.clock_ahead_ms());
+        let name = escape(&server.name);
+        let ahead = status.clock_ahead_ms();
         lines.push(format!(
             "the clock of {name} is {} s {} compared with the other servers; {name} cannot become leader until its \
              clock is corrected; on its host, run: timedatectl",

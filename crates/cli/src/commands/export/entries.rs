@@ -235,7 +235,8 @@ impl<'a> LdifExporter<'a> {
         kind: ObjectKind,
         attributes: impl Iterator<Item = (&'v str, &'v [String])>,
     ) -> CommandResult<(Vec<AttributeLine>, Vec<AttributeLine>)> {
-        let (mut standard, mut custom) = (Vec::new(), Vec::new());
+        let mut standard = Vec::new();
+        let mut custom = Vec::new();
         for (name, values) in attributes {
             // An attribute that only newer servers know has no syntax in this program's schema, so
             // the LDIF export leaves it out.

@@ -115,7 +115,8 @@ impl Memberships {
         let direct = self.direct_groups(account);
         let mut to_visit: Vec<_> = direct.iter().map(|(group, _)| *group).collect();
         let mut visited: BTreeSet<_> = to_visit.iter().copied().collect();
-        let (mut inherited, mut roles) = (BTreeSet::new(), BTreeSet::new());
+        let mut inherited = BTreeSet::new();
+        let mut roles = BTreeSet::new();
         while let Some(group) = to_visit.pop() {
             let group = &self.groups[group];
             roles.extend(group.roles.iter().cloned());

@@ -73,7 +73,8 @@ pub(super) async fn check(config: &ValidatedServerConfig, probe: Probe) -> Comma
         Ok(Err(error)) => format!("{error:#}"),
         Err(_) => format!("timed out after {CHECK_TIMEOUT:?}"),
     };
-    let (name, address) = (&config.own.name, &config.client_listen);
+    let name = &config.own.name;
+    let address = &config.client_listen;
     Err(
         not_ready(format!("{name} is not responding at {address}: {why}"))
             .hint("check the server's log"),

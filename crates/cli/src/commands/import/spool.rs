@@ -60,7 +60,8 @@ impl ImportBlockStorage for EncryptedSpool {
         self.key
             .seal_in_place_append_tag(nonce(self.blocks.len()), Aad::empty(), &mut block)
             .expect("a block is far below the cipher's limit of 256 GiB");
-        let (offset, bytes) = (self.file_bytes, block.len());
+        let offset = self.file_bytes;
+        let bytes = block.len();
         if let Some(file) = &self.file
             && file.write_all_at(&block, offset).is_ok()
         {

@@ -15,7 +15,9 @@ pub(super) struct ProxyLines {
 impl ProxyLines {
     /// `upstream` is the address of the server's port for reverse proxies.
     pub(super) fn new(url: &OidcIssuerUrl, upstream: &str) -> Self {
-        let (site, host, port) = (url.authority(), url.host(), url.port());
+        let site = url.authority();
+        let host = url.host();
+        let port = url.port();
         let caddy = format!(
             "\
 {site} {{

@@ -93,7 +93,8 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (invited, skipped) = (self.invited, &self.skipped);
+        let invited = self.invited;
+        let skipped = &self.skipped;
         if self.dry_run {
             write!(
                 f,
@@ -130,7 +131,8 @@ impl Tally {
                     continue;
                 }
                 if is_named {
-                    let (name, why) = (&result.login_name, &result.message);
+                    let name = &result.login_name;
+                    let why = &result.message;
                     context.out.warn(&format!("{name}: {why}"));
                 }
                 let reason = tally.skipped.0.entry(result.skipped);

@@ -45,7 +45,9 @@ impl Progress {
 
 impl fmt::Display for Progress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (sent, failed, waiting) = (self.sent, self.failed, self.waiting);
+        let sent = self.sent;
+        let failed = self.failed;
+        let waiting = self.waiting;
         write!(f, "{sent} sent, {failed} failed, {waiting} waiting")
     }
 }
@@ -65,7 +67,8 @@ pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandR
             .drain(..POLL_BATCH_SIZE.min(pending.len()))
             .collect();
         let invitations = context.client.invitations_of(&batch, Read::Linearizable);
-        let (mut queued, mut deferral) = (Vec::new(), None);
+        let mut queued = Vec::new();
+        let mut deferral = None;
         for invitation in invitations.await? {
             let account = AccountName::meant_by(&invitation.account_id);
             match InvitationStage::parse_unanswered(&invitation.state) {
@@ -76,7 +79,8 @@ pub(super) async fn follow(ids: BTreeSet<String>, context: &Context) -> CommandR
                 }
                 Some(InvitationStage::Failed) => {
                     progress.failed += 1;
-                    let (name, address) = (invitation.login_name, invitation.mail_address);
+                    let name = invitation.login_name;
+                    let address = invitation.mail_address;
                     warn(format!("{name} ({address}): {}", invitation.reason));
                 }
                 Some(InvitationStage::Sent | InvitationStage::Answered) | None => {

@@ -43,7 +43,8 @@ impl Selection {
     }
 
     pub(super) async fn accounts(self, context: &Context) -> CommandResult<Vec<AccountName>> {
-        let (client, read) = (&context.client, Read::Linearizable);
+        let client = &context.client;
+        let read = Read::Linearizable;
         let names: BTreeSet<String> = if let Some(group) = &self.group {
             members(client, group).await?
         } else if self.unanswered {
@@ -69,7 +70,8 @@ impl Selection {
 
 /// Ids of the accounts in a group, at any depth.
 async fn members(client: &Client, group: &str) -> Result<BTreeSet<String>, Error> {
-    let (mut accounts, mut seen) = (BTreeSet::new(), BTreeSet::new());
+    let mut accounts = BTreeSet::new();
+    let mut seen = BTreeSet::new();
     let mut groups = vec![group.to_owned()];
     while let Some(group) = groups.pop() {
         let members = client.members(GroupName::meant_by(&group), Read::Linearizable);

@@ -57,7 +57,8 @@ pub(crate) struct RequireLoginArgs {
 }
 
 pub(super) async fn require(args: RequireLoginArgs, context: &Context) -> CommandResult {
-    let (client, dry_run) = (&context.client, args.requirement.dry_run);
+    let client = &context.client;
+    let dry_run = args.requirement.dry_run;
     if client.sso().await?.issuer.is_empty() {
         return Err(
             CommandFailure::usage(WITHOUT_SSO).hint("quorid sso init https://id.example.org")
@@ -168,7 +169,8 @@ impl StoredLoginRequirement {
                     (setting, LoginRequirementHolder::Roles(setting))
                 }
             };
-            let (name, settings) = (setting.as_str(), client.settings().await?);
+            let name = setting.as_str();
+            let settings = client.settings().await?;
             let is_set = settings
                 .iter()
                 .any(|setting| setting.name == name && setting.value != 0);

@@ -291,7 +291,8 @@ impl<'a> LostChangeWriter<'a> {
             Some(new_id) => new_id.map(|id| id.to_string()),
             None => Some(value.clone()),
         };
-        let (mut edits, mut conflicts) = (Vec::new(), Vec::new());
+        let mut edits = Vec::new();
+        let mut conflicts = Vec::new();
         let later = self.later(current.id);
         let is_untouched =
             |attribute| !later.is_some_and(|later| later.attributes.contains(attribute));

@@ -62,7 +62,8 @@ async fn add(_: NoArgs, context: &Context) -> CommandResult {
 }
 
 async fn remove(RemoveArgs { id }: RemoveArgs, context: &Context) -> CommandResult {
-    let (client, read) = (&context.client, Read::Linearizable);
+    let client = &context.client;
+    let read = Read::Linearizable;
     let keys = client.sso().await?.saml_keys;
     let ids: Vec<_> = keys.into_iter().map(|key| key.id).collect();
     if !ids.contains(&id) || ids.len() == 1 {

@@ -85,7 +85,8 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
         None if args.service => String::new(),
         None => operating_user::full_name(&args.login_name, context.is_authenticated)?,
     };
-    let (assign_posix_number, attributes) = (args.attributes.posix, args.attributes.values());
+    let assign_posix_number = args.attributes.posix;
+    let attributes = args.attributes.values();
     if args.invite {
         if values(&attributes, "email").is_empty() && values(&attributes, "mail").is_empty() {
             let failure = CommandFailure::usage("--invite needs an email address");

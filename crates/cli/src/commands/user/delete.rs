@@ -42,7 +42,8 @@ impl DeleteAccountArgs {
 }
 
 pub(crate) async fn run(args: DeleteAccountArgs, context: &Context) -> CommandResult {
-    let (name, client) = (&args.login_name, context.client(args.dry_run));
+    let name = &args.login_name;
+    let client = context.client(args.dry_run);
     let source = args.password.source();
     let password = source.map(|source| read_current_password(source, name, context));
     let user = context.user(name).await?;

@@ -161,7 +161,8 @@ fn summary(plan: &Plan, dry_run: bool) -> String {
 
 impl SsoAppSettingsOutput {
     pub(crate) fn new(issuer: &Issuer, plan: &Plan, access: &AppGroups, app: Registered) -> Self {
-        let (account, apis) = (&app.account, &app.called_apis);
+        let account = &app.account;
+        let apis = &app.called_apis;
         let secret = app.secret.unwrap_or_default();
         let snippet = match plan.spec.preset {
             Some(preset) => issuer.fill(preset, account, &plan.spec.url, &secret),
@@ -232,7 +233,8 @@ impl SsoAppSettingsOutput {
         rows.all("redirect URI", &self.redirect_uris);
         rows.all("resource", &self.resources);
         add_grants(&mut rows, &self.grants);
-        let (summary, snippet) = (escape(&self.summary), snippet::to_text(&self.snippet));
+        let summary = escape(&self.summary);
+        let snippet = snippet::to_text(&self.snippet);
         let text = format!("{summary}\n\n{}{snippet}", rows.to_text());
         context.show(self, text)?;
         if !self.client_secret.is_empty() {

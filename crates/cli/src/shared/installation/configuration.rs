@@ -39,7 +39,8 @@ impl LocalServerInstallation {
         shared: &SharedSettings,
     ) -> String {
         let listen = ListenAddresses::for_server(server);
-        let (client_port, peer_port) = (self.options.client_port(), self.options.peer_port);
+        let client_port = self.options.client_port();
+        let peer_port = self.options.peer_port;
         let SharedSettings {
             access,
             self_rename,
@@ -81,7 +82,8 @@ impl LocalServerInstallation {
                 } else {
                     listen.counterparts(ldap_listen)
                 };
-                let (listen, base) = (toml::Value::from(addresses), quoted(base));
+                let listen = toml::Value::from(addresses);
+                let base = quoted(base);
                 format!("\n[ldap]\nlisten = {listen}\nbase = {base}\n")
             }
         };

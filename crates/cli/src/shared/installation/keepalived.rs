@@ -151,7 +151,9 @@ fn interface_of(address: Ipv4Addr, routes: &str) -> Option<String> {
     let direct = routes.lines().filter_map(|line| {
         let fields: Vec<_> = line.split_whitespace().collect();
         let number = |index: usize| u32::from_str_radix(fields.get(index)?, 16).ok();
-        let (network, gateway, mask) = (number(1)?, number(2)?, number(7)?);
+        let network = number(1)?;
+        let gateway = number(2)?;
+        let mask = number(7)?;
         (gateway == 0 && mask != 0 && address & mask == network)
             .then(|| (mask.count_ones(), fields[0]))
     });

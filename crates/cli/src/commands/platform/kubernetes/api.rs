@@ -107,7 +107,8 @@ impl Api {
         let set = self.send(Method::GET, &path, None).await?;
         let set =
             set.ok_or_else(|| CommandFailure::io(format!("there is no StatefulSet {name}")))?;
-        let (replicas, status) = (&set["spec"]["replicas"], &set["status"]);
+        let replicas = &set["spec"]["replicas"];
+        let status = &set["status"];
         Ok(StatefulSet {
             replicas: usize::deserialize(replicas).unwrap_or_default(),
             values_hash: String::deserialize(&set["metadata"]["annotations"][VALUES_HASH]).ok(),
