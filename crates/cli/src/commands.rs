@@ -61,9 +61,9 @@ pub(crate) enum CliCommand {
     Serve(Box<ServeArgs>),
     /// Creates, modifies and shows users
     #[command(name = "user", subcommand)]
-    Account(user::AccountCommand),
+    User(user::UserCommand),
     #[command(flatten)]
-    AccountVerb(user::Verb),
+    UserVerb(user::Verb),
     /// Shows an account by username, email address or UUID
     #[command(after_help = lookup::EXAMPLES)]
     Lookup(ClientArgs<lookup::LookupAccountArgs>),
@@ -84,7 +84,7 @@ pub(crate) enum CliCommand {
     Provider(provider::ProviderCommand),
     /// Manages provisioning to apps via SCIM and webhooks
     #[command(name = "provisioning", subcommand)]
-    Delivery(provisioning::DeliveryCommand),
+    Provisioning(provisioning::ProvisioningCommand),
     /// Lists accounts, groups or deleted objects
     #[command(after_help = get::EXAMPLES)]
     Get(ClientArgs<get::ListObjectsArgs>),
@@ -117,16 +117,16 @@ pub(crate) enum CliCommand {
     Group(group::GroupCliCommand),
     /// Creates and shows service accounts
     #[command(subcommand)]
-    Service(service::ServiceAccountCliCommand),
+    Service(service::ServiceCommand),
     /// Creates, lists and revokes access tokens
     #[command(subcommand)]
     Token(token::AccessTokenSubcommand),
     /// Lists and resets MFA methods, and requires MFA
     #[command(name = "mfa", subcommand)]
-    Factor(mfa::FactorCliCommand),
+    Mfa(mfa::MfaCommand),
     /// Registers and manages apps, APIs and M2M apps
     #[command(subcommand)]
-    App(app::SsoAppSubcommand),
+    App(app::AppCommand),
     /// Sets up single sign-on (OpenID Connect)
     #[command(subcommand)]
     Sso(sso::SsoCliCommand),
@@ -165,7 +165,7 @@ pub(crate) enum CliCommand {
     Cluster(cluster::ClusterCliCommand),
     /// Shows, sets and tests the email settings
     #[command(name = "email", subcommand)]
-    Mail(email::EmailCliCommand),
+    Email(email::EmailCliCommand),
     /// Creates and shows the cluster's certificates
     #[command(subcommand)]
     Cert(cert::CertCliCommand),
@@ -220,8 +220,8 @@ impl CliCommand {
     ) -> ExitCode {
         match self {
             Self::Serve(c) => local(&outer, None, |_| serve::run(*c)),
-            Self::Account(command) => command.run(outer),
-            Self::AccountVerb(verb) => verb.run(outer),
+            Self::User(command) => command.run(outer),
+            Self::UserVerb(verb) => verb.run(outer),
             Self::Lookup(c) => client(outer, c, lookup::run),
             Self::SshKeys(c) => client(outer, c, ssh_keys::run),
             Self::ReverseLookup(c) => client(outer, c, reverse_lookup::run),
@@ -260,14 +260,14 @@ impl CliCommand {
             Self::Token(command) => command.run(outer),
             Self::Invitation(command) => command.run(outer),
             Self::Provider(command) => command.run(outer),
-            Self::Delivery(command) => command.run(outer),
-            Self::Factor(command) => command.run(outer),
+            Self::Provisioning(command) => command.run(outer),
+            Self::Mfa(command) => command.run(outer),
             Self::App(command) => command.run(outer),
             Self::Sso(command) => command.run(outer),
             Self::Schema(command) => command.run(outer),
             Self::Cert(command) => command.run(&outer),
             Self::Source(command) => command.run(outer),
-            Self::Mail(command) => command.run(outer),
+            Self::Email(command) => command.run(outer),
             Self::Init(c) => offline(&outer, *c, init::run),
             Self::Join(c) => offline(&outer, *c, join::run),
             Self::Check(c) => offline(&outer, c, check::run),

@@ -18,7 +18,7 @@ use commands::CliCommand;
 use shared::{
     errors::{CliExitCode, CommandFailure},
     options::ConnectionOptions,
-    run::ended,
+    run::exit_code,
     terminal::{CliOutputFormat, CliOutputWriter},
 };
 
@@ -106,7 +106,7 @@ fn usage(error: &clap::Error) -> ExitCode {
     let out = CliOutputWriter {
         format: CliOutputFormat::Json,
     };
-    ended(out, Err(failure))
+    exit_code(out, Err(failure))
 }
 
 /// Replaces the command-line parser's message for an invalid number by a clearer one.

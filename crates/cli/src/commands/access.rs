@@ -47,7 +47,7 @@ pub(crate) struct AccessArgs {
     group: Option<String>,
     /// Show access as of this time, or as of the end of this day (UTC). With --since, this sets the
     /// end of the period
-    #[arg(long, value_name = "DATE", value_parser = end)]
+    #[arg(long, value_name = "DATE", value_parser = parse_end)]
     at: Option<Timestamp>,
     /// List who gained and lost access since this time or day (UTC), and who made each change
     #[arg(long, value_name = "DATE", value_parser = parse_start, conflicts_with = "refused")]
@@ -166,7 +166,7 @@ fn parse_start(text: &str) -> Result<Timestamp, &'static str> {
 }
 
 /// Parses a time. A date alone stands for the end of that day in UTC.
-pub(super) fn end(text: &str) -> Result<Timestamp, &'static str> {
+pub(super) fn parse_end(text: &str) -> Result<Timestamp, &'static str> {
     parse_start(&format!("{text}T23:59:59.999Z")).or_else(|_| parse_start(text))
 }
 

@@ -34,7 +34,7 @@ use secret::SecretArgs;
 use show::ShowAppArgs;
 
 use crate::shared::{
-    app::record::{SsoAppCliOutput, feature_level},
+    app::record::{AppRecord, feature_level},
     consistency::ConsistencyOptions,
     context::Context,
     errors::CommandResult,
@@ -125,7 +125,7 @@ Examples:
 To rotate a client secret without downtime, add a new one, configure the app with it, and revoke the old one.";
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum SsoAppSubcommand {
+pub(crate) enum AppCommand {
     /// Registers an app, API or M2M app, and prints its settings
     #[command(after_help = CREATE_EXAMPLES)]
     Create(Box<ClientArgs<AddAppArgs>>),
@@ -164,7 +164,7 @@ pub(crate) struct RemoveAppArgs {
     dry_run: bool,
 }
 
-impl SsoAppSubcommand {
+impl AppCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::Create(c) => client(outer, *c, async |args, context| {
@@ -185,7 +185,7 @@ impl SsoAppSubcommand {
 }
 
 /// Columns of `quorid app list`.
-const COLUMNS: &[TextColumn<SsoAppCliOutput>] = &[
+const COLUMNS: &[TextColumn<AppRecord>] = &[
     ("name", |app| app.name.clone()),
     ("display name", |app| {
         if_empty(&app.display_name, "-").into()
@@ -193,7 +193,7 @@ const COLUMNS: &[TextColumn<SsoAppCliOutput>] = &[
     ("address", |app| {
         if_empty(&app.address, if_empty(&app.api, "-")).into()
     }),
-    ("assigned to", SsoAppCliOutput::open_to),
+    ("assigned to", AppRecord::open_to),
 ];
 
 async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
@@ -210,7 +210,7 @@ async fn list(read: ConsistencyOptions, context: &Context) -> CommandResult {
         context.out.warn_all(warnings::of_stored(app, &services));
     }
     let level = feature_level(&context.client).await;
-    let apps = apps.map(|app| SsoAppCliOutput::new(app.clone(), &access, &services, level));
+    let apps = apps.map(|app| AppRecord::new(app.clone(), &access, &services, level));
     context.out.rows(&apps.collect::<Vec<_>>(), COLUMNS)
 }
 

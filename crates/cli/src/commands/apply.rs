@@ -233,7 +233,7 @@ fn show_difference(
     let author = match change {
         Some(change) => format!(
             "last changed by {} at {}, revision {}",
-            escape(&changes::by(change)),
+            escape(&changes::describe_author(change)),
             time(change.time),
             change.revision
         ),

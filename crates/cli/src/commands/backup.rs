@@ -193,20 +193,20 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
     } else {
         args.recipients
     };
-    let failed = |error| not_written(file.as_deref(), error);
-    let to = CliOutputDestination::open(file.as_deref(), args.replace).await?;
+    let write_failure = |error| not_written(file.as_deref(), error);
+    let destination = CliOutputDestination::open(file.as_deref(), args.replace).await?;
     let wants_secret = !args.unencrypted && !args.without_secret;
     let mut backup = if wants_secret {
         context.client.backup_with_secret(read).await?
     } else {
         context.client.backup(read).await?
     };
-    let (mut writer, keys) = BackupWriter::new(to, &recipients).map_err(failed)?;
+    let (mut writer, keys) = BackupWriter::new(destination, &recipients).map_err(write_failure)?;
     let progress = ProgressBar::new_spinner();
     let mut rows = 0;
     let mut is_complete = false;
     while let Some(part) = backup.next().await? {
-        writer.write(&part).map_err(failed)?;
+        writer.write(&part).map_err(write_failure)?;
         match part.part {
             Some(Part::Rows(more)) => rows += more.keys.len(),
             Some(Part::Tail(_)) => is_complete = true,
@@ -220,13 +220,13 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
         let message = format!("server {server} stopped sending the backup before it was complete");
         return Err(CommandFailure::unavailable(Cause::Unavailable, message).hint("again"));
     }
-    let mut to = writer.finish().map_err(failed)?;
-    let summary = match &mut to {
+    let mut destination = writer.finish().map_err(write_failure)?;
+    let summary = match &mut destination {
         CliOutputDestination::Stdout(_) | CliOutputDestination::Special(..) => None,
         CliOutputDestination::File(file) => {
             progress.set_message("verifying the backup");
-            let written = file.read_back().map_err(failed)?;
-            let bytes = written.metadata().map_err(failed)?.len();
+            let written = file.read_back().map_err(write_failure)?;
+            let bytes = written.metadata().map_err(write_failure)?.len();
             // Verifying the backup blocks the thread, so it runs in a separate one and Ctrl-C still
             // ends the command.
             let summary = spawn_blocking(move || check(written, &keys));
@@ -238,7 +238,7 @@ pub(crate) async fn run(args: CreateBackupArgs, context: &Context) -> CommandRes
             Some((summary, bytes))
         }
     };
-    to.finish()?;
+    destination.finish()?;
     progress.finish_and_clear();
     let (Some(path), Some((summary, bytes))) = (&file, summary) else {
         return Ok(());

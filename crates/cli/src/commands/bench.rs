@@ -42,7 +42,7 @@ longest time in which no request at all succeeded.";
 
 /// Kind of requests that `quorid bench` sends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum BenchmarkWorkloadKind {
+enum Workload {
     /// Create accounts without a password
     Create,
     /// Look up random accounts by username
@@ -62,8 +62,8 @@ enum BenchmarkWorkloadKind {
 #[derive(Args, Debug)]
 pub(crate) struct BenchArgs {
     /// Type of request to measure
-    #[arg(value_enum, default_value_t = BenchmarkWorkloadKind::Create)]
-    kind: BenchmarkWorkloadKind,
+    #[arg(value_enum, default_value_t = Workload::Create)]
+    kind: Workload,
     /// Number of concurrent clients; each has its own session and sends one request after another
     #[arg(long, value_name = "NUMBER", default_value_t = 64,
         value_parser = clap::value_parser!(u32).range(1..=100_000))]
@@ -128,13 +128,13 @@ pub(crate) async fn run(args: BenchArgs, context: &Context) -> CommandResult {
     let run_load = |kind| load(&args, kind, &connections, context);
     let run_comparison = |pair| compare(&args, pair, &connections, context);
     match args.kind {
-        BenchmarkWorkloadKind::Create => run_load(LoadTestRequestKind::Create).await,
-        BenchmarkWorkloadKind::Lookup => run_load(LoadTestRequestKind::Lookup).await,
-        BenchmarkWorkloadKind::Mixed => run_load(LoadTestRequestKind::Mixed).await,
-        BenchmarkWorkloadKind::Member => run_comparison(ComparisonKind::Member).await,
-        BenchmarkWorkloadKind::Groups => run_comparison(ComparisonKind::Groups).await,
-        BenchmarkWorkloadKind::Mail => run_comparison(ComparisonKind::Email).await,
-        BenchmarkWorkloadKind::Title => run_comparison(ComparisonKind::Title).await,
+        Workload::Create => run_load(LoadTestRequestKind::Create).await,
+        Workload::Lookup => run_load(LoadTestRequestKind::Lookup).await,
+        Workload::Mixed => run_load(LoadTestRequestKind::Mixed).await,
+        Workload::Member => run_comparison(ComparisonKind::Member).await,
+        Workload::Groups => run_comparison(ComparisonKind::Groups).await,
+        Workload::Mail => run_comparison(ComparisonKind::Email).await,
+        Workload::Title => run_comparison(ComparisonKind::Title).await,
     }
 }
 

@@ -34,7 +34,7 @@ pub(crate) enum CertCliCommand {
     Server(OfflineCommandArgs<ServerCertArgs>),
     /// Creates an admin certificate
     #[command(name = "admin", after_help = ADMIN_EXAMPLES)]
-    Operator(OfflineCommandArgs<AdminCertArgs>),
+    Admin(OfflineCommandArgs<AdminCertArgs>),
     /// Turns on CA recovery and automatic server certificate renewal
     #[command(after_help = manage::EXAMPLES)]
     Manage(Box<ClientArgs<manage::ManageArgs>>),
@@ -73,7 +73,7 @@ pub(crate) struct CreateCaCertificateArgs {
 
 /// Arguments that `quorid cert server` and `quorid cert admin` share.
 #[derive(Args, Debug)]
-pub(crate) struct SharedLeafCertificateArgs {
+pub(crate) struct LeafCertificateArgs {
     /// Directory with the CA's ca.crt and ca.key [default: the current directory if it has ca.crt,
     /// else the directory of QUORID_CA, else ~/.config/quorid]
     #[arg(long, value_name = "DIR")]
@@ -99,7 +99,7 @@ pub(crate) struct ServerCertArgs {
     #[arg(long = "host", value_name = "HOST", required_unless_present = "force")]
     hosts: Vec<String>,
     #[command(flatten)]
-    leaf: SharedLeafCertificateArgs,
+    leaf: LeafCertificateArgs,
 }
 
 #[derive(Args, Debug)]
@@ -107,7 +107,7 @@ pub(crate) struct AdminCertArgs {
     /// Name of the admin, which appears in logs
     name: String,
     #[command(flatten)]
-    leaf: SharedLeafCertificateArgs,
+    leaf: LeafCertificateArgs,
 }
 
 #[derive(Args, Debug)]
@@ -127,7 +127,7 @@ impl CertCliCommand {
                     certs::make_server(&args.name, &args.hosts, options)
                 })
             }),
-            Self::Operator(c) => offline(outer, c, |args, out| {
+            Self::Admin(c) => offline(outer, c, |args, out| {
                 args.leaf
                     .create(out, |options| certs::make_admin(&args.name, options))
             }),
@@ -139,7 +139,7 @@ impl CertCliCommand {
     }
 }
 
-impl SharedLeafCertificateArgs {
+impl LeafCertificateArgs {
     /// Creates a certificate with `sign`, using the CA from `--ca` or from the default directory.
     fn create(
         &self,
@@ -173,7 +173,7 @@ impl SharedLeafCertificateArgs {
 /// Returns the first default directory that contains a CA certificate.
 fn default_ca_dir() -> Option<PathBuf> {
     let client_ca_dir = env::var_os("QUORID_CA").map(|file| dir_of(Path::new(&file)).to_owned());
-    let usual = settings::usual_dir(&|name| env::var_os(name));
+    let usual = settings::default_config_dir(&|name| env::var_os(name));
     let mut dirs = [Some(".".into()), client_ca_dir, usual]
         .into_iter()
         .flatten();

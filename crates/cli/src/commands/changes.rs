@@ -104,7 +104,7 @@ pub(crate) async fn changes(args: ListChangesArgs, context: &Context) -> Command
     loop {
         let page = context.client.list_changes(since, 0, read).await?;
         for change in &page.changes {
-            line(change, context)?;
+            print_line(change, context)?;
         }
         since = page.revision;
         if !page.more {
@@ -118,7 +118,7 @@ async fn follow(since: Option<u64>, context: &Context) -> CommandResult {
     let mut batches = pin!(context.client.watch_changes(since));
     while let Some(batch) = batches.next().await {
         for change in &batch?.changes {
-            line(change, context)?;
+            print_line(change, context)?;
         }
         context.out.flush()?;
     }
@@ -128,7 +128,7 @@ async fn follow(since: Option<u64>, context: &Context) -> CommandResult {
 pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> CommandResult {
     let read = args.read.read(context)?;
     let mut remaining = args.limit.unwrap_or(usize::MAX);
-    let mut of = match parse_object_name(&args.of) {
+    let mut object = match parse_object_name(&args.of) {
         HistoryOf::Account(_) => HistoryOf::Account(context.user_at(&args.of, read).await?),
         group @ HistoryOf::Group(_) => group,
     };
@@ -137,16 +137,20 @@ pub(crate) async fn history(args: ShowObjectHistoryArgs, context: &Context) -> C
     let mut account_rejection = None;
     while remaining > 0 {
         let size = u32::try_from(remaining.min(1000)).unwrap_or(1000);
-        let page = match context.client.list_history(&of, size, &token, read).await {
+        let page = match context
+            .client
+            .list_history(&object, size, &token, read)
+            .await
+        {
             // No account has this UUID. It may be that of a group, so the request is repeated for
             // the group.
             Err(Error::Rejected(rejection))
                 if matches!(
                     rejection.reason,
                     Reason::AccountNotFound | Reason::WrongKind
-                ) && let HistoryOf::Account(AccountName::Id(id)) = of =>
+                ) && let HistoryOf::Account(AccountName::Id(id)) = object =>
             {
-                of = HistoryOf::Group(GroupName::Id(id));
+                object = HistoryOf::Group(GroupName::Id(id));
                 account_rejection = Some(rejection);
                 continue;
             }
@@ -202,7 +206,7 @@ struct DirectoryChangeJson<'a> {
     display_name: &'a str,
     attributes: &'a [AttributeChange],
     password: &'static str,
-    members: Vec<GroupMemberChangeJson<'a>>,
+    members: Vec<MemberChangeJson<'a>>,
     groups_left: Vec<&'a str>,
     groups_joined: Vec<&'a str>,
     tokens: &'a [TokenChange],
@@ -215,7 +219,7 @@ struct DirectoryChangeJson<'a> {
 }
 
 #[derive(Debug, Serialize)]
-struct GroupMemberChangeJson<'a> {
+struct MemberChangeJson<'a> {
     kind: &'static str,
     id: &'a str,
     display_name: &'a str,
@@ -230,7 +234,7 @@ impl<'a> DirectoryChangeJson<'a> {
             actor: &change.actor,
             actor_login_name: &change.actor_login_name,
             address: &change.address,
-            done: done(change),
+            done: action(change),
             kind: kind(&change.name),
             id: &change.id,
             display_name: &change.display_name,
@@ -243,7 +247,7 @@ impl<'a> DirectoryChangeJson<'a> {
             members: change
                 .members
                 .iter()
-                .map(|member| GroupMemberChangeJson {
+                .map(|member| MemberChangeJson {
                     kind: kind(&member.name),
                     id: &member.id,
                     display_name: &member.display_name,
@@ -279,7 +283,7 @@ fn kind(name: &str) -> &'static str {
     }
 }
 
-fn done(change: &Change) -> &'static str {
+fn action(change: &Change) -> &'static str {
     match change.done() {
         Done::Created => "created",
         Done::Deleted => "deleted",
@@ -290,7 +294,7 @@ fn done(change: &Change) -> &'static str {
 }
 
 /// Prints a change of the directory on one line, as text or JSON.
-pub(crate) fn line(change: &Change, context: &Context) -> CommandResult {
+pub(crate) fn print_line(change: &Change, context: &Context) -> CommandResult {
     if context.out.is_json() {
         return context.out.json(&DirectoryChangeJson::new(change));
     }
@@ -299,8 +303,8 @@ pub(crate) fn line(change: &Change, context: &Context) -> CommandResult {
         "{}  {}  {}  {}{details}",
         change.revision,
         time(change.time),
-        escape(&by(change)),
-        escape(&what(change)),
+        escape(&describe_author(change)),
+        escape(&summary(change)),
     ))
 }
 
@@ -309,8 +313,8 @@ fn to_text_block(change: &Change) -> String {
     let head = format!(
         "{STRONG}{}{STRONG:#}  {} by {}",
         time(change.time),
-        escape(&what(change)),
-        escape(&by(change))
+        escape(&summary(change)),
+        escape(&describe_author(change))
     );
     let revision = format!("  revision {}", change.revision);
     let details = details(change)
@@ -320,13 +324,13 @@ fn to_text_block(change: &Change) -> String {
     lines.join("\n")
 }
 
-pub(crate) fn by(change: &Change) -> String {
+pub(crate) fn describe_author(change: &Change) -> String {
     author(&change.actor, &change.actor_login_name) + &prefixed(" from ", &change.address)
 }
 
-pub(crate) fn what(change: &Change) -> String {
+pub(crate) fn summary(change: &Change) -> String {
     let name = if_empty(&change.display_name, &change.id);
-    let done = done(change);
+    let done = action(change);
     match kind(&change.name) {
         "settings" | "level" | "reserved name" => format!("{name} {done}"),
         "certificates" => format!("{name} revoked"),
@@ -528,7 +532,7 @@ mod tests {
                 "issued until: 2026-11-18T11:06:40Z",
             ),
         ] {
-            assert_eq!(what(&change), done);
+            assert_eq!(summary(&change), done);
             assert_eq!(details(&change), [values]);
         }
     }

@@ -15,13 +15,13 @@ use serde::Serialize;
 use crate::{
     commands::{
         changes::parse_object_name,
-        group::{self, GroupCliOutput},
+        group::{self, GroupRecord},
         restore::TargetOptions,
     },
     shared::{
         context::Context,
         errors::{CommandFailure, CommandResult},
-        record::{AccountCliOutput, author, time},
+        record::{AccountRecord, author, time},
         terminal::{ask_yes_no, escape, require_confirmation},
     },
 };
@@ -101,7 +101,7 @@ pub(crate) async fn restore(args: RestoreArgs, context: &Context) -> CommandResu
     })?;
     match restored.object {
         Some(restore_response::Object::Account(account)) => {
-            AccountCliOutput::from(account).show(context)
+            AccountRecord::from(account).show(context)
         }
         Some(restore_response::Object::Group(group)) => group::show_without_members(group, context),
         None => Err(CommandFailure::fault(
@@ -185,8 +185,8 @@ struct DeletedObjectJson {
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
 enum ObjectOutput {
-    Account(Box<AccountCliOutput>),
-    Group(Box<GroupCliOutput>),
+    Account(Box<AccountRecord>),
+    Group(Box<GroupRecord>),
 }
 
 impl From<DeletedObject> for DeletedObjectJson {

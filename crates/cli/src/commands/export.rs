@@ -29,7 +29,7 @@ use crate::{
         context::Context,
         destination::{CliOutputDestination, csv_line, json_line},
         errors::{CommandFailure, CommandResult},
-        record::AccountCliOutput,
+        record::AccountRecord,
     },
 };
 
@@ -53,7 +53,7 @@ const IN_FLIGHT: usize = 64;
 #[derive(Serialize)]
 struct Line<'a> {
     #[serde(flatten)]
-    record: AccountCliOutput,
+    record: AccountRecord,
     #[serde(flatten)]
     extras: BTreeMap<&'a str, Cell>,
 }
@@ -73,7 +73,7 @@ enum ExportFormat {
 
 /// Options of the commands that export accounts or groups to a file.
 #[derive(Args, Debug)]
-pub(crate) struct ExportFileCliOptions {
+pub(crate) struct ExportFileOptions {
     /// Format of the exported file [default: based on the extension of --out; standard output uses
     /// csv for accounts and jsonl for groups]
     #[arg(long, value_enum)]
@@ -99,10 +99,10 @@ pub(crate) struct ExportAccountsArgs {
     #[arg(long, conflicts_with_all = ["with", "format"])]
     report: bool,
     #[command(flatten)]
-    file: ExportFileCliOptions,
+    file: ExportFileOptions,
 }
 
-impl ExportFileCliOptions {
+impl ExportFileOptions {
     /// Returns the format from `--format`, or else from the file extension, or else
     /// `default_format`. Fails for a spreadsheet extension such as `.xlsx`, because exports do not
     /// write spreadsheets.
@@ -210,14 +210,14 @@ pub(crate) async fn run(args: ExportAccountsArgs, context: &Context) -> CommandR
     let progress = ProgressBar::new_spinner();
     let mut count = 0;
     if is_csv {
-        let mut columns = AccountCliOutput::columns(schema);
+        let mut columns = AccountRecord::columns(schema);
         columns.extend(extras.columns());
         destination.add(&csv_line(&columns))?;
     }
     while let Some((cells, mut account)) = accounts.try_next().await? {
         let is_exported = |attribute: &Attribute| !is_read_only_attribute(schema, &attribute.name);
         account.attributes.retain(is_exported);
-        let record = AccountCliOutput::from(account);
+        let record = AccountRecord::from(account);
         destination.add(&match format {
             AccountFileFormat::Csv => {
                 let mut values = record.values(schema);
@@ -252,7 +252,7 @@ mod tests {
 
     #[test]
     fn csv_quotes_values_and_marks_formulas() {
-        let record = AccountCliOutput::from(account("=ana", "A \"B\", C"));
+        let record = AccountRecord::from(account("=ana", "A \"B\", C"));
         let line = String::from_utf8(csv_line(
             &record.values(quorid_directory::Schema::builtin()),
         ))
@@ -266,7 +266,7 @@ mod tests {
 
     #[test]
     fn json_is_one_line() {
-        let line = json_line(&AccountCliOutput::from(account("ana", "A\nB"))).unwrap();
+        let line = json_line(&AccountRecord::from(account("ana", "A\nB"))).unwrap();
         assert_eq!(line.iter().filter(|byte| **byte == b'\n').count(), 1);
         assert!(line.ends_with(b"}\n"));
     }

@@ -12,7 +12,7 @@ use crate::{
         consistency::ConsistencyOptions,
         context::Context,
         errors::{CommandFailure, CommandResult},
-        record::AccountCliOutput,
+        record::AccountRecord,
         terminal::escape,
     },
 };
@@ -115,7 +115,7 @@ async fn records(
     let mut accounts = pin!(accounts);
     let mut is_first = true;
     while let Some(account) = accounts.next().await {
-        let record = AccountCliOutput::from(account?);
+        let record = AccountRecord::from(account?);
         out.record(is_first, &record, || record.to_text())?;
         is_first = false;
     }

@@ -18,11 +18,11 @@ use serde::Serialize;
 
 use crate::{
     commands::{
-        export::ExportFileCliOptions,
+        export::ExportFileOptions,
         import::{ImportGroupsArgs, import_groups},
     },
     shared::{
-        assignment::{AttributeChangeCliOptions, InitialAttributes},
+        assignment::{AttributeChangeOptions, InitialAttributes},
         consistency::ConsistencyOptions,
         context::Context,
         errors::{CommandFailure, CommandResult},
@@ -112,13 +112,13 @@ pub(crate) enum GroupCliCommand {
     Approve(ClientArgs<requests::AnswerArgs>),
     /// Denies a membership request
     #[command(name = "deny", after_help = requests::EXAMPLES)]
-    Refuse(ClientArgs<requests::AnswerArgs>),
+    Deny(ClientArgs<requests::AnswerArgs>),
     /// Sets a group's membership rule, such as department=Sales
     #[command(after_help = rule::EXAMPLES)]
     Rule(ClientArgs<rule::RuleArgs>),
     /// Exports all groups and members to a CSV or JSON Lines file
     #[command(after_help = files::EXPORT_EXAMPLES)]
-    Export(ClientArgs<ExportFileCliOptions>),
+    Export(ClientArgs<ExportFileOptions>),
     /// Imports groups and their members from a CSV or JSON Lines file
     #[command(after_help = files::IMPORT_EXAMPLES)]
     Import(ClientArgs<ImportGroupsArgs>),
@@ -145,7 +145,7 @@ pub(crate) struct RenameGroupArgs {
     /// New name of the group
     new_group_name: String,
     #[command(flatten)]
-    only: GroupChangeOptions,
+    options: GroupChangeOptions,
 }
 
 #[derive(Args, Debug)]
@@ -153,7 +153,7 @@ pub(crate) struct ModifyGroupArgs {
     /// The group's name
     group_name: String,
     #[command(flatten)]
-    attributes: AttributeChangeCliOptions,
+    attributes: AttributeChangeOptions,
     /// Add this member: a username, or `group:` followed by a group name; may be given more than
     /// once
     #[arg(long = "add-member", value_name = "NAME", value_parser = member_name)]
@@ -163,7 +163,7 @@ pub(crate) struct ModifyGroupArgs {
     #[arg(long = "remove-member", value_name = "NAME", value_parser = member_name)]
     remove_members: Vec<MemberName>,
     #[command(flatten)]
-    only: GroupChangeOptions,
+    options: GroupChangeOptions,
 }
 
 #[derive(Args, Debug)]
@@ -171,7 +171,7 @@ pub(crate) struct DeleteGroupArgs {
     /// The group's name
     group_name: String,
     #[command(flatten)]
-    only: GroupChangeOptions,
+    options: GroupChangeOptions,
 }
 
 #[derive(Args, Debug)]
@@ -193,7 +193,7 @@ pub(crate) struct MembershipArgs {
     #[arg(long = "group", value_name = "GROUP_NAME")]
     groups: Vec<String>,
     #[command(flatten)]
-    only: GroupChangeOptions,
+    options: GroupChangeOptions,
 }
 
 #[derive(Args, Debug)]
@@ -254,7 +254,7 @@ impl GroupCliCommand {
             Self::Withdraw(c) => client(outer, c, requests::withdraw),
             Self::Requests(c) => client(outer, c, requests::list),
             Self::Approve(c) => client(outer, c, requests::approve),
-            Self::Refuse(c) => client(outer, c, requests::refuse),
+            Self::Deny(c) => client(outer, c, requests::deny),
             Self::Rule(c) => client(outer, c, rule::run),
             Self::Export(c) => client(outer, c, files::export),
             Self::Import(c) => client(outer, c, import_groups),
@@ -263,9 +263,9 @@ impl GroupCliCommand {
 }
 
 async fn rename(args: RenameGroupArgs, context: &Context) -> CommandResult {
-    let name = AttributeEdit::replace("group_name", [args.new_group_name]);
+    let edits = vec![AttributeEdit::replace("group_name", [args.new_group_name])];
     let members = MemberChanges::default();
-    update(args.old_group_name, vec![name], members, args.only, context).await
+    update(args.old_group_name, edits, members, args.options, context).await
 }
 
 async fn modify(args: ModifyGroupArgs, context: &Context) -> CommandResult {
@@ -278,7 +278,7 @@ async fn modify(args: ModifyGroupArgs, context: &Context) -> CommandResult {
         return Err(CommandFailure::usage("no changes specified")
             .hint("--set, --clear, --add-member or --remove-member"));
     }
-    update(args.group_name, edits, members, args.only, context).await
+    update(args.group_name, edits, members, args.options, context).await
 }
 
 impl MembershipArgs {
@@ -330,18 +330,18 @@ async fn update(
     group_name: String,
     edits: Vec<AttributeEdit>,
     members: MemberChanges,
-    only: GroupChangeOptions,
+    options: GroupChangeOptions,
     context: &Context,
 ) -> CommandResult {
     let change = UpdateGroup {
         group: GroupName::Name(group_name),
-        etag: only.etag,
+        etag: options.etag,
         edits,
         request_id: None,
     };
     let scope = Scope::Group(Some(change.group.clone()), members.clone());
     let warnings = Warnings::of_edits(&context.client, &change.edits, scope).await;
-    let client = context.client(only.dry_run);
+    let client = context.client(options.dry_run);
     let changed = client.update_group_with_members(change, members).await?;
     context.out.warn_all(warnings.0);
     show_without_members(changed, context)
@@ -354,13 +354,13 @@ async fn add(args: AddMembersArgs, context: &Context) -> CommandResult {
     }
     let change = AddTimedMembers {
         group: GroupName::meant_by(&args.members.group_name),
-        etag: args.members.only.etag,
+        etag: args.members.options.etag,
         add,
         seconds: args.seconds,
         reason: args.reason.unwrap_or_default(),
         request_id: None,
     };
-    let client = context.client(args.members.only.dry_run);
+    let client = context.client(args.members.options.dry_run);
     show_without_members(client.add_timed_members(change).await?, context)
 }
 
@@ -372,12 +372,12 @@ async fn change(
 ) -> CommandResult {
     let change = ChangeMembers {
         group: GroupName::meant_by(&args.group_name),
-        etag: args.only.etag,
+        etag: args.options.etag,
         add,
         remove,
         request_id: None,
     };
-    let client = context.client(args.only.dry_run);
+    let client = context.client(args.options.dry_run);
     match client.change_members(change).await {
         Ok(group) => show_without_members(group, context),
         // This program sends well-formed messages, so the message was too large.
@@ -393,12 +393,12 @@ async fn change(
 async fn delete(args: DeleteGroupArgs, context: &Context) -> CommandResult {
     let removal = DeleteGroup {
         group: GroupName::Name(args.group_name.clone()),
-        etag: args.only.etag,
+        etag: args.options.etag,
         request_id: None,
     };
-    let client = context.client(args.only.dry_run);
+    let client = context.client(args.options.dry_run);
     client.delete_group(removal).await?;
-    context.report_deletion(&args.group_name, args.only.dry_run)
+    context.report_deletion(&args.group_name, args.options.dry_run)
 }
 
 /// Shows a group and its members. The members are read after the group, page by page, so they may
@@ -417,7 +417,7 @@ pub(crate) fn show_without_members(group: Group, context: &Context) -> CommandRe
 }
 
 fn show_with(group: Group, members: Option<&[Member]>, context: &Context) -> CommandResult {
-    let record = &GroupCliOutput::from(group);
+    let record = &GroupRecord::from(group);
     let text = record.to_text(members);
     let members = members.map(|members| members.iter().map(GroupMemberJson::new).collect());
     context.show(&GroupJson { record, members }, text)
@@ -425,7 +425,7 @@ fn show_with(group: Group, members: Option<&[Member]>, context: &Context) -> Com
 
 /// The fields of a group, with their names in the API.
 #[derive(Debug, Serialize)]
-pub(crate) struct GroupCliOutput {
+pub(crate) struct GroupRecord {
     pub(crate) group_name: String,
     /// Values of each attribute except the group's name, by the name of the attribute.
     attributes: BTreeMap<String, Vec<String>>,
@@ -445,7 +445,7 @@ pub(crate) struct GroupCliOutput {
 #[derive(Serialize)]
 struct GroupJson<'a> {
     #[serde(flatten)]
-    record: &'a GroupCliOutput,
+    record: &'a GroupRecord,
     #[serde(skip_serializing_if = "Option::is_none")]
     members: Option<Vec<GroupMemberJson<'a>>>,
 }
@@ -484,7 +484,7 @@ fn automatic_origins(member: &Member) -> &[String] {
     }
 }
 
-impl From<Group> for GroupCliOutput {
+impl From<Group> for GroupRecord {
     fn from(group: Group) -> Self {
         Self {
             group_name: group.group_name,
@@ -506,7 +506,7 @@ impl From<Group> for GroupCliOutput {
     }
 }
 
-impl GroupCliOutput {
+impl GroupRecord {
     /// Describes the group in a block of text, with one line for each of the given members.
     pub(crate) fn to_text(&self, members: Option<&[Member]>) -> String {
         let mut rows = Fields::default();
@@ -531,7 +531,7 @@ impl GroupCliOutput {
 }
 
 pub(crate) async fn list(read: Read, context: &Context) -> CommandResult {
-    let groups = context.client.groups(read).map_ok(GroupCliOutput::from);
-    let name = |group: &GroupCliOutput| escape(&group.group_name).into_owned();
+    let groups = context.client.groups(read).map_ok(GroupRecord::from);
+    let name = |group: &GroupRecord| escape(&group.group_name).into_owned();
     context.out.list(groups, name).await
 }

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use self::probe::Probe;
 use crate::{
-    commands::serve::refused,
+    commands::serve::config_failure,
     shared::{
         errors::{Cause, CommandFailure, CommandResult, IntoCommandFailure as _},
         terminal::CliOutputWriter,
@@ -83,7 +83,8 @@ pub(crate) fn run(health: &HealthArgs, out: CliOutputWriter) -> CommandResult {
         ));
     }
     let has_file = args.config.is_some();
-    let config = ValidatedServerConfig::load(args).map_err(|error| refused(&error, has_file))?;
+    let config =
+        ValidatedServerConfig::load(args).map_err(|error| config_failure(&error, has_file))?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()

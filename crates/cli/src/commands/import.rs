@@ -25,7 +25,7 @@ use quorid_formats::{
 use quorid_lab::interrupted;
 use quorid_plans::import::{Import, report::Recorder};
 pub(crate) use report::ENTRIES;
-use report::{ImportProgressReporter, Noun};
+use report::{ImportReporter, Noun};
 pub(crate) use spool::EncryptedSpool;
 pub(crate) use sync::{SyncOptions, source_name};
 use tokio::sync::mpsc;
@@ -113,7 +113,7 @@ pub(crate) struct ImportAccountsArgs {
     #[command(flatten)]
     source: source::SourceArgs,
     #[command(flatten)]
-    how: AccountImportOptions,
+    import_options: AccountImportOptions,
     #[command(flatten)]
     layout: layout::LayoutArgs,
     /// Update existing accounts with the values in the file
@@ -207,7 +207,7 @@ fn column_rules(
 }
 
 pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> CommandResult {
-    if let Some(rejected) = &args.how.rejected {
+    if let Some(rejected) = &args.import_options.rejected {
         check_not_overwritten(&args.source.file, rejected, "--rejected")?;
     }
     let (source, origin) = source::open(&args.source, AccountFileFormat::Csv)?;
@@ -220,7 +220,7 @@ pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> CommandR
         invitation::check_possible(context).await?;
     }
     let schema = schema::load_schema(context).await?;
-    let options = args.layout.add_to(args.how.read_options());
+    let options = args.layout.add_to(args.import_options.read_options());
     let columns = column_rules(schema, &options, args.update || args.sync.sync.is_some())?;
     let lines = AccountImportFileReader::open_with_storage(
         source.input,
@@ -229,12 +229,18 @@ pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> CommandR
         EncryptedSpool::new(),
     )
     .or_failure(CommandFailure::usage, &origin.name)?;
-    let invite = (args.invite && !args.how.dry_run).then_some(SendOptions {
+    let invite = (args.invite && !args.import_options.dry_run).then_some(SendOptions {
         waits: !args.no_wait,
         ..SendOptions::default()
     });
     import_lines(
-        lines, origin, args.how, &columns, invite, args.sync, context,
+        lines,
+        origin,
+        args.import_options,
+        &columns,
+        invite,
+        args.sync,
+        context,
     )
     .await
 }
@@ -244,27 +250,27 @@ pub(crate) async fn run(args: ImportAccountsArgs, context: &Context) -> CommandR
 pub(crate) async fn import_lines(
     mut lines: AccountImportFileReader<'static, Box<dyn BufRead + Send>>,
     origin: SourceInfo,
-    how: AccountImportOptions,
+    import_options: AccountImportOptions,
     columns: &ImportColumnRules<'static>,
     invite: Option<SendOptions>,
     sync: SyncOptions,
     context: &Context,
 ) -> CommandResult {
-    let in_flight = usize::from(how.in_flight);
-    let rejected = how.open_rejected().await?;
+    let in_flight = usize::from(import_options.in_flight);
+    let rejected = import_options.open_rejected().await?;
     if let Some((line, text)) = lines.others.as_ref().and_then(|others| others.warning) {
         context.out.warn(&format!("line {line}: {text}"));
     }
     context.out.warn_all(columns.warnings());
     let import = Import {
-        client: context.client(how.dry_run),
+        client: context.client(import_options.dry_run),
         schema: columns.schema.clone(),
         in_flight,
         update: columns.update,
         creates_groups: true,
         rejects_denied: false,
     };
-    let report = ImportProgressReporter::new(context.out, &origin, rejected, how.dry_run)?;
+    let report = ImportReporter::new(context.out, &origin, rejected, import_options.dry_run)?;
     let mut report = Recorder::new(report, &import);
     report.imported = invite.map(|_| Vec::new());
     let out = context.out;

@@ -98,13 +98,13 @@ pub(crate) struct InitClusterArgs {
     #[arg(long, conflicts_with_all = ["no_start", "floating_ip"])]
     unattended: bool,
     #[command(flatten)]
-    public_name: DomainOptions,
+    domain: DomainOptions,
     #[command(flatten)]
-    mail: EmailOptions,
+    email: EmailOptions,
     #[command(flatten)]
-    place: ServerInstallOptions,
+    install: ServerInstallOptions,
     #[command(flatten)]
-    operator: ClientDirOption,
+    admin: ClientDirOption,
     #[command(flatten)]
     https: HttpsOptions,
     #[command(flatten)]
@@ -113,17 +113,17 @@ pub(crate) struct InitClusterArgs {
 
 impl InitClusterArgs {
     /// The options for the installation, with the ports that the domain needs.
-    fn place(&self, url: Option<&OidcIssuerUrl>, uses_acme: bool) -> ServerInstallOptions {
-        let mut place = self.place.clone();
-        place.is_temporary = self.unattended;
+    fn install(&self, url: Option<&OidcIssuerUrl>, uses_acme: bool) -> ServerInstallOptions {
+        let mut install = self.install.clone();
+        install.is_temporary = self.unattended;
         if !uses_acme && let Some(url) = url {
-            if place.files.public_cert.is_none() {
-                place.proxy_port.get_or_insert(PROXY_PORT);
+            if install.files.public_cert.is_none() {
+                install.proxy_port.get_or_insert(PROXY_PORT);
             } else {
-                place.client_port.get_or_insert(url.port());
+                install.client_port.get_or_insert(url.port());
             }
         }
-        place
+        install
     }
 
     fn hosts(&self) -> Vec<String> {
@@ -138,7 +138,7 @@ impl InitClusterArgs {
     /// The settings of the configuration file, without email.
     fn settings(
         &self,
-        place: &ServerInstallOptions,
+        install: &ServerInstallOptions,
         url: Option<&OidcIssuerUrl>,
         backup_recipients: Vec<String>,
     ) -> SharedSettings {
@@ -151,7 +151,7 @@ impl InitClusterArgs {
             election_max_ms: timing.election_max_ms,
             ldap_base: self.ldap.clone().unwrap_or_default(),
             ldap_ports: self.ldap.iter().flat_map(|_| [636, 389]).collect(),
-            http_listen: place
+            http_listen: install
                 .proxy_port
                 .map_or_else(String::new, |port| format!("127.0.0.1:{port}")),
             http_proxies: vec!["127.0.0.1".to_owned()],
@@ -169,23 +169,23 @@ impl InitClusterArgs {
 }
 
 pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult {
-    if args.unattended && args.place.is_installed() {
+    if args.unattended && args.install.is_installed() {
         out.note("the server is already installed");
         return Ok(());
     }
-    let source = args.recovery.source(&args.place, out)?;
-    let url = args.public_name.url()?.cloned();
+    let source = args.recovery.source(&args.install, out)?;
+    let url = args.domain.url()?.cloned();
     let url = url.or_else(|| source.as_ref().and_then(Source::url));
     let url = url.as_ref();
     let restored_acme = source.as_ref().and_then(Source::acme);
-    let has_other_https = args.public_name.behind_proxy || args.place.files.public_cert.is_some();
+    let has_other_https = args.domain.behind_proxy || args.install.files.public_cert.is_some();
     let uses_acme = args.https.acme || (restored_acme.is_some() && !has_other_https);
     let acme = ChangeCertificatesRequest {
         remove_acme: restored_acme.is_some() && !uses_acme,
         ..args.https.request(url, restored_acme)?
     };
     let floating_ip = args.https.floating_ip()?;
-    let place = args.place(url, uses_acme);
+    let install = args.install(url, uses_acme);
     let hosts = args.hosts();
     if let Some(base) = &args.ldap {
         LdapTreeLayout::below(base)
@@ -196,22 +196,22 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         hosts: &hosts,
     };
     certs::check_applicant(&applicant)?;
-    place
+    install
         .files
         .check_certificate(url.map(OidcIssuerUrl::host))?;
-    let email = args.mail.settings(&place)?;
+    let email = args.email.settings(&install)?;
     let has_email = email.is_some();
     let keys = args.recovery.backup_keys(source.as_ref())?;
     let admin = args
-        .operator
-        .begin_or_replace(source.is_some() && place.force);
+        .admin
+        .begin_or_replace(source.is_some() && install.force);
     let hint = "--force, if that configuration belongs to the lost cluster";
     let admin = admin.map_err(|failure| failure.hints(source.is_some().then_some(hint)))?;
-    let can_seal = !keys.recipients.is_empty() && !place.no_start;
+    let can_seal = !keys.recipients.is_empty() && !install.no_start;
     let ca = ClusterCa::choose(&admin, source.as_ref(), can_seal, uses_acme, out)?;
     // This marks the installation as incomplete until the end.
     let run_id = args.unattended.then(|| format!("init {}", now_ms()));
-    let mut installed = LocalServerInstallation::begin(&place, &args.name, run_id.as_deref())?;
+    let mut installed = LocalServerInstallation::begin(&install, &args.name, run_id.as_deref())?;
     let server = installed.server(&hosts[0]);
     server
         .check()
@@ -220,11 +220,11 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
     // Certificate issue times are whole seconds, so step back to just before the current second.
     let before_certificate = Time(now_ms() / 1_000 * 1_000 - 1);
     let (certificate, authorities) = certify(&applicant, &ca, &installed, &admin)?;
-    let mut shared = args.settings(&place, url, keys.recipients.clone());
+    let mut shared = args.settings(&install, url, keys.recipients.clone());
     // Prefer storing email as a cluster setting, which backups include. That requires single
     // sign-on, which can only be set up on a running server.
     let mut site = None;
-    if args.public_name.url()?.is_some() && !place.no_start {
+    if args.domain.url()?.is_some() && !install.no_start {
         site = email.map(|email| EmailOptions::request(email, installed.take_email_password()));
     } else {
         shared.mail = email;
@@ -249,7 +249,7 @@ pub(crate) fn run(args: &InitClusterArgs, out: CliOutputWriter) -> CommandResult
         admin_dir: &admin.dir,
         url,
         proxy: match url {
-            Some(url) if place.proxy_port.is_some() => {
+            Some(url) if install.proxy_port.is_some() => {
                 Some(ProxyLines::new(url, &shared.http_listen))
             }
             _ => None,
@@ -356,7 +356,7 @@ impl Setup<'_> {
     ) -> CommandResult<Option<Client>> {
         let servers = [report.server.client_address.clone()];
         let mut running = None;
-        if !self.args.place.no_start {
+        if !self.args.install.no_start {
             report.started = Some(report.installed.start()?);
             let client = admin.client(ADMIN, &servers)?;
             let done = self.configure(&client, report, out).await;
@@ -379,7 +379,7 @@ impl Setup<'_> {
         self.ca.hand_over(client, &report.keys.recipients).await?;
         // A restored backup already contains single sign-on, email and the first admin.
         if report.source.is_none() {
-            if let Some(sso) = self.args.public_name.sso()? {
+            if let Some(sso) = self.args.domain.sso()? {
                 client.change_sso(sso).await?;
             }
             if let Some(site) = self.site {

@@ -65,9 +65,9 @@ pub(crate) struct JoinClusterArgs {
     #[arg(long = "host", value_name = "HOST")]
     hosts: Vec<String>,
     #[command(flatten)]
-    place: ServerInstallOptions,
+    install: ServerInstallOptions,
     #[command(flatten)]
-    operator: ClientDirOption,
+    admin: ClientDirOption,
 }
 
 pub(crate) fn run(args: &JoinClusterArgs, out: CliOutputWriter) -> CommandResult {
@@ -143,9 +143,9 @@ async fn join_as_server(
         name,
         hosts: &hosts,
     })?;
-    args.place.files.check_certificate(None)?;
+    args.install.files.check_certificate(None)?;
     let invitation = invitee.invitation.id_text();
-    let installed = LocalServerInstallation::begin(&args.place, name, Some(&invitation))?;
+    let installed = LocalServerInstallation::begin(&args.install, name, Some(&invitation))?;
     let server = installed.server(&hosts[0]);
     server
         .check()
@@ -155,9 +155,9 @@ async fn join_as_server(
     let started = if installed.is_running() && is_ready(&installed.config()).await {
         Some(LaunchMethod::AlreadyRunning)
     } else if installed.config().exists() && invitee.is_member(&server).await? {
-        resume(&installed, args.place.no_start).await?
+        resume(&installed, args.install.no_start).await?
     } else {
-        let starts_later = args.place.no_start;
+        let starts_later = args.install.no_start;
         become_member(invitee, &installed, &server, hosts, starts_later, out).await?
     };
     installed.finish()?;
@@ -300,7 +300,7 @@ async fn join_as_admin(
     args: &JoinClusterArgs,
     out: CliOutputWriter,
 ) -> CommandResult {
-    let folder = args.operator.begin()?;
+    let folder = args.admin.begin()?;
     let files = folder.certificate(name);
     let request = InvitedRequest {
         public_key: certs::key_of(&files.key)?,

@@ -57,7 +57,7 @@ Examples:
 Requirements for other groups, apps and roles still apply. Users keep their MFA methods, and are still asked for them.";
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum FactorCliCommand {
+pub(crate) enum MfaCommand {
     /// Lists a user's MFA methods and remembered devices
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ListFactorsArgs>),
@@ -92,7 +92,7 @@ pub(crate) struct ResetFactorsArgs {
     dry_run: bool,
 }
 
-impl FactorCliCommand {
+impl MfaCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::List(c) => client(outer, c, list),

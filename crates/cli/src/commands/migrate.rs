@@ -97,7 +97,7 @@ pub(crate) struct LdapMigrationArgs {
     )]
     groups: String,
     #[command(flatten)]
-    how: AccountImportOptions,
+    options: AccountImportOptions,
     /// Replace passwords in Quorid with those from the LDAP server
     #[arg(long)]
     replace_passwords: bool,
@@ -131,7 +131,7 @@ const SYSTEM_CA_BUNDLE: &str = "/etc/ssl/certs/ca-certificates.crt";
 pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> CommandResult {
     let query = Query::new(args.base.clone(), &args.people, &args.groups)?;
     let schema = schema::load_schema(context).await?;
-    let columns = args.how.columns(schema, true)?;
+    let columns = args.options.columns(schema, true)?;
     let password = match &args.bind {
         Some(_) => Some(bind_password(&args)?),
         None => None,
@@ -204,7 +204,7 @@ pub(crate) async fn ldap(args: LdapMigrationArgs, context: &Context) -> CommandR
     import::import_lines(
         AccountImportFileReader::from_ldif(entries),
         origin,
-        args.how,
+        args.options,
         &columns,
         None,
         import::SyncOptions::for_migration(source, args.approve, has_referrals),

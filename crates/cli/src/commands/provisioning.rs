@@ -14,7 +14,7 @@ use quorid_api::{
 use quorid_directory::provisioning::Protocol;
 use quorid_plans::{names::Names, provisioning::describe_findings};
 
-pub(crate) use self::receipt::Receipt;
+pub(crate) use self::receipt::Checklist;
 use crate::shared::{
     context::Context,
     errors::{Cause, CommandFailure, CommandResult},
@@ -55,7 +55,7 @@ Examples:
   quorid provisioning header audit --header-file header   the file has a line such as `Authorization: Bearer TOKEN`
   quorid provisioning header audit --remove";
 
-const TICK_EXAMPLES: &str = "\
+const MARK_DONE_EXAMPLES: &str = "\
 Examples:
   quorid provisioning mark-done ana gitea forum       after you have deactivated Ana's accounts in these apps
   quorid provisioning mark-done ana forum --undo";
@@ -90,14 +90,14 @@ const DELETE_EXAMPLES: &str = "\
 Examples:
   quorid provisioning delete wiki                accounts in the app are left unchanged";
 
-const RECEIPT_EXAMPLES: &str = "\
+const STATUS_EXAMPLES: &str = "\
 Examples:
   quorid provisioning status ana
   quorid provisioning status ana --wait         like `quorid user disable --wait`; also works after deletion
   quorid provisioning status ana --strict       also fails if manual steps remain";
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum DeliveryCommand {
+pub(crate) enum ProvisioningCommand {
     /// Adds a SCIM target or a webhook to an app
     #[command(after_help = CREATE_EXAMPLES)]
     Create(Box<ClientArgs<add::AddArgs>>),
@@ -141,11 +141,11 @@ pub(crate) enum DeliveryCommand {
     #[command(after_help = DELETE_EXAMPLES)]
     Delete(ClientArgs<Selection>),
     /// Shows which apps have confirmed an account's current state
-    #[command(name = "status", after_help = RECEIPT_EXAMPLES)]
-    Receipt(ClientArgs<receipt::ReceiptArgs>),
+    #[command(name = "status", after_help = STATUS_EXAMPLES)]
+    Status(ClientArgs<receipt::StatusArgs>),
     /// Marks apps as done on a user's offboarding checklist
-    #[command(name = "mark-done", after_help = TICK_EXAMPLES)]
-    Tick(ClientArgs<receipt::TickArgs>),
+    #[command(name = "mark-done", after_help = MARK_DONE_EXAMPLES)]
+    MarkDone(ClientArgs<receipt::MarkDoneArgs>),
 }
 
 #[derive(Args, Debug)]
@@ -154,7 +154,7 @@ pub(crate) struct AppArgs {
     app: String,
 }
 
-/// The receivers of an app, or one of them.
+/// An app's SCIM target and webhook, or one of them.
 #[derive(Args, Debug)]
 pub(crate) struct Selection {
     #[command(flatten)]
@@ -180,7 +180,7 @@ pub(crate) struct RewindArgs {
     revision: u64,
 }
 
-impl DeliveryCommand {
+impl ProvisioningCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::Create(c) => client(outer, *c, add::add),
@@ -205,8 +205,8 @@ impl DeliveryCommand {
             }),
             Self::Secret(c) => client(outer, c, add::replace_secret),
             Self::Delete(c) => client(outer, c, remove),
-            Self::Receipt(c) => client(outer, c, receipt::show),
-            Self::Tick(c) => client(outer, c, receipt::tick),
+            Self::Status(c) => client(outer, c, receipt::show),
+            Self::MarkDone(c) => client(outer, c, receipt::mark_done),
             Self::Header(c) => client(outer, c, add::replace_header),
             Self::Existing(c) => client(outer, c, show::existing),
         }
@@ -228,7 +228,7 @@ impl AppArgs {
 
 impl Selection {
     /// Reads the selected targets. Fails if there are none.
-    async fn receivers(&self, context: &Context) -> CommandResult<Vec<Receiver>> {
+    async fn targets(&self, context: &Context) -> CommandResult<Vec<Receiver>> {
         let mut targets = context.client.receivers(Some(&self.app.name())).await?;
         let mut kind = String::new();
         if let Some(protocol) = &self.protocol {
@@ -247,7 +247,7 @@ impl Selection {
 async fn control(selection: Selection, control: Control, context: &Context) -> CommandResult {
     let client = &context.client;
     let app = selection.app.name();
-    for target in selection.receivers(context).await? {
+    for target in selection.targets(context).await? {
         let changed = client.control_receiver(&app, &target.protocol, control.clone());
         show::summary(changed.await?, context)?;
     }
@@ -256,7 +256,7 @@ async fn control(selection: Selection, control: Control, context: &Context) -> C
 
 async fn approve(args: ApproveArgs, context: &Context) -> CommandResult {
     let selection = args.app.into_selection(Protocol::Scim);
-    let target = selection.receivers(context).await?.remove(0);
+    let target = selection.targets(context).await?.remove(0);
     let held = target.held + target.held_creations;
     if held == 0 || held > args.count {
         let what = if target.held_creations > 0 {
@@ -272,7 +272,7 @@ async fn approve(args: ApproveArgs, context: &Context) -> CommandResult {
 }
 
 async fn test(selection: Selection, context: &Context) -> CommandResult {
-    for Receiver { app, protocol, .. } in selection.receivers(context).await? {
+    for Receiver { app, protocol, .. } in selection.targets(context).await? {
         let name = selection.app.name();
         let findings = context.client.examine_receiver(&name, &protocol).await?;
         let target = format!("{app} ({protocol})");
@@ -297,7 +297,7 @@ async fn test(selection: Selection, context: &Context) -> CommandResult {
 }
 
 async fn remove(selection: Selection, context: &Context) -> CommandResult {
-    let targets = selection.receivers(context).await?;
+    let targets = selection.targets(context).await?;
     let names = Names::read(&context.client, Read::Stale).await?;
     let mut change = UpdateAccount::of(selection.app.name());
     for target in &targets {

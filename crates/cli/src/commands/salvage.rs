@@ -83,7 +83,7 @@ pub(crate) async fn run(args: SalvageChangesArgs, context: &Context) -> CommandR
         ));
     }
     for change in &difference.lost {
-        changes::line(change, context)?;
+        changes::print_line(change, context)?;
     }
     out.flush()?;
     let (Some(last), count) = (difference.lost.last(), difference.lost.len()) else {

@@ -20,7 +20,7 @@ On SIGTERM the server shuts down gracefully: a leader first transfers its leader
 
 /// Failure for invalid settings of a server. If a setting is missing and no configuration file was
 /// given, a hint names the usual configuration file.
-pub(crate) fn refused(error: &ServerConfigError, has_file: bool) -> CommandFailure {
+pub(crate) fn config_failure(error: &ServerConfigError, has_file: bool) -> CommandFailure {
     let failure = CommandFailure::from(error.clone());
     if !has_file && matches!(error, ServerConfigError::Missing { .. }) {
         failure.hint(hints::SERVER_CONFIG)
@@ -39,7 +39,7 @@ pub(crate) fn run(args: ServeArgs) -> CommandResult {
         }
         let message = format!("{error:#}");
         let failure = match error.downcast_ref::<ServerConfigError>() {
-            Some(error) => refused(error, has_file),
+            Some(error) => config_failure(error, has_file),
             None if has_service_manager() && quorid_server::serve::may_restart(&error) => {
                 CommandFailure::restart(message)
             }

@@ -20,8 +20,8 @@ use crate::{
         context::Context,
         errors::{CommandFailure, CommandResult},
         options::ConnectionOptions,
-        password::PasswordInputCliOptions,
-        record::{AccountCliOutput, SERVICE},
+        password::PasswordOptions,
+        record::{AccountRecord, SERVICE},
         run::{ClientArgs, client},
         terminal::escape,
     },
@@ -58,7 +58,7 @@ Examples:
   quorid service delete gitea                its tokens stay revoked, even if it is restored";
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum ServiceAccountCliCommand {
+pub(crate) enum ServiceCommand {
     /// Creates a service account and prints its UUID
     #[command(after_help = CREATE_EXAMPLES)]
     Create(ClientArgs<CreateServiceAccountArgs>),
@@ -88,7 +88,7 @@ pub(crate) struct CreateServiceAccountArgs {
     #[arg(value_name = "USERNAME")]
     login_name: String,
     #[command(flatten)]
-    password: PasswordInputCliOptions,
+    password: PasswordOptions,
     #[command(flatten)]
     attributes: InitialAttributes,
 }
@@ -105,7 +105,7 @@ pub(crate) struct ListServiceAccountsArgs {
 #[derive(Args, Debug)]
 pub(crate) struct ShowServiceAccountArgs {
     #[command(flatten)]
-    which: ServiceAccountNameArgs,
+    account: ServiceAccountNameArgs,
     #[command(flatten)]
     read: ConsistencyOptions,
 }
@@ -117,7 +117,7 @@ pub(crate) struct ServiceAccountNameArgs {
     login_name: String,
 }
 
-impl ServiceAccountCliCommand {
+impl ServiceCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::Create(c) => client(outer, c, async |args, context| {
@@ -132,7 +132,7 @@ impl ServiceAccountCliCommand {
             }),
             Self::Show(c) => client(outer, c, async |args, context| {
                 let read = args.read.read(context)?;
-                let service = require_service(&args.which.login_name, read, context).await?;
+                let service = require_service(&args.account.login_name, read, context).await?;
                 lookup::show(service, read, context).await
             }),
             Self::Modify(c) => client(outer, *c, async |args, context| {
@@ -160,7 +160,7 @@ async fn set_disabled(
 ) -> CommandResult {
     let service = require_service(&args.login_name, Read::Linearizable, context).await?;
     let account = disable::set_disabled(service, value, &context.client).await?;
-    AccountCliOutput::from(account).show(context)
+    AccountRecord::from(account).show(context)
 }
 
 /// Resolves a username or UUID. Fails if the account is a user instead of a service account.

@@ -59,7 +59,7 @@ pub(crate) struct CreateTokenArgs {
     account: String,
     /// Type of access that the token grants
     #[arg(long, value_enum, default_value = "read")]
-    scope: TokenScopeCliValue,
+    scope: TokenScope,
     /// Lifetime of the token, such as 90d or 12h [default: until it is revoked]
     #[arg(long, value_name = "TIME", value_parser = lifetime)]
     expires: Option<Duration>,
@@ -74,7 +74,7 @@ pub(crate) struct CreateTokenArgs {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum TokenScopeCliValue {
+enum TokenScope {
     /// Allow read-only access to the directory, for apps that log users in
     Read,
     /// Allow everything that the account can do, for apps that change accounts
@@ -117,7 +117,7 @@ async fn create(args: CreateTokenArgs, context: &Context) -> CommandResult {
         ..NewToken::of(context.user(&args.account).await?)
     };
     let created = context.client.create_token(new).await?;
-    let record = AccessTokenCliOutput::from(created.token.unwrap_or_default());
+    let record = TokenRecord::from(created.token.unwrap_or_default());
     context.out.note(&format!(
         "this token is shown only once; `quorid token revoke {}` revokes it",
         record.id
@@ -130,7 +130,7 @@ async fn create(args: CreateTokenArgs, context: &Context) -> CommandResult {
 }
 
 /// Columns of `quorid token list`. They show only the day of each time.
-pub(crate) const COLUMNS: &[TextColumn<AccessTokenCliOutput>] = &[
+pub(crate) const COLUMNS: &[TextColumn<TokenRecord>] = &[
     ("id", |token| token.id.clone()),
     ("account", |token| token.login_name.clone()),
     ("scope", |token| token.scope.clone()),
@@ -153,7 +153,7 @@ async fn list(args: ListTokensArgs, context: &Context) -> CommandResult {
         None => None,
     };
     let tokens = context.client.tokens(account.as_ref(), read);
-    let tokens = tokens.map_ok(AccessTokenCliOutput::from);
+    let tokens = tokens.map_ok(TokenRecord::from);
     context.out.table(tokens, COLUMNS).await
 }
 
@@ -193,7 +193,7 @@ pub(crate) fn lifetime(text: &str) -> Result<Duration, String> {
 
 /// Properties of an access token, with the same names as in the API.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct AccessTokenCliOutput {
+pub(crate) struct TokenRecord {
     id: String,
     account_id: String,
     login_name: String,
@@ -213,10 +213,10 @@ pub(crate) struct AccessTokenCliOutput {
 struct NewAccessTokenJson<'a> {
     token: &'a str,
     #[serde(flatten)]
-    record: AccessTokenCliOutput,
+    record: TokenRecord,
 }
 
-impl From<Token> for AccessTokenCliOutput {
+impl From<Token> for TokenRecord {
     fn from(token: Token) -> Self {
         Self {
             id: token.id,

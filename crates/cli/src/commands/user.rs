@@ -52,7 +52,7 @@ pub(crate) enum Verb {
 }
 
 #[derive(Debug, Subcommand)]
-pub(crate) enum AccountCommand {
+pub(crate) enum UserCommand {
     /// Lists the usernames of all users
     #[command(after_help = LIST_EXAMPLES)]
     List(ClientArgs<ListArgs>),
@@ -61,7 +61,7 @@ pub(crate) enum AccountCommand {
     Show(ClientArgs<lookup::LookupAccountArgs>),
     /// Lists users who have not logged in recently
     #[command(name = "inactive", after_help = inactive::EXAMPLES)]
-    Dormant(ClientArgs<inactive::InactiveArgs>),
+    Inactive(ClientArgs<inactive::InactiveArgs>),
     #[command(flatten)]
     Verb(Verb),
 }
@@ -75,7 +75,7 @@ pub(crate) struct ListArgs {
     read: ConsistencyOptions,
 }
 
-impl AccountCommand {
+impl UserCommand {
     pub(crate) fn run(self, outer: ConnectionOptions) -> ExitCode {
         match self {
             Self::List(c) => client(outer, c, async |args, context| {
@@ -84,7 +84,7 @@ impl AccountCommand {
                 get::usernames(AccountKinds::Persons, &filter, read, context).await
             }),
             Self::Show(c) => client(outer, c, lookup::run),
-            Self::Dormant(c) => client(outer, c, inactive::run),
+            Self::Inactive(c) => client(outer, c, inactive::run),
             Self::Verb(verb) => verb.run(outer),
         }
     }

@@ -20,7 +20,7 @@ use serde_json::Value;
 use crate::shared::{
     options::{ConnectionOptions, parse_duration},
     password,
-    settings::{EnvironmentVariables, ResolvedCliClientSettings, parse_config},
+    settings::{ClientSettings, EnvironmentVariables, parse_config},
 };
 
 const DOCUMENT_KIND: u8 = 7;
@@ -72,12 +72,7 @@ fn client_config(text: &str) {
     let path = PathBuf::from("/etc/client.toml");
     let environment = EnvironmentVariables(&|_| None);
     let settings = parse_config(&path, text).and_then(|file| {
-        ResolvedCliClientSettings::over_file(
-            ConnectionOptions::default(),
-            &environment,
-            Some(path),
-            file,
-        )
+        ClientSettings::over_file(ConnectionOptions::default(), &environment, Some(path), file)
     });
     match settings {
         Err(failure) => assert_ne!(failure.to_text(), ""),

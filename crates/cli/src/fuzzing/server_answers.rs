@@ -18,7 +18,7 @@ use crate::{
     shared::{
         destination::{csv_line, json_line},
         errors::CommandFailure,
-        record::AccountCliOutput,
+        record::AccountRecord,
         terminal::{STRONG, to_json},
     },
 };
@@ -62,7 +62,7 @@ fn decode(kind: u8, bytes: &[u8]) -> Result<(), DecodeError> {
             assert_harmless(&json(&status::to_json(&view, &members, None)));
         }
         _ => {
-            let record = AccountCliOutput::from(Account::decode(bytes)?);
+            let record = AccountRecord::from(Account::decode(bytes)?);
             let text = record.to_text();
             // Remove the program's own escape codes for bold type before checking the output for
             // control characters.

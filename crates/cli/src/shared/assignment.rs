@@ -67,7 +67,7 @@ impl InitialAttributes {
 
 /// Options that change attributes of an existing account or group.
 #[derive(Args, Debug)]
-pub(crate) struct AttributeChangeCliOptions {
+pub(crate) struct AttributeChangeOptions {
     /// Replace all values of an attribute with this value; repeat the option to set multiple values
     #[arg(long, value_name = "ATTRIBUTE=VALUE", value_parser = assignment)]
     set: Vec<AttributeAssignment>,
@@ -86,7 +86,7 @@ pub(crate) struct AttributeChangeCliOptions {
     posix: bool,
 }
 
-impl AttributeChangeCliOptions {
+impl AttributeChangeOptions {
     /// Returns the attribute edits in the order in which they take effect: clear, replace, add,
     /// remove, then assign a POSIX number.
     pub(crate) fn edits(self) -> Vec<AttributeEdit> {

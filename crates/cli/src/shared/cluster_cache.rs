@@ -23,7 +23,7 @@ const BYTES_MAX: u64 = 64 * 1024;
 
 /// Path and content of the client's cache file for one cluster.
 #[derive(Debug, Default)]
-pub(crate) struct ClientClusterCacheFile {
+pub(crate) struct ClusterCache {
     path: Option<PathBuf>,
     content: CacheEntry,
 }
@@ -35,7 +35,7 @@ struct CacheEntry {
     revision: u64,
 }
 
-impl ClientClusterCacheFile {
+impl ClusterCache {
     /// Loads the cache file of the cluster with these servers and this certificate authority.
     /// Another CA means another cluster, even at the same addresses.
     pub(crate) fn load(cache_dir: Option<PathBuf>, servers: &[String], ca: &[u8]) -> Self {
@@ -139,8 +139,8 @@ mod tests {
         list.iter().map(|server| (*server).to_owned()).collect()
     }
 
-    fn load(dir: &Path, ca: &[u8]) -> ClientClusterCacheFile {
-        ClientClusterCacheFile::load(Some(dir.to_owned()), &servers(&["one:1", "two:2"]), ca)
+    fn load(dir: &Path, ca: &[u8]) -> ClusterCache {
+        ClusterCache::load(Some(dir.to_owned()), &servers(&["one:1", "two:2"]), ca)
     }
 
     #[test]
@@ -179,6 +179,6 @@ mod tests {
     fn directory_that_cannot_be_written_is_no_failure() {
         let file = tempfile::NamedTempFile::new().unwrap();
         load(file.path(), b"ca").store(servers(&["three:3"]), 1);
-        ClientClusterCacheFile::load(None, &[], b"").store(servers(&["three:3"]), 1);
+        ClusterCache::load(None, &[], b"").store(servers(&["three:3"]), 1);
     }
 }

@@ -14,7 +14,7 @@ use crate::shared::{
 pub(crate) struct ConsistencyOptions {
     /// Read consistency: how up to date the data must be [default: linearizable]
     #[arg(long, value_enum, value_name = "LEVEL")]
-    consistency: Option<ReadConsistencyCliValue>,
+    consistency: Option<Consistency>,
     /// Read from any server that has applied at least this revision. To see revision numbers, use
     /// --output json
     #[arg(long, value_name = "REVISION")]
@@ -22,7 +22,7 @@ pub(crate) struct ConsistencyOptions {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum ReadConsistencyCliValue {
+enum Consistency {
     /// Includes every change acknowledged before the request; the leader must confirm this
     Linearizable,
     /// Like linearizable, but may be missing the latest logins; a server with a read lease responds
@@ -50,11 +50,11 @@ impl ConsistencyOptions {
     }
 
     pub(crate) fn is_leased(&self) -> bool {
-        self.consistency == Some(ReadConsistencyCliValue::Leased)
+        self.consistency == Some(Consistency::Leased)
     }
 
     fn level(&self, cached_revision: u64) -> CommandResult<Read> {
-        use ReadConsistencyCliValue::{Leased, Linearizable, Session, Stale};
+        use Consistency::{Leased, Linearizable, Session, Stale};
         match (self.consistency, self.min_revision) {
             (None | Some(Linearizable | Leased), None) => Ok(Read::Linearizable),
             (Some(Stale), None) => Ok(Read::Stale),
@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn level_and_revision_give_one_way_to_read() {
-        use ReadConsistencyCliValue::{Linearizable, Session, Stale};
+        use Consistency::{Linearizable, Session, Stale};
         for (consistency, min_revision, expected) in [
             (None, None, Some(Read::Linearizable)),
             (Some(Linearizable), None, Some(Read::Linearizable)),

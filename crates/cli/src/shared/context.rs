@@ -21,10 +21,10 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::shared::{
-    cluster_cache::{self, ClientClusterCacheFile},
+    cluster_cache::{self, ClusterCache},
     errors::{CommandFailure, CommandResult, hints},
     password,
-    settings::{CliLoginPasswordSource, ResolvedCliClientSettings, dir_of},
+    settings::{ClientSettings, LoginPassword, dir_of},
     terminal::{CliOutputWriter, escape},
 };
 
@@ -37,7 +37,7 @@ pub(crate) struct Context {
     /// File with the certificates of the cluster's CAs.
     pub(crate) ca: PathBuf,
     config: ClientConfig,
-    cache: ClientClusterCacheFile,
+    cache: ClusterCache,
     /// Whether the client authenticates, by an admin's certificate or as an account.
     pub(crate) is_authenticated: bool,
     /// Time-out of requests, if the user has set one.
@@ -70,7 +70,7 @@ impl Context {
 
     /// Reads the certificate files, asks for a password if one is needed, and creates the client.
     /// Does not connect to the cluster yet.
-    pub(crate) fn open(settings: &ResolvedCliClientSettings) -> CommandResult<Self> {
+    pub(crate) fn open(settings: &ClientSettings) -> CommandResult<Self> {
         if settings.servers.is_empty() {
             let why = "no server configured";
             let failure = missing_setting(settings, why, "servers", "127.0.0.1:7400");
@@ -83,7 +83,7 @@ impl Context {
         let ca = settings.ca.clone().unwrap_or_default();
         let ca_pem = fs::read(&ca).unwrap_or_default();
         let cache_dir = cluster_cache::cache_dir(&|name| env::var_os(name));
-        let cache = ClientClusterCacheFile::load(cache_dir, &settings.servers, &ca_pem);
+        let cache = ClusterCache::load(cache_dir, &settings.servers, &ca_pem);
         let servers = if settings.any_server {
             settings.servers.clone()
         } else {
@@ -231,7 +231,7 @@ fn delay_reporter(out: CliOutputWriter, deadline: Duration) -> OnDelay {
     })
 }
 
-fn load_tls(settings: &ResolvedCliClientSettings) -> CommandResult<ClientTls> {
+fn load_tls(settings: &ClientSettings) -> CommandResult<ClientTls> {
     let Some(ca) = settings.ca.clone() else {
         let why = "no CA certificate configured";
         return Err(missing_setting(settings, why, "ca", "certs/ca.crt"));
@@ -243,14 +243,14 @@ fn load_tls(settings: &ResolvedCliClientSettings) -> CommandResult<ClientTls> {
     })?)
 }
 
-fn credentials(settings: &ResolvedCliClientSettings) -> CommandResult<Option<Credentials>> {
+fn credentials(settings: &ClientSettings) -> CommandResult<Option<Credentials>> {
     let Some(username) = settings.user.clone() else {
         return Ok(None);
     };
     let password = match &settings.user_password {
-        CliLoginPasswordSource::Known(password) => password.clone(),
-        CliLoginPasswordSource::File(path) => password::from_file(path)?,
-        CliLoginPasswordSource::Ask => password::ask(
+        LoginPassword::Known(password) => password.clone(),
+        LoginPassword::File(path) => password::from_file(path)?,
+        LoginPassword::Ask => password::ask(
             &format!("Password for {username}: "),
             "--user-password-file or QUORID_USER_PASSWORD",
         )?,
@@ -262,7 +262,7 @@ fn credentials(settings: &ResolvedCliClientSettings) -> CommandResult<Option<Cre
 }
 
 fn missing_setting(
-    settings: &ResolvedCliClientSettings,
+    settings: &ClientSettings,
     what: &str,
     key: &str,
     example: &str,

@@ -110,7 +110,7 @@ impl LocalServerInstallation {
         let joining = fs::read_to_string(options.dir.join(JOINING)).ok();
         let is_resuming = invitation.is_some() && joining.as_deref() == invitation;
         if !is_resuming {
-            options.refuse_another()?;
+            options.check_no_other_server()?;
             options.remove_old_server(name)?;
         }
         let is_running = is_resuming && is_in_use(&options.data_dir);
@@ -297,7 +297,7 @@ impl ServerInstallOptions {
             .unwrap_or(if has_public_cert { 443 } else { 7400 })
     }
 
-    pub(crate) fn refuse_another(&self) -> CommandResult {
+    pub(crate) fn check_no_other_server(&self) -> CommandResult {
         let config = self.dir.join("quorid.toml");
         if config.exists() && !self.force {
             let config = config.display();

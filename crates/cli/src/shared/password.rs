@@ -22,7 +22,7 @@ const BYTES_MAX: u64 = 64 * 1024;
 
 /// Options for the password of an account.
 #[derive(Args, Clone, Debug, Default)]
-pub(crate) struct PasswordInputCliOptions {
+pub(crate) struct PasswordOptions {
     /// The account's password; omit the value to be prompted. A value given here is visible to
     /// every user on this host
     #[arg(long, value_name = "PASSWORD", num_args = 0..=1, group = "password-source")]
@@ -56,7 +56,7 @@ pub(crate) struct NewPasswordOptions {
 
 /// Source of a password: the terminal, an option, standard input or a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum PasswordInputSource {
+pub(crate) enum PasswordSource {
     /// The user types the password on the terminal, without echo.
     Ask,
     /// The password was given on the command line.
@@ -67,14 +67,14 @@ pub(crate) enum PasswordInputSource {
     File(PathBuf),
 }
 
-impl PasswordInputCliOptions {
-    pub(crate) fn source(&self) -> Option<PasswordInputSource> {
+impl PasswordOptions {
+    pub(crate) fn source(&self) -> Option<PasswordSource> {
         source(&self.password, self.password_stdin, &self.password_file)
     }
 }
 
 impl NewPasswordOptions {
-    pub(crate) fn source(&self) -> Option<PasswordInputSource> {
+    pub(crate) fn source(&self) -> Option<PasswordSource> {
         source(
             &self.new_password,
             self.new_password_stdin,
@@ -87,12 +87,12 @@ fn source(
     value: &Option<Option<String>>,
     standard_input: bool,
     file: &Option<PathBuf>,
-) -> Option<PasswordInputSource> {
+) -> Option<PasswordSource> {
     match (value, standard_input, file) {
-        (Some(Some(value)), _, _) => Some(PasswordInputSource::Value(value.clone())),
-        (Some(None), _, _) => Some(PasswordInputSource::Ask),
-        (None, true, _) => Some(PasswordInputSource::StandardInput),
-        (None, false, Some(path)) => Some(PasswordInputSource::File(path.clone())),
+        (Some(Some(value)), _, _) => Some(PasswordSource::Value(value.clone())),
+        (Some(None), _, _) => Some(PasswordSource::Ask),
+        (None, true, _) => Some(PasswordSource::StandardInput),
+        (None, false, Some(path)) => Some(PasswordSource::File(path.clone())),
         (None, false, None) => None,
     }
 }
@@ -111,12 +111,12 @@ pub(crate) struct PasswordPrompt<'a> {
 
 /// Reads a password from its source: the terminal, an option, standard input or a file.
 pub(crate) fn read(
-    source: PasswordInputSource,
+    source: PasswordSource,
     prompt: PasswordPrompt<'_>,
     out: CliOutputWriter,
 ) -> CommandResult<Password> {
     match source {
-        PasswordInputSource::Value(value) => {
+        PasswordSource::Value(value) => {
             let option = prompt.option;
             out.warn(&format!(
                 "a password on the command line is visible to every user on this host; use {option} without a value \
@@ -124,7 +124,7 @@ pub(crate) fn read(
             ));
             not_empty(value, option)
         }
-        PasswordInputSource::Ask => {
+        PasswordSource::Ask => {
             let alternatives = format!("{0}-stdin or {0}-file", prompt.option);
             let first = ask(prompt.text, &alternatives)?;
             if prompt.twice && ask("Confirm password: ", &alternatives)? != first {
@@ -132,8 +132,8 @@ pub(crate) fn read(
             }
             Ok(first)
         }
-        PasswordInputSource::StandardInput => from_line(&mut io::stdin().lock()),
-        PasswordInputSource::File(path) => from_file(&path),
+        PasswordSource::StandardInput => from_line(&mut io::stdin().lock()),
+        PasswordSource::File(path) => from_file(&path),
     }
 }
 
@@ -215,7 +215,7 @@ mod tests {
     #[derive(Debug, Parser)]
     struct PasswordOptionsTestParser {
         #[command(flatten)]
-        password: PasswordInputCliOptions,
+        password: PasswordOptions,
         #[command(flatten)]
         new_password: NewPasswordOptions,
     }
@@ -228,19 +228,19 @@ mod tests {
     fn each_option_is_its_source() {
         for (line, expected) in [
             ("", None),
-            ("--password", Some(PasswordInputSource::Ask)),
+            ("--password", Some(PasswordSource::Ask)),
             (
                 "--password secret",
-                Some(PasswordInputSource::Value("secret".to_owned())),
+                Some(PasswordSource::Value("secret".to_owned())),
             ),
             (
                 "--password=secret",
-                Some(PasswordInputSource::Value("secret".to_owned())),
+                Some(PasswordSource::Value("secret".to_owned())),
             ),
-            ("--password-stdin", Some(PasswordInputSource::StandardInput)),
+            ("--password-stdin", Some(PasswordSource::StandardInput)),
             (
                 "--password-file pw",
-                Some(PasswordInputSource::File("pw".into())),
+                Some(PasswordSource::File("pw".into())),
             ),
         ] {
             assert_eq!(parse(line).unwrap().password.source(), expected, "{line}");

@@ -19,7 +19,7 @@ use crate::shared::{
 
 /// Fields of an account, with the same names as in the API.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct AccountCliOutput {
+pub(crate) struct AccountRecord {
     login_name: String,
     real_name: String,
     /// Values of each attribute except the username and the full name, by the name of the
@@ -76,7 +76,7 @@ impl Stamps {
     }
 }
 
-impl From<Account> for AccountCliOutput {
+impl From<Account> for AccountRecord {
     fn from(account: Account) -> Self {
         Self {
             login_name: account.login_name,
@@ -120,7 +120,7 @@ fn in_export_order<'s, T>(
         .collect()
 }
 
-impl AccountCliOutput {
+impl AccountRecord {
     /// Converts an account that was requested together with its groups.
     pub(crate) fn with_groups(mut account: Account) -> Self {
         let groups = std::mem::take(&mut account.groups);
@@ -374,7 +374,7 @@ pub(crate) mod tests {
 
     #[test]
     fn each_value_of_an_attribute_has_a_line() {
-        let text = AccountCliOutput::from(with_attributes()).to_text();
+        let text = AccountRecord::from(with_attributes()).to_text();
         let text = anstream::adapter::strip_str(&text).to_string();
         assert!(
             text.contains(
@@ -402,7 +402,7 @@ pub(crate) mod tests {
             }],
             ..account("ana", "Ana")
         };
-        let record = AccountCliOutput::from(account);
+        let record = AccountRecord::from(account);
         let text = anstream::adapter::strip_str(&record.to_text()).to_string();
         let lines: Vec<_> = text
             .lines()
@@ -416,7 +416,7 @@ pub(crate) mod tests {
 
     #[test]
     fn text_has_all_fields_and_escapes_control_characters() {
-        let record = AccountCliOutput::from(account("ana", "A\u{1b}[2Jna"));
+        let record = AccountRecord::from(account("ana", "A\u{1b}[2Jna"));
         let text = anstream::adapter::strip_str(&record.to_text()).to_string();
         assert_eq!(
             text,
@@ -432,10 +432,10 @@ pub(crate) mod tests {
 
     #[test]
     fn values_have_the_order_of_the_columns_and_of_json() {
-        let record = AccountCliOutput::from(with_attributes());
+        let record = AccountRecord::from(with_attributes());
         let json = serde_json::to_value(&record).expect("a record is JSON");
         let schema = Schema::builtin();
-        let (columns, values) = (AccountCliOutput::columns(schema), record.values(schema));
+        let (columns, values) = (AccountRecord::columns(schema), record.values(schema));
         assert_eq!(columns.len(), values.len());
         for (column, value) in columns.into_iter().zip(values) {
             let in_json = match (json.get(column), json["attributes"].get(column)) {

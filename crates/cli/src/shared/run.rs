@@ -19,7 +19,7 @@ use super::{
     context::Context,
     errors::{CommandFailure, CommandResult, IntoCommandFailure as _},
     options::{CliOutputOptions, ConnectionOptions},
-    settings::{self, ResolvedCliClientSettings},
+    settings::{self, ClientSettings},
     terminal::{CliOutputWriter, ColorMode},
 };
 
@@ -67,9 +67,9 @@ fn run_client(options: ConnectionOptions, command: BoxedCommand) -> ExitCode {
     let early = CliOutputWriter {
         format: settings::early_format(&options, &environment),
     };
-    let settings = match ResolvedCliClientSettings::resolve(options, &environment) {
+    let settings = match ClientSettings::resolve(options, &environment) {
         Ok(settings) => settings,
-        Err(failure) => return ended(early, Err(failure)),
+        Err(failure) => return exit_code(early, Err(failure)),
     };
     settings.color.apply();
     log_to_stderr(settings.verbose, settings.color);
@@ -78,7 +78,7 @@ fn run_client(options: ConnectionOptions, command: BoxedCommand) -> ExitCode {
     };
     let runtime = match runtime() {
         Ok(runtime) => runtime,
-        Err(failure) => return ended(out, Err(failure)),
+        Err(failure) => return exit_code(out, Err(failure)),
     };
     let result = runtime.block_on(async {
         let context = Context::open(&settings)?;
@@ -99,7 +99,7 @@ fn run_client(options: ConnectionOptions, command: BoxedCommand) -> ExitCode {
     });
     // Stop the async runtime without waiting for tasks whose results are no longer needed.
     runtime.shutdown_background();
-    ended(out, result)
+    exit_code(out, result)
 }
 
 /// Starts the async runtime of a command.
@@ -138,10 +138,10 @@ pub(crate) fn local(
         ))),
         None => run(out),
     };
-    ended(out, result)
+    exit_code(out, result)
 }
 
-pub(crate) fn ended(out: CliOutputWriter, result: Result<(), CommandFailure>) -> ExitCode {
+pub(crate) fn exit_code(out: CliOutputWriter, result: Result<(), CommandFailure>) -> ExitCode {
     match result {
         Ok(()) => ExitCode::SUCCESS,
         Err(failure) => {

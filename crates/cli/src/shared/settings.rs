@@ -21,19 +21,19 @@ use crate::shared::{
 };
 
 /// Function that returns the value of an environment variable. Tests pass their own function.
-pub(crate) type EnvironmentVariableLookup<'a> = &'a dyn Fn(&str) -> Option<OsString>;
+pub(crate) type EnvLookup<'a> = &'a dyn Fn(&str) -> Option<OsString>;
 
 /// Settings of a client command, combined from the options, the environment and the configuration
 /// file.
 #[derive(Clone, Debug)]
-pub(crate) struct ResolvedCliClientSettings {
+pub(crate) struct ClientSettings {
     pub(crate) servers: Vec<String>,
     pub(crate) any_server: bool,
     pub(crate) ca: Option<PathBuf>,
     pub(crate) cert: Option<PathBuf>,
     pub(crate) key: Option<PathBuf>,
     pub(crate) user: Option<String>,
-    pub(crate) user_password: CliLoginPasswordSource,
+    pub(crate) user_password: LoginPassword,
     pub(crate) timeout: Option<Duration>,
     pub(crate) format: CliOutputFormat,
     pub(crate) color: ColorMode,
@@ -44,7 +44,7 @@ pub(crate) struct ResolvedCliClientSettings {
 
 /// Source of the password for the account as which the client logs in.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum CliLoginPasswordSource {
+pub(crate) enum LoginPassword {
     Ask,
     File(PathBuf),
     Known(Password),
@@ -95,10 +95,10 @@ impl ConfigFileDuration {
     }
 }
 
-impl ResolvedCliClientSettings {
+impl ClientSettings {
     pub(crate) fn resolve(
         options: ConnectionOptions,
-        environment: EnvironmentVariableLookup<'_>,
+        environment: EnvLookup<'_>,
     ) -> CommandResult<Self> {
         let env = EnvironmentVariables(environment);
         let (config, file) = read_config(options.config.clone(), &env)?;
@@ -127,13 +127,13 @@ impl ResolvedCliClientSettings {
             (None, None, None) => None,
         };
         let user_password = if let Some(path) = options.user_password_file {
-            CliLoginPasswordSource::File(path)
+            LoginPassword::File(path)
         } else if let Some(password) = env.text("QUORID_USER_PASSWORD")? {
-            CliLoginPasswordSource::Known(Password::from(password))
+            LoginPassword::Known(Password::from(password))
         } else if let Some(path) = path("QUORID_USER_PASSWORD_FILE", file.user_password_file) {
-            CliLoginPasswordSource::File(path)
+            LoginPassword::File(path)
         } else {
-            CliLoginPasswordSource::Ask
+            LoginPassword::Ask
         };
         let display = options.display;
         let mut settings = Self {
@@ -189,7 +189,7 @@ fn compare_credential_precedence(
 /// Output format for errors that occur before the client's settings are known.
 pub(crate) fn early_format(
     options: &ConnectionOptions,
-    environment: EnvironmentVariableLookup<'_>,
+    environment: EnvLookup<'_>,
 ) -> CliOutputFormat {
     let from_environment = EnvironmentVariables(environment).value_enum("QUORID_OUTPUT");
     let format = options.display.output.or(from_environment.ok().flatten());
@@ -197,7 +197,7 @@ pub(crate) fn early_format(
 }
 
 /// Default directory of the client's configuration file.
-pub(crate) fn usual_dir(environment: EnvironmentVariableLookup<'_>) -> Option<PathBuf> {
+pub(crate) fn default_config_dir(environment: EnvLookup<'_>) -> Option<PathBuf> {
     let env = EnvironmentVariables(environment);
     env.path("XDG_CONFIG_HOME")
         .filter(|path| path.is_absolute())
@@ -210,7 +210,7 @@ fn read_config(
     env: &EnvironmentVariables<'_>,
 ) -> CommandResult<(Option<PathBuf>, ClientConfigFile)> {
     let given = given.or(env.path("QUORID_CONFIG"));
-    let usual = || Some(usual_dir(env.0)?.join("client.toml"));
+    let usual = || Some(default_config_dir(env.0)?.join("client.toml"));
     let Some(path) = given.clone().or_else(usual) else {
         return Ok((None, ClientConfigFile::default()));
     };
@@ -271,7 +271,7 @@ fn duration(text: &str, source: &str) -> CommandResult<Duration> {
 }
 
 /// Environment variables of the process. An empty variable counts as not set.
-pub(crate) struct EnvironmentVariables<'a>(pub(crate) EnvironmentVariableLookup<'a>);
+pub(crate) struct EnvironmentVariables<'a>(pub(crate) EnvLookup<'a>);
 
 impl EnvironmentVariables<'_> {
     fn get(&self, name: &str) -> Option<OsString> {

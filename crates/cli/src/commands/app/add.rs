@@ -11,7 +11,7 @@ use quorid_plans::app::{
 use super::flags::FlagArgs;
 use crate::shared::{
     app::{
-        settings::{SsoAppSettingsOutput, show_preview},
+        settings::{AppSettings, show_preview},
         snippet::Issuer,
     },
     context::Context,
@@ -79,5 +79,5 @@ pub(super) async fn run(
     context.out.warn_all(&plan.warnings);
     let access = AppGroups::read(client, Read::Linearizable).await?;
     let app = plan.finish(prepared, client).await?;
-    SsoAppSettingsOutput::new(&issuer, &plan, &access, app).show(context)
+    AppSettings::new(&issuer, &plan, &access, app).show(context)
 }

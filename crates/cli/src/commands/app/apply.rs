@@ -10,7 +10,7 @@ use quorid_plans::app::{
 
 use crate::shared::{
     app::{
-        settings::{SsoAppSettingsOutput, report_failure, show_preview},
+        settings::{AppSettings, report_failure, show_preview},
         snippet::Issuer,
     },
     context::Context,
@@ -49,7 +49,7 @@ pub(super) async fn run(args: ApplyAppsArgs, context: &Context) -> CommandResult
     let executed = batch.execute(client, |plan, result| match result {
         Ok((app, access)) => {
             context.out.warn_all(&plan.warnings);
-            let settings = SsoAppSettingsOutput::new(&issuer, plan, access, app);
+            let settings = AppSettings::new(&issuer, plan, access, app);
             show(&settings, context)
         }
         Err(error) => report_failure(&plan.spec.name, error, context),
@@ -76,7 +76,7 @@ async fn preview(batch: &Batch, context: &Context) -> CommandResult {
 }
 
 /// Prints what was done to an app, and its client secret if it got one.
-fn show(settings: &SsoAppSettingsOutput, context: &Context) -> CommandResult {
+fn show(settings: &AppSettings, context: &Context) -> CommandResult {
     if context.out.is_json() {
         return settings.show(context);
     }

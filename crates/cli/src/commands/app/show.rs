@@ -19,7 +19,7 @@ use serde::Serialize;
 
 use crate::shared::{
     app::{
-        record::{SsoAppCliOutput, feature_level},
+        record::{AppRecord, feature_level},
         saml,
         secrets::{self, SecretRecord},
         snippet::{self, Issuer},
@@ -43,7 +43,7 @@ pub(crate) struct ShowAppArgs {
 #[derive(Serialize)]
 struct Output {
     #[serde(flatten)]
-    record: SsoAppCliOutput,
+    record: AppRecord,
     secrets: Vec<SecretRecord>,
     /// Names of the matching presets.
     presets: Vec<&'static str>,
@@ -83,7 +83,7 @@ pub(super) async fn run(args: ShowAppArgs, context: &Context) -> CommandResult {
         saml = sso.and_then(|sso| saml::Settings::for_app(&app, &sso));
     }
     let level = feature_level(&context.client).await;
-    let record = SsoAppCliOutput::new(app, &access, &apis, level);
+    let record = AppRecord::new(app, &access, &apis, level);
     let mut rows = record.rows(&secrets);
     rows.push("fits --preset", &presets.join(", "));
     let mut text = rows.to_text();

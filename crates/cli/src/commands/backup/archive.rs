@@ -49,7 +49,7 @@ pub(crate) struct ArchiveOptions {
 }
 
 /// The backups of one cluster in a bucket or a directory.
-pub(crate) struct Chosen {
+pub(crate) struct ClusterArchive {
     archive: Archive,
     lineage: Lineage,
     /// The labels of the cluster's timelines before a rollback.
@@ -101,7 +101,7 @@ impl ArchiveOptions {
 
     /// Selects the lineage to restore. Returns `None` for a backup file or a directory without
     /// backups.
-    pub(crate) fn choose(&self, location: &Path) -> CommandResult<Option<Chosen>> {
+    pub(crate) fn choose(&self, location: &Path) -> CommandResult<Option<ClusterArchive>> {
         let text = location.to_string_lossy();
         if !is_url(&text) && !location.is_dir() {
             if self.are_given() {
@@ -145,7 +145,7 @@ impl ArchiveOptions {
                     .into_iter()
                     .filter(|label| !lineage.is_abandoned && label.starts_with(&lineage.cluster))
                     .collect();
-                return Ok(Some(Chosen {
+                return Ok(Some(ClusterArchive {
                     archive,
                     lineage,
                     earlier_timelines,
@@ -163,7 +163,7 @@ impl ArchiveOptions {
     }
 }
 
-impl Chosen {
+impl ClusterArchive {
     /// Rebuilds the state inside a data directory. Shows the progress, and then what is lost.
     pub(crate) fn rebuild(
         &self,
@@ -285,7 +285,7 @@ fn until(text: &str) -> Result<Until, &'static str> {
     if let Ok(revision) = text.parse() {
         return Ok(Until::Revision(revision));
     }
-    let time = access::end(text).map_err(|_| EXPECTED)?;
+    let time = access::parse_end(text).map_err(|_| EXPECTED)?;
     let ms = time.seconds.saturating_mul(1000) + i64::from(time.nanos / 1_000_000);
     Ok(Until::Time(Time(u64::try_from(ms).map_err(|_| EXPECTED)?)))
 }

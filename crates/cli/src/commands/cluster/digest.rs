@@ -23,7 +23,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Digests of the servers' copies of the directory at one revision.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct DirectoryDigestsByServer {
+pub(crate) struct Digests {
     revision: u64,
     /// Name of each server that answered, with the digest of its copy of the directory. The digest
     /// is the one that `quorid check` prints. If clients changed the directory during the
@@ -46,7 +46,7 @@ pub(super) async fn compare(
     view: &ClusterView,
     members: &[ClusterMemberStatus],
     context: &Context,
-) -> CommandResult<DirectoryDigestsByServer> {
+) -> CommandResult<Digests> {
     let mut revision = highest_applied(members);
     for attempt in 0..ATTEMPTS_MAX {
         if attempt > 0 {
@@ -98,8 +98,8 @@ fn highest_applied(members: &[ClusterMemberStatus]) -> u64 {
     indexes.max().unwrap_or(0)
 }
 
-fn collect(members: &[ClusterMemberStatus], revision: u64) -> DirectoryDigestsByServer {
-    let mut digests = DirectoryDigestsByServer {
+fn collect(members: &[ClusterMemberStatus], revision: u64) -> Digests {
+    let mut digests = Digests {
         revision,
         by_server: Vec::new(),
         uses_checksums: answers(members).any(|(_, status)| status.applied_index != revision),
@@ -128,7 +128,7 @@ fn collect(members: &[ClusterMemberStatus], revision: u64) -> DirectoryDigestsBy
     digests
 }
 
-impl DirectoryDigestsByServer {
+impl Digests {
     fn are_equal(&self) -> bool {
         let distinct: BTreeSet<_> = self.by_server.iter().map(|(_, digest)| digest).collect();
         distinct.len() == 1
@@ -201,7 +201,7 @@ mod tests {
     use super::*;
     use crate::{commands::cluster::status::tests::member, shared::errors::CliExitCode};
 
-    fn digests(by_server: &[Option<&str>]) -> DirectoryDigestsByServer {
+    fn digests(by_server: &[Option<&str>]) -> Digests {
         let members: Vec<_> = by_server
             .iter()
             .zip(1..)

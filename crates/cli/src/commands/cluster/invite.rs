@@ -157,7 +157,7 @@ pub(crate) async fn server(args: InviteServerArgs, context: &Context) -> Command
                 format!("{name} has its certificate; after you start the server, run: {command}");
             return context.out.result(&next, escape(&line));
         }
-        let joined = inviter.while_held(join(&mode, &name, &request, context));
+        let joined = inviter.while_open(join(&mode, &name, &request, context));
         let error = match joined.await {
             Ok(view) => {
                 inviter.add_renewals(&name).await;

@@ -46,7 +46,7 @@ pub(super) async fn run(args: ShowLeaderArgs, context: &Context) -> CommandResul
     let name = escape(&leader.name);
     let address = escape(&leader.client_address);
     let text = format!("{name} {address} (term {})", view.term);
-    let report = LeaderCommandOutputLine::new(&view, LeaderInformationSource::Asked, None);
+    let report = LeaderReport::new(&view, LeaderSource::Asked, None);
     context.out.result(&report, text)
 }
 
@@ -55,13 +55,13 @@ async fn watch(context: &Context) -> CommandResult {
     let mut previous_reporter = None;
     while let Some(view) = changes.next().await {
         let source = match previous_reporter {
-            None => LeaderInformationSource::Asked,
-            Some(previous) if previous == view.answered_by => LeaderInformationSource::Pushed,
-            Some(previous) => LeaderInformationSource::AfterLossOf(server_name(&view, previous)),
+            None => LeaderSource::Asked,
+            Some(previous) if previous == view.answered_by => LeaderSource::Pushed,
+            Some(previous) => LeaderSource::AfterLossOf(server_name(&view, previous)),
         };
         previous_reporter = Some(view.answered_by);
         // Milliseconds only: more digits would suggest a precision that the clock does not have.
-        let report = LeaderCommandOutputLine::new(&view, source, Some(time_of_ms(now_ms())));
+        let report = LeaderReport::new(&view, source, Some(time_of_ms(now_ms())));
         context.out.result(&report, report.to_text())?;
     }
     Ok(())
@@ -69,7 +69,7 @@ async fn watch(context: &Context) -> CommandResult {
 
 /// How the client learned which server is the leader of the cluster.
 #[derive(Debug)]
-enum LeaderInformationSource {
+enum LeaderSource {
     /// A server named the leader when the client first asked it.
     Asked,
     /// The server that the client watches reported the change of leader without a further request.
@@ -82,7 +82,7 @@ enum LeaderInformationSource {
 /// One line of output of `quorid cluster leader`: the leader at a given time, and the server that
 /// reported it.
 #[derive(Debug, Serialize)]
-struct LeaderCommandOutputLine {
+struct LeaderReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     time: Option<String>,
     term: u64,
@@ -93,8 +93,8 @@ struct LeaderCommandOutputLine {
     how: String,
 }
 
-impl LeaderCommandOutputLine {
-    fn new(view: &ClusterView, how: LeaderInformationSource, time: Option<String>) -> Self {
+impl LeaderReport {
+    fn new(view: &ClusterView, how: LeaderSource, time: Option<String>) -> Self {
         let leader = leader_of(view);
         Self {
             time,
@@ -103,9 +103,9 @@ impl LeaderCommandOutputLine {
             address: leader.map(|server| server.client_address.clone()),
             told_by: server_name(view, view.answered_by),
             how: match how {
-                LeaderInformationSource::Asked => "asked".to_owned(),
-                LeaderInformationSource::Pushed => "pushed".to_owned(),
-                LeaderInformationSource::AfterLossOf(name) => {
+                LeaderSource::Asked => "asked".to_owned(),
+                LeaderSource::Pushed => "pushed".to_owned(),
+                LeaderSource::AfterLossOf(name) => {
                     format!("asked after {name} stopped responding")
                 }
             },
@@ -164,15 +164,14 @@ mod tests {
     #[test]
     fn a_line_has_time_term_leader_and_source() {
         let time = || Some("2026-11-22T11:00:00Z".to_owned());
-        let told =
-            LeaderCommandOutputLine::new(&view(1, 1), LeaderInformationSource::Pushed, time());
+        let told = LeaderReport::new(&view(1, 1), LeaderSource::Pushed, time());
         assert_eq!(
             told.to_text(),
             "2026-11-22T11:00:00Z  term 4  leader s1 (one:7400)  reported by s1 (pushed)"
         );
-        let told = LeaderCommandOutputLine::new(
+        let told = LeaderReport::new(
             &view(0, 9),
-            LeaderInformationSource::AfterLossOf("s1".to_owned()),
+            LeaderSource::AfterLossOf("s1".to_owned()),
             time(),
         );
         assert_eq!(

@@ -33,7 +33,7 @@ certificate. Certificates issued later are valid. A server shuts down if its own
 pub(crate) struct RevokeCertificatesArgs {
     /// Whether to revoke server or admin certificates
     #[arg(requires = "name")]
-    role: Option<RevokedHolderRoleOption>,
+    role: Option<HolderRole>,
     /// Name of the server or admin whose certificates are revoked
     name: Option<String>,
     /// Do not revoke this certificate or any issued after it
@@ -44,25 +44,25 @@ pub(crate) struct RevokeCertificatesArgs {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum RevokedHolderRoleOption {
+enum HolderRole {
     Server,
     #[value(name = "admin")]
-    Operator,
+    Admin,
 }
 
-impl RevokedHolderRoleOption {
+impl HolderRole {
     /// The holder as a certificate names it.
     fn label(self, name: &str) -> String {
         match self {
             Self::Server => format!("server {name}"),
-            Self::Operator => format!("operator {name}"),
+            Self::Admin => format!("operator {name}"),
         }
     }
 
     fn holder(self, name: String) -> Holder {
         match self {
             Self::Server => Holder::Server(name),
-            Self::Operator => Holder::Operator(name),
+            Self::Admin => Holder::Operator(name),
         }
     }
 }
@@ -72,8 +72,8 @@ pub(super) async fn run(args: RevokeCertificatesArgs, context: &Context) -> Comm
         (Some(role), Some(name)) => {
             if args.except.is_none() {
                 let effect = match role {
-                    RevokedHolderRoleOption::Server => "stops",
-                    RevokedHolderRoleOption::Operator => "is locked out",
+                    HolderRole::Server => "stops",
+                    HolderRole::Admin => "is locked out",
                 };
                 let consequence = format!("{name} {effect} until it has a new certificate");
                 args.confirmation.require(&consequence, context).await?;

@@ -9,7 +9,7 @@ use quorid_lab::table::{TextTable, bytes};
 use quorid_net::certs::CertPaths;
 use serde_json::{Value, json};
 
-use super::digest::{self, DirectoryDigestsByServer};
+use super::digest::{self, Digests};
 use crate::{
     commands::cluster::invite::host_of,
     shared::{
@@ -474,7 +474,7 @@ impl FeatureLevels {
 pub(crate) fn to_json(
     view: &ClusterView,
     members: &[ClusterMemberStatus],
-    digests: Option<&DirectoryDigestsByServer>,
+    digests: Option<&Digests>,
 ) -> Value {
     let committed = committed(members);
     let servers: Vec<_> = members

@@ -9,7 +9,7 @@ use quorid_formats::{AccountFileFormat, groups::GroupField};
 
 use crate::{
     commands::{
-        export::{ExportFileCliOptions, with_members},
+        export::{ExportFileOptions, with_members},
         schema,
     },
     shared::{
@@ -43,7 +43,7 @@ members, member_groups and attributes, or an array of such objects.
 
 If anything is rejected, the rest is still imported and the exit code is 7.";
 
-pub(super) async fn export(args: ExportFileCliOptions, context: &Context) -> CommandResult {
+pub(super) async fn export(args: ExportFileOptions, context: &Context) -> CommandResult {
     let format = args.format(AccountFileFormat::Jsonl)?;
     let read = args.read.read(context)?;
     let schema = match format {

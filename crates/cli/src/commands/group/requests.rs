@@ -1,4 +1,4 @@
-//! `quorid group request`, `withdraw`, `requests`, `approve` and `refuse`.
+//! `quorid group request`, `withdraw`, `requests`, `approve` and `deny`.
 
 use clap::Args;
 use quorid_api::GroupName;
@@ -67,7 +67,7 @@ pub(super) async fn approve(args: AnswerArgs, context: &Context) -> CommandResul
     context.report("approved", name, text)
 }
 
-pub(super) async fn refuse(args: AnswerArgs, context: &Context) -> CommandResult {
+pub(super) async fn deny(args: AnswerArgs, context: &Context) -> CommandResult {
     let name = &args.login_name;
     let group = GroupName::meant_by(&args.group_name);
     let user = context.user(name).await?;

@@ -11,7 +11,7 @@ use quorid_plans::import::{
     report::{GROUP, Recorder, Rejection, Report as _},
 };
 
-use super::{AccountFileFormat, FilePosition, report::ImportProgressReporter, source};
+use super::{AccountFileFormat, FilePosition, report::ImportReporter, source};
 use crate::{
     commands::schema,
     shared::{
@@ -72,7 +72,7 @@ pub(crate) async fn import_groups(args: ImportGroupsArgs, context: &Context) -> 
         creates_groups: true,
         rejects_denied: false,
     };
-    let report = ImportProgressReporter::new(context.out, &origin, None, args.dry_run)?;
+    let report = ImportReporter::new(context.out, &origin, None, args.dry_run)?;
     let mut report = Recorder::new(report, &import);
     report.only_groups = true;
     report.ignored = rules.ignored_others();

@@ -43,7 +43,7 @@ use self::{
 };
 use super::{
     AccountImportOptions, SourceInfo,
-    report::{ImportProgressReporter, LINES},
+    report::{ImportReporter, LINES},
 };
 use crate::{
     commands::schema,
@@ -54,7 +54,7 @@ use crate::{
     },
 };
 
-type Report = Recorder<ImportProgressReporter>;
+type Report = Recorder<ImportReporter>;
 
 pub(crate) const EXAMPLES: &str = "\
 Examples:
@@ -106,7 +106,7 @@ pub(crate) struct KeycloakArgs {
     #[arg(long, value_name = "NUMBER")]
     approve: Option<usize>,
     #[command(flatten)]
-    how: AccountImportOptions,
+    options: AccountImportOptions,
 }
 
 pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult {
@@ -117,7 +117,7 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     }
     let (export, survey) = Export::open(&args.path, args.realm.as_deref())?;
     let schema = schema::load_schema(context).await?;
-    let mut site = Site::new(&export.realm, &survey, &args.how.columns(schema, true)?);
+    let mut site = Site::new(&export.realm, &survey, &args.options.columns(schema, true)?);
     let skipped = &args.without_providers;
     site.providers
         .retain(|provider| !skipped.contains(&provider.record.source_name));
@@ -126,13 +126,13 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     let mut import = Import {
         // Do not record a draft: without the realm's groups and clients, the reported effects on
         // access would be wrong.
-        client: if args.how.dry_run {
+        client: if args.options.dry_run {
             context.client.dry_run()
         } else {
             context.client.clone()
         },
         schema: schema.clone(),
-        in_flight: usize::from(args.how.in_flight),
+        in_flight: usize::from(args.options.in_flight),
         update: true,
         creates_groups: true,
         rejects_denied: false,
@@ -152,11 +152,11 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
     }
     context.out.warn_all(&site.notes);
     warn_about_session_limits(&site, context).await?;
-    let claimed_attributes = add_attributes(&site, schema, args.how.dry_run, context).await?;
+    let claimed_attributes = add_attributes(&site, schema, args.options.dry_run, context).await?;
     // Read the schema again, because it now has the added attributes.
     let schema = schema::load_schema(context).await?;
     let rules = UserRules {
-        columns: args.how.columns(schema, true)?,
+        columns: args.options.columns(schema, true)?,
         owner,
         trusts_addresses: args.trust_addresses,
         other_passkey_hosts,
@@ -171,8 +171,8 @@ pub(crate) async fn run(args: KeycloakArgs, context: &Context) -> CommandResult 
         bytes: Some(export.bytes()),
         unit: LINES,
     };
-    let rejected = args.how.open_rejected().await?;
-    let mut report = ImportProgressReporter::new(context.out, &origin, rejected, args.how.dry_run)?;
+    let rejected = args.options.open_rejected().await?;
+    let mut report = ImportReporter::new(context.out, &origin, rejected, args.options.dry_run)?;
     report.hides_unchanged = true;
     report.begin_sync();
     let mut report = Recorder::new(report, &import);

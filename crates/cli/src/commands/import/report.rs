@@ -92,7 +92,7 @@ struct SyncResults {
 }
 
 /// Counts the results of an import and prints them.
-pub(super) struct ImportProgressReporter {
+pub(super) struct ImportReporter {
     out: CliOutputWriter,
     progress: ProgressBar,
     started: Instant,
@@ -127,7 +127,7 @@ pub(super) struct ImportProgressReporter {
     file: Option<CliOutputDestination>,
 }
 
-impl ImportProgressReporter {
+impl ImportReporter {
     pub(super) fn new(
         out: CliOutputWriter,
         origin: &SourceInfo,
@@ -395,7 +395,7 @@ impl ImportProgressReporter {
     }
 }
 
-impl Report for ImportProgressReporter {
+impl Report for ImportReporter {
     type Error = CommandFailure;
 
     /// A dry run also prints what importing the line would do.
@@ -591,7 +591,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("rejected.csv");
         let file = CliOutputDestination::open(Some(&path), true).await.unwrap();
-        let mut report = ImportProgressReporter::new(
+        let mut report = ImportReporter::new(
             CliOutputWriter::default(),
             &origin(Some(10)),
             Some(file),
@@ -615,8 +615,7 @@ mod tests {
     #[test]
     fn import_that_stopped_says_how_far_it_got() {
         let mut report =
-            ImportProgressReporter::new(CliOutputWriter::default(), &origin(None), None, false)
-                .unwrap();
+            ImportReporter::new(CliOutputWriter::default(), &origin(None), None, false).unwrap();
         report.count(FilePosition { line: 2, bytes: 5 }, Effect::Created);
         let abort_error = CommandFailure::partly_done(Cause::TruncatedFile, "line 3: cut off");
         let failure = report.finish("`x.csv`", Some(abort_error)).unwrap_err();

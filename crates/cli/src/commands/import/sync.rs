@@ -14,7 +14,7 @@ use quorid_plans::{
 };
 use tokio::{sync::oneshot, time::timeout};
 
-use super::{AccountImportFileReader, report::ImportProgressReporter, source::show_warnings};
+use super::{AccountImportFileReader, report::ImportReporter, source::show_warnings};
 use crate::shared::{errors::CommandResult, terminal::CliOutputWriter};
 
 /// Time limit for storing the result. The sync may just have failed for lack of a leader.
@@ -87,7 +87,7 @@ pub(super) async fn run(
     options: &SyncOptions,
     lines: Reader,
     import: &Import,
-    report: &mut Recorder<ImportProgressReporter>,
+    report: &mut Recorder<ImportReporter>,
     out: CliOutputWriter,
 ) -> CommandResult {
     let name = source.id.strip_prefix("import:").map(str::to_owned);
@@ -107,7 +107,7 @@ async fn plan_and_apply(
     options: &SyncOptions,
     mut lines: Reader,
     import: &Import,
-    report: &mut Recorder<ImportProgressReporter>,
+    report: &mut Recorder<ImportReporter>,
     out: CliOutputWriter,
 ) -> CommandResult {
     let mode = source.mode;

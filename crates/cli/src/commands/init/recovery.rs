@@ -127,7 +127,7 @@ impl RecoveryOptions {
             wants_new_ca: self.new_ca,
         };
         if let Some(chosen) = self.archive.choose(file)? {
-            install_options.refuse_another()?;
+            install_options.check_no_other_server()?;
             let keys = self.keys.keys_or_ask()?.unwrap_or_default();
             let rebuilt = chosen.rebuild(&keys, &install_options.data_dir, out)?;
             return Ok(Some(source(keys, rebuilt.summary.clone(), Some(rebuilt))));

@@ -47,7 +47,7 @@ pub(crate) struct AddArgs {
 #[derive(Args, Debug)]
 pub(crate) struct SecretArgs {
     #[command(flatten)]
-    receiver: Selection,
+    selection: Selection,
     /// File with the new secret. If omitted, a webhook secret is generated
     #[arg(long, value_name = "FILE")]
     secret_file: Option<PathBuf>,
@@ -129,7 +129,7 @@ pub(super) async fn add(args: AddArgs, context: &Context) -> CommandResult {
 }
 
 pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> CommandResult {
-    let targets = args.receiver.receivers(context).await?;
+    let targets = args.selection.targets(context).await?;
     let protocol = match targets.as_slice() {
         [target] => Protocol::parse(&target.protocol),
         _ => None,
@@ -139,7 +139,7 @@ pub(super) async fn replace_secret(args: SecretArgs, context: &Context) -> Comma
             .hint("--protocol scim, or --protocol webhook")
     })?;
     let secret = Secret::read(protocol, args.secret_file.as_deref())?;
-    let app = args.receiver.app.name();
+    let app = args.selection.app.name();
     let control = Control::Secret(secret.text.clone());
     let target = context
         .client

@@ -21,7 +21,7 @@ use crate::shared::{
 const DEFAULT_WAIT: Duration = Duration::from_secs(30);
 
 #[derive(Args, Debug)]
-pub(crate) struct ReceiptArgs {
+pub(crate) struct StatusArgs {
     /// Username, email address or UUID of the account; deleted accounts are also accepted
     #[arg(value_name = "USERNAME")]
     login_name: String,
@@ -35,7 +35,7 @@ pub(crate) struct ReceiptArgs {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct TickArgs {
+pub(crate) struct MarkDoneArgs {
     /// Username, email address or UUID of the disabled, expired or deleted user
     #[arg(value_name = "USERNAME")]
     login_name: String,
@@ -49,7 +49,7 @@ pub(crate) struct TickArgs {
 
 /// An account's status in provisioned apps (`receipt`) and in all other apps (`by_hand`).
 #[derive(Serialize)]
-pub(crate) struct Receipt {
+pub(crate) struct Checklist {
     pub(crate) receipt: Vec<Line>,
     pub(crate) by_hand: Vec<Line>,
     #[serde(skip)]
@@ -132,7 +132,7 @@ impl Line {
     }
 }
 
-impl Receipt {
+impl Checklist {
     fn new(receipt: proto::Receipt, username: &str) -> Self {
         Self {
             receipt: receipt.confirmations.into_iter().map(Line::from).collect(),
@@ -195,13 +195,13 @@ impl Receipt {
     }
 }
 
-pub(super) async fn show(args: ReceiptArgs, context: &Context) -> CommandResult {
+pub(super) async fn show(args: StatusArgs, context: &Context) -> CommandResult {
     let account = context.user(&args.login_name).await?;
     let receipt = if args.wait {
-        Receipt::wait(&account, &args.login_name, false, context).await?
+        Checklist::wait(&account, &args.login_name, false, context).await?
     } else {
         let status = context.client.receipt(&account, Duration::ZERO).await?;
-        Receipt::new(status, &args.login_name)
+        Checklist::new(status, &args.login_name)
     };
     context.show(&receipt, receipt.to_text())?;
     receipt.check()?;
@@ -213,13 +213,13 @@ pub(super) async fn show(args: ReceiptArgs, context: &Context) -> CommandResult 
     Ok(())
 }
 
-pub(super) async fn tick(args: TickArgs, context: &Context) -> CommandResult {
+pub(super) async fn mark_done(args: MarkDoneArgs, context: &Context) -> CommandResult {
     let account = context.user(&args.login_name).await?;
     let mut receipt = proto::Receipt::default();
     for app in &args.apps {
         let app = AccountName::meant_by(app);
         receipt = context.client.tick_off(&account, &app, !args.undo).await?;
     }
-    let receipt = Receipt::new(receipt, &args.login_name);
+    let receipt = Checklist::new(receipt, &args.login_name);
     context.show(&receipt, receipt.to_text())
 }

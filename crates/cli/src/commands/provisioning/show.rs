@@ -89,7 +89,7 @@ pub(super) async fn list(_: NoArgs, context: &Context) -> CommandResult {
 }
 
 pub(super) async fn show(selection: Selection, context: &Context) -> CommandResult {
-    for target in selection.receivers(context).await? {
+    for target in selection.targets(context).await? {
         context.show(&target, describe(&target))?;
     }
     Ok(())
@@ -97,7 +97,7 @@ pub(super) async fn show(selection: Selection, context: &Context) -> CommandResu
 
 pub(super) async fn plan(selection: Selection, context: &Context) -> CommandResult {
     let mut counts = BTreeMap::<String, u64>::new();
-    for Receiver { protocol, .. } in selection.receivers(context).await? {
+    for Receiver { protocol, .. } in selection.targets(context).await? {
         let app = selection.app.name();
         let mut planned = pin!(context.client.planned_deliveries(&app, &protocol));
         while let Some(step) = planned.try_next().await? {

@@ -44,7 +44,7 @@ pub(super) async fn redo(
         difference,
         new_ids: created.map(|effect| (effect.id.clone(), None)).collect(),
         warnings: directory_changes
-            .map(|change| format!("{}: repeat this manually", changes::what(change)))
+            .map(|change| format!("{}: repeat this manually", changes::summary(change)))
             .collect(),
     };
     // Order matters. Deletions and renames come first, to free names that new objects may need.

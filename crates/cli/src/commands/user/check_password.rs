@@ -9,8 +9,8 @@ use crate::{
         consistency::ConsistencyOptions,
         context::Context,
         errors::CommandResult,
-        password::{PasswordInputCliOptions, PasswordInputSource},
-        record::AccountCliOutput,
+        password::{PasswordOptions, PasswordSource},
+        record::AccountRecord,
         terminal::escape,
     },
 };
@@ -26,13 +26,13 @@ pub(crate) struct CheckPasswordArgs {
     #[arg(value_name = "USERNAME")]
     login_name: String,
     #[command(flatten)]
-    password: PasswordInputCliOptions,
+    password: PasswordOptions,
     #[command(flatten)]
     read: ConsistencyOptions,
 }
 
 pub(crate) async fn run(args: CheckPasswordArgs, context: &Context) -> CommandResult {
-    let source = args.password.source().unwrap_or(PasswordInputSource::Ask);
+    let source = args.password.source().unwrap_or(PasswordSource::Ask);
     let password = read_current_password(source, &args.login_name, context)?;
     let name = AccountName::meant_by(&args.login_name);
     let read = args.read.read(context)?;
@@ -42,5 +42,5 @@ pub(crate) async fn run(args: CheckPasswordArgs, context: &Context) -> CommandRe
         "the password is correct for {}",
         escape(&account.login_name)
     );
-    context.show(&AccountCliOutput::from(account), text)
+    context.show(&AccountRecord::from(account), text)
 }

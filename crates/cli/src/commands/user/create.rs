@@ -13,8 +13,8 @@ use crate::{
         assignment::{InitialAttributes, looks_like_assignment},
         context::Context,
         errors::{CommandFailure, CommandResult},
-        password::{self, PasswordInputCliOptions, PasswordPrompt},
-        record::AccountCliOutput,
+        password::{self, PasswordOptions, PasswordPrompt},
+        record::AccountRecord,
         terminal::escape,
     },
 };
@@ -43,7 +43,7 @@ pub(crate) struct CreateAccountArgs {
     #[arg(long, conflicts_with = "real_name")]
     service: bool,
     #[command(flatten)]
-    password: PasswordInputCliOptions,
+    password: PasswordOptions,
     #[command(flatten)]
     attributes: InitialAttributes,
     /// Email the user an invitation to set up a passkey or a password; requires --set email=ADDRESS
@@ -58,7 +58,7 @@ impl CreateAccountArgs {
     /// Arguments of `quorid create` for a service account.
     pub(crate) fn service(
         username: String,
-        password: PasswordInputCliOptions,
+        password: PasswordOptions,
         attributes: InitialAttributes,
     ) -> Self {
         Self {
@@ -114,7 +114,7 @@ pub(crate) async fn run(args: CreateAccountArgs, context: &Context) -> CommandRe
         ..NewAccount::default()
     };
     let account = context.client(args.dry_run).create_account(new).await?;
-    let record = AccountCliOutput::from(account);
+    let record = AccountRecord::from(account);
     if context.out.is_json() || args.dry_run {
         record.show(context)?;
     } else {

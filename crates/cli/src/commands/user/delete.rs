@@ -5,7 +5,7 @@ use quorid_api::DeleteAccount;
 
 use crate::{
     commands::user::modify::{read_current_password, with_current_password},
-    shared::{context::Context, errors::CommandResult, password::PasswordInputCliOptions},
+    shared::{context::Context, errors::CommandResult, password::PasswordOptions},
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -20,7 +20,7 @@ pub(crate) struct DeleteAccountArgs {
     #[arg(value_name = "USERNAME")]
     login_name: String,
     #[command(flatten)]
-    password: PasswordInputCliOptions,
+    password: PasswordOptions,
     /// Delete the account only if it still has this etag, as shown by `lookup`
     #[arg(long)]
     etag: Option<String>,
@@ -34,7 +34,7 @@ impl DeleteAccountArgs {
     pub(crate) fn for_account(username: String) -> Self {
         Self {
             login_name: username,
-            password: PasswordInputCliOptions::default(),
+            password: PasswordOptions::default(),
             etag: None,
             dry_run: false,
         }

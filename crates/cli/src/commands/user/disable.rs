@@ -10,7 +10,7 @@ use quorid_plans::{
 use serde_json::json;
 
 use crate::{
-    commands::provisioning::Receipt,
+    commands::provisioning::Checklist,
     shared::{
         context::Context,
         errors::CommandResult,
@@ -72,7 +72,7 @@ pub(crate) async fn disable(args: DisableArgs, context: &Context) -> CommandResu
     let receipt = async || {
         let was_just_disabled = account.etag == Revision(revision).etag();
         let id = AccountName::meant_by(&account.id);
-        let receipt = Receipt::wait(&id, &account.login_name, was_just_disabled, context).await;
+        let receipt = Checklist::wait(&id, &account.login_name, was_just_disabled, context).await;
         receipt.map_err(|failure| failure.after(&format!("{username} is disabled")))
     };
     if context.out.is_json() {

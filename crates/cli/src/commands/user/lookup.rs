@@ -4,8 +4,7 @@ use clap::Args;
 use quorid_api::{AccountName, Read};
 
 use crate::shared::{
-    consistency::ConsistencyOptions, context::Context, errors::CommandResult,
-    record::AccountCliOutput,
+    consistency::ConsistencyOptions, context::Context, errors::CommandResult, record::AccountRecord,
 };
 
 pub(crate) const EXAMPLES: &str = "\
@@ -33,5 +32,5 @@ pub(crate) async fn run(args: LookupAccountArgs, context: &Context) -> CommandRe
 /// Shows an account by its username or UUID.
 pub(crate) async fn show(name: AccountName, read: Read, context: &Context) -> CommandResult {
     let account = context.client.get_account_with_groups(&name, read).await?;
-    AccountCliOutput::with_groups(account).show(context)
+    AccountRecord::with_groups(account).show(context)
 }

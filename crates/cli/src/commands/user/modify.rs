@@ -8,13 +8,11 @@ use quorid_plans::{
 };
 
 use crate::shared::{
-    assignment::AttributeChangeCliOptions,
+    assignment::AttributeChangeOptions,
     context::Context,
     errors::{CommandFailure, CommandResult},
-    password::{
-        self, NewPasswordOptions, PasswordInputCliOptions, PasswordInputSource, PasswordPrompt,
-    },
-    record::AccountCliOutput,
+    password::{self, NewPasswordOptions, PasswordOptions, PasswordPrompt, PasswordSource},
+    record::AccountRecord,
     terminal::escape,
 };
 
@@ -39,9 +37,9 @@ pub(crate) struct ModifyAccountArgs {
     #[arg(long = "full-name", value_name = "NAME")]
     real_name: Option<String>,
     #[command(flatten)]
-    attributes: AttributeChangeCliOptions,
+    attributes: AttributeChangeOptions,
     #[command(flatten)]
-    password: PasswordInputCliOptions,
+    password: PasswordOptions,
     #[command(flatten)]
     new_password: NewPasswordOptions,
     /// Modify the account only if it still has this etag, as shown by `lookup`
@@ -99,7 +97,7 @@ pub(crate) async fn run(args: ModifyAccountArgs, context: &Context) -> CommandRe
     context.out.warn_all(warnings.0);
     let warnings = after_renaming(&args.old_login_name, &account, &context.client).await;
     context.out.warn_all(warnings);
-    AccountCliOutput::from(account).show(context)
+    AccountRecord::from(account).show(context)
 }
 
 /// Sends a change of an account with its current password, if one is given. If the server requires
@@ -113,7 +111,7 @@ pub(crate) async fn with_current_password<T>(
     let may_ask = given.is_none() && password::can_ask();
     match send(given).await {
         Err(Error::Rejected(why)) if may_ask && why.reason == Reason::PasswordNeeded => {
-            let password = read_current_password(PasswordInputSource::Ask, username, context)?;
+            let password = read_current_password(PasswordSource::Ask, username, context)?;
             Ok(send(Some(password)).await?)
         }
         result => Ok(result?),
@@ -122,7 +120,7 @@ pub(crate) async fn with_current_password<T>(
 
 /// Reads the account's current password from the given source.
 pub(crate) fn read_current_password(
-    source: PasswordInputSource,
+    source: PasswordSource,
     username: &str,
     context: &Context,
 ) -> CommandResult<Password> {
@@ -135,7 +133,7 @@ pub(crate) fn read_current_password(
 }
 
 fn read_new_password(
-    source: PasswordInputSource,
+    source: PasswordSource,
     username: &str,
     context: &Context,
 ) -> CommandResult<Password> {

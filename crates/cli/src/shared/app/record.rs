@@ -31,7 +31,7 @@ use crate::shared::record::{Fields, by_name, if_empty};
 
 /// An app, as its service account describes it.
 #[derive(Debug, Serialize)]
-pub(crate) struct SsoAppCliOutput {
+pub(crate) struct AppRecord {
     /// Name of the app, which is a client id.
     pub(crate) name: String,
     id: String,
@@ -114,7 +114,7 @@ pub(crate) async fn feature_level(client: &Client) -> FeatureLevel {
     FeatureLevel::OLDEST_SERVED
 }
 
-impl SsoAppCliOutput {
+impl AppRecord {
     /// `apis` has the APIs that the app calls.
     pub(crate) fn new(
         account: Account,

@@ -32,7 +32,7 @@ const SCOPES: &str = "openid profile email groups";
 
 /// Settings of an app, as the commands print them.
 #[derive(Debug, Serialize)]
-pub(crate) struct SsoAppSettingsOutput {
+pub(crate) struct AppSettings {
     pub(crate) name: String,
     /// Effect of the command on the app: `created`, `changed` or `unchanged`.
     outcome: &'static str,
@@ -159,7 +159,7 @@ fn summary(plan: &Plan, dry_run: bool) -> String {
     line
 }
 
-impl SsoAppSettingsOutput {
+impl AppSettings {
     pub(crate) fn new(issuer: &Issuer, plan: &Plan, access: &AppGroups, app: Registered) -> Self {
         let account = &app.account;
         let apis = &app.called_apis;

@@ -34,7 +34,7 @@ impl ClientDirOption {
 
     /// Like [`begin`](Self::begin), but allows an existing configuration if `replaces` is set.
     pub(crate) fn begin_or_replace(&self, replaces: bool) -> CommandResult<AdminCredentialsFolder> {
-        let usual = || settings::usual_dir(&|name| env::var_os(name));
+        let usual = || settings::default_config_dir(&|name| env::var_os(name));
         let Some(dir) = self.client_dir.clone().or_else(usual) else {
             return Err(
                 CommandFailure::usage("there is no home directory").hint("--client-dir DIR")

@@ -26,8 +26,8 @@ impl CliSettingsTestFixture {
         self
     }
 
-    fn resolve(&self) -> Result<ResolvedCliClientSettings, CommandFailure> {
-        ResolvedCliClientSettings::resolve(self.options.clone(), &|name| {
+    fn resolve(&self) -> Result<ClientSettings, CommandFailure> {
+        ClientSettings::resolve(self.options.clone(), &|name| {
             self.env.get(name).map(OsString::from)
         })
     }
@@ -194,7 +194,7 @@ fn a_given_file_must_exist_but_the_default_one_need_not() {
     let dir = tempfile::tempdir().unwrap();
     let home = dir.path().display().to_string();
     let env = |name: &str| (name == "HOME").then(|| OsString::from(&home));
-    let settings = ResolvedCliClientSettings::resolve(ConnectionOptions::default(), &env).unwrap();
+    let settings = ClientSettings::resolve(ConnectionOptions::default(), &env).unwrap();
     assert_eq!(
         settings.config,
         Some(dir.path().join(".config/quorid/client.toml"))
@@ -203,7 +203,7 @@ fn a_given_file_must_exist_but_the_default_one_need_not() {
         config: Some(dir.path().join("missing.toml")),
         ..ConnectionOptions::default()
     };
-    let failure = ResolvedCliClientSettings::resolve(options, &env).unwrap_err();
+    let failure = ClientSettings::resolve(options, &env).unwrap_err();
     assert!(
         failure.message.contains("missing.toml"),
         "{}",
@@ -217,17 +217,17 @@ fn password_file_flag_overrides_the_environments_password() {
         .env("QUORID_USER_PASSWORD", "secret");
     assert_eq!(
         given.resolve().unwrap().user_password,
-        CliLoginPasswordSource::Known(Password::from("secret"))
+        LoginPassword::Known(Password::from("secret"))
     );
     given.options.user_password_file = Some(PathBuf::from("flag"));
     assert_eq!(
         given.resolve().unwrap().user_password,
-        CliLoginPasswordSource::File(PathBuf::from("flag"))
+        LoginPassword::File(PathBuf::from("flag"))
     );
     let given = CliSettingsTestFixture::config("user_password_file = 'pw'");
     assert_eq!(
         given.resolve().unwrap().user_password,
-        CliLoginPasswordSource::File(given.dir.path().join("pw"))
+        LoginPassword::File(given.dir.path().join("pw"))
     );
 }
 

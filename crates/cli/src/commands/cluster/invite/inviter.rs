@@ -272,7 +272,7 @@ impl<'a> InviterSession<'a> {
     }
 
     /// Runs a future, and keeps the invitation open at the leader until the future completes.
-    pub(super) async fn while_held<T>(&self, future: impl Future<Output = T>) -> T {
+    pub(super) async fn while_open<T>(&self, future: impl Future<Output = T>) -> T {
         let keep_alive = async {
             loop {
                 // A failed renewal of the invitation is ignored, because the next round of the loop
