@@ -441,9 +441,8 @@ async fn respond_unauthenticated(
             Ok(Reply::To(login::path(next, false)))
         }
         (_, Some(_)) => {
-            let text = language.text("problem-session-ended");
             let page = LoginForms::of_console(web, language, CONSOLE).first_page("");
-            Ok(Reply::Page(page.error(StatusCode::FORBIDDEN, text)))
+            Ok(page.forbidden("problem-session-ended").into())
         }
     }
 }
@@ -452,10 +451,8 @@ async fn respond_unauthenticated(
 async fn respond_authenticated(visit: &Visit, parts: &Parts) -> Response {
     let is_form = parts.method == Method::POST;
     if is_form && !visit.has_csrf_token() {
-        let text = visit.language.text("problem-other-session");
-        let page = Page::translated(visit.language, "problem-title-failed")
-            .error(StatusCode::FORBIDDEN, text);
-        return response(Reply::Page(page), visit);
+        let page = Page::translated(visit.language, "problem-title-failed");
+        return response(page.forbidden("problem-other-session").into(), visit);
     }
     let mut outcome = routes::answer(visit, &parts.headers).await;
     match &mut outcome {

@@ -23,9 +23,7 @@ use crate::{
     html::{
         forms::FormValues,
         local_time::VisitorTimeZone,
-        page::{
-            Avatar, FormInputType, HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction,
-        },
+        page::{Avatar, HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction},
         problem,
     },
     url::{CONSOLE, Url},
@@ -117,46 +115,30 @@ impl<'a> LoginForms<'a> {
 
     fn password_page(&self, name: &str, stays: bool) -> Page {
         let language = self.language;
-        let passkey = self.web.service.factors().passkey_login_prompt();
-        let mut form = PageForm {
-            fields: vec![
-                HtmlFormField {
-                    autocomplete: Some(match passkey {
-                        Some(_) => "username webauthn",
-                        None => "username",
-                    }),
-                    is_required: true,
-                    has_focus: name.is_empty(),
-                    ..HtmlFormField::new("name", language.text("login-name"), name)
-                },
-                HtmlFormField {
-                    input: FormInputType::Password,
-                    autocomplete: Some("current-password"),
-                    is_required: true,
-                    has_focus: !name.is_empty(),
-                    ..HtmlFormField::new("password", language.text("login-password"), "")
-                },
-            ],
-            submit: language.text("login-submit"),
-            passkey: passkey.map(|prompt| (PasskeyFormAction::LogIn, prompt)),
-            ..self.form()
+        let factors = self.web.service.factors();
+        let passkey = factors.passkey_login_prompt();
+        let autocomplete = match passkey {
+            Some(_) => "username webauthn",
+            None => "username",
         };
-        if self
-            .web
-            .service
-            .factors()
-            .persistent_cookie_lifetime_ms()
-            .is_some()
-        {
-            form.fields.push(HtmlFormField::checkbox(
-                STAY,
-                language.text("login-stay"),
-                stays,
-            ));
+        let mut username = HtmlFormField::new("name", language.text("login-name"), name)
+            .with_autocomplete(autocomplete)
+            .required();
+        username.has_focus = name.is_empty();
+        let label = language.text("login-password");
+        let mut password = HtmlFormField::password("password", label, "current-password");
+        password.has_focus = !name.is_empty();
+        let mut form = self
+            .form(language.text("login-submit"))
+            .fields(vec![username, password.required()]);
+        form.passkey = passkey.map(|prompt| (PasskeyFormAction::LogIn, prompt));
+        if factors.persistent_cookie_lifetime_ms().is_some() {
+            let label = language.text("login-stay");
+            form = form.field(HtmlFormField::checkbox(STAY, label, stays));
         }
         let mut page = self.page("login-title");
         page.sections.extend(providers::for_login(self));
-        page.section(PageSection::default().form(form))
+        page.form(form)
     }
 
     /// Creates the parts that both login pages share: the app's icon and the help link.
@@ -180,51 +162,35 @@ impl<'a> LoginForms<'a> {
         let language = self.language;
         let prompt = self.web.service.factors().second_factor_prompt(verified)?;
         let code = match (prompt.has_totp, prompt.has_recovery_codes) {
-            (true, true) => Some((
-                language.text("login-code"),
-                language.text("login-code-help"),
-            )),
-            (true, false) => Some((
-                language.text("login-code"),
-                language.text("login-app-code-help"),
-            )),
-            (false, true) => Some((
-                language.text("login-recovery-code"),
-                language.text("login-recovery-code-help"),
-            )),
+            (true, true) => Some(("login-code", "login-code-help")),
+            (true, false) => Some(("login-code", "login-app-code-help")),
+            (false, true) => Some(("login-recovery-code", "login-recovery-code-help")),
             (false, false) => None,
         };
         let (action, submit) = match code {
-            Some(_) => (PasskeyFormAction::Confirm, language.text("login-continue")),
-            None => (
-                PasskeyFormAction::ConfirmAlone,
-                language.text("script-passkey-confirm"),
-            ),
+            Some(_) => (PasskeyFormAction::Confirm, "login-continue"),
+            None => (PasskeyFormAction::ConfirmAlone, "script-passkey-confirm"),
         };
         let code = code.map(|(label, help)| HtmlFormField {
-            help: Some(help.to_owned()),
+            help: Some(language.text(help).to_owned()),
             autocomplete: Some("one-time-code"),
             is_required: true,
             has_focus: prompt.has_totp,
-            ..HtmlFormField::new("code", label, "")
+            ..HtmlFormField::new("code", language.text(label), "")
         });
-        let mut form = PageForm {
-            fields: code.into_iter().collect(),
-            submit,
-            passkey: prompt.passkey.map(|passkey| (action, passkey)),
-            ..self.form()
-        };
-        form.hidden.push(("verified", verified.to_owned()));
-        form.hidden
-            .extend(browser.stays.then(|| (STAY, "yes".to_owned())));
+        let mut form = self
+            .form(language.text(submit))
+            .field(code)
+            .hidden("verified", verified);
+        form.passkey = prompt.passkey.map(|passkey| (action, passkey));
+        if browser.stays {
+            form = form.hidden(STAY, "yes");
+        }
         if prompt.remembered_ms > 0 && !self.ignores_devices {
             let duration = language.duration(prompt.remembered_ms);
             let label = language.format("login-remember", &[("duration", &duration)]);
-            form.fields.push(HtmlFormField::checkbox(
-                "remember",
-                &label,
-                browser.remembers_device,
-            ));
+            let remember = HtmlFormField::checkbox("remember", &label, browser.remembers_device);
+            form.fields.push(remember);
         }
         let page = self.page("login-confirm");
         let mut query = form_urlencoded::Serializer::new(String::new());
@@ -236,16 +202,13 @@ impl<'a> LoginForms<'a> {
             class: Some("aside"),
             ..PageSection::default().lead(language.text("login-lost"))
         };
-        Ok(page
-            .section(PageSection::default().form(form))
-            .section(lost))
+        Ok(page.form(form).section(lost))
     }
 
-    fn form(&self) -> PageForm {
+    fn form(&self, submit: &'static str) -> PageForm {
         PageForm {
-            to: self.to.into(),
             hidden: self.hidden.clone(),
-            ..PageForm::default()
+            ..PageForm::new(self.to, submit)
         }
     }
 
@@ -283,10 +246,7 @@ impl<'a> LoginForms<'a> {
             let is_wrong_recovery_code =
                 matches!(error, SecondFactorError::WrongCode) && !is_totp_code(form.get("code"));
             LoginFormOutcome::Page(Box::new(if is_wrong_recovery_code {
-                page.error(
-                    StatusCode::FORBIDDEN,
-                    self.language.text("login-wrong-recovery-code"),
-                )
+                page.forbidden("login-wrong-recovery-code")
             } else {
                 with_error(page, &error)
             }))
@@ -392,8 +352,9 @@ impl<'a> LoginForms<'a> {
         browser: &BrowserStateAtLogin,
         form: &FormValues,
     ) -> Result<LoginFormOutcome, SecondFactorError> {
-        let service = &self.web.service;
-        let (challenge, response) = (form.get("challenge"), form.get("passkey"));
+        let factors = self.web.service.factors();
+        let challenge = form.get("challenge");
+        let response = form.get("passkey");
         let answer = match response {
             "" => SecondFactorAnswer::Code(form.get("code")),
             response => SecondFactorAnswer::Passkey {
@@ -401,19 +362,13 @@ impl<'a> LoginForms<'a> {
                 response,
             },
         };
-        let session = match form.get("verified") {
-            "" => {
-                service
-                    .factors()
-                    .log_in_by_passkey(caller, challenge, response, browser)
-                    .await
-            }
-            verified => {
-                service
-                    .factors()
-                    .finish_login(caller, verified, answer, browser)
-                    .await
-            }
+        let verified = form.get("verified");
+        let session = if verified.is_empty() {
+            let login = factors.log_in_by_passkey(caller, challenge, response, browser);
+            login.await
+        } else {
+            let login = factors.finish_login(caller, verified, answer, browser);
+            login.await
         };
         Ok(self.logged_in(caller, browser, session?).await)
     }
@@ -442,26 +397,25 @@ impl<'a> LoginForms<'a> {
 /// not tell whether the account exists.
 pub(crate) fn with_error(page: Page, error: &SecondFactorError) -> Page {
     let language = page.language;
-    let forbidden = |id| (StatusCode::FORBIDDEN, language.text(id).to_owned());
-    let (status, text) = match error {
-        SecondFactorError::WrongCode => forbidden("login-wrong-code"),
-        SecondFactorError::SeedLost => forbidden("login-seed-lost"),
-        SecondFactorError::Expired => forbidden("login-page-expired"),
-        SecondFactorError::UnknownPasskey => forbidden("login-unknown-passkey"),
+    let untranslated = || problem::untranslated(language, error);
+    match error {
+        SecondFactorError::WrongCode => page.forbidden("login-wrong-code"),
+        SecondFactorError::SeedLost => page.forbidden("login-seed-lost"),
+        SecondFactorError::Expired => page.forbidden("login-page-expired"),
+        SecondFactorError::UnknownPasskey => page.forbidden("login-unknown-passkey"),
         SecondFactorError::Passkey(PasskeyError::UserNotVerified) => {
-            forbidden("login-unverified-passkey")
+            page.forbidden("login-unverified-passkey")
         }
-        SecondFactorError::Passkey(_) | SecondFactorError::NotSetUp => (
-            StatusCode::FORBIDDEN,
-            problem::untranslated(language, error),
-        ),
-        SecondFactorError::SecretMissing => (
-            StatusCode::SERVICE_UNAVAILABLE,
-            problem::untranslated(language, error),
-        ),
-        SecondFactorError::Failed(error) => (problem::status(error), error_text(language, error)),
-    };
-    page.error(status, text)
+        SecondFactorError::Passkey(_) | SecondFactorError::NotSetUp => {
+            page.error(StatusCode::FORBIDDEN, untranslated())
+        }
+        SecondFactorError::SecretMissing => {
+            page.error(StatusCode::SERVICE_UNAVAILABLE, untranslated())
+        }
+        SecondFactorError::Failed(error) => {
+            page.error(problem::status(error), error_text(language, error))
+        }
+    }
 }
 
 fn error_text(language: Language, error: &ServiceError) -> String {

@@ -43,9 +43,7 @@ use super::{
     visit::Visit,
 };
 use crate::{
-    html::page::{
-        Avatar, HtmlTable, HtmlTableCell, Page, PageAction, PageForm, PageLink, PageSection, Tone,
-    },
+    html::page::{Avatar, HtmlTable, HtmlTableCell, Page, PageForm, PageLink, PageSection, Tone},
     url::Url,
 };
 
@@ -136,8 +134,7 @@ pub(super) fn link(visit: &Visit, app: &SsoApp) -> HtmlTableCell {
         Url::Account(app.id)
     };
     let name = &app.registration.name;
-    HtmlTableCell::link(name, to.into())
-        .with_avatar(Avatar::of_app(name, visit.web.app_icon(&app.id)))
+    HtmlTableCell::link(name, to).with_avatar(Avatar::of_app(name, visit.web.app_icon(&app.id)))
 }
 
 fn how_to_set_up() -> PageSection {
@@ -145,10 +142,7 @@ fn how_to_set_up() -> PageSection {
                 here. To set it up, you need one URL through which browsers can reach any server.";
     PageSection::new("Single sign-on")
         .lead(lead)
-        .action(PageAction::primary(
-            "Set up single sign-on",
-            Url::Appearance,
-        ))
+        .action("Set up single sign-on", Url::Appearance)
 }
 
 /// Returns the first apps, APIs and M2M applications, each with its service account.
@@ -387,7 +381,7 @@ pub(super) async fn page(
 fn apis(reading: &Reader, machine: &DirectoryObject) -> Result<PageSection, ServiceError> {
     let rows = called_apis(reading, machine)?.into_iter().map(|api| {
         vec![
-            HtmlTableCell::link(display_name(&api), path(&api.id).into()),
+            HtmlTableCell::link(display_name(&api), path(&api.id)),
             HtmlTableCell::text(api.text(API_ADDRESS)),
         ]
     });
@@ -397,10 +391,7 @@ fn apis(reading: &Reader, machine: &DirectoryObject) -> Result<PageSection, Serv
             these groups.",
         )
         .table(HtmlTable::new(&["API", "URL"], "", rows))
-        .action(PageAction::quiet(
-            "Change its groups",
-            subject::path(machine.kind, machine.id),
-        )))
+        .quiet_action("Change its groups", subject::path(machine.kind, machine.id)))
 }
 
 async fn secrets(

@@ -57,10 +57,7 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
             .fact("Feature level", status.level);
         page = page.section(directory.folded());
     }
-    Ok(Reply::Page(Page {
-        is_live: true,
-        ..page
-    }))
+    Ok(page.live().into())
 }
 
 fn success_message(what: &str) -> &'static str {
@@ -305,10 +302,11 @@ pub(super) async fn server(visit: &Visit, name: &str) -> Result<Reply, ServiceEr
         Ok(report) => facts(&overview, member, &report.status),
         Err(why) => PageSection::new("Not responding").lead(super::problem::sentence(why)),
     };
-    Ok(Reply::Page(Page {
-        is_live: true,
-        ..page.section(status_section).section(addresses)
-    }))
+    Ok(page
+        .section(status_section)
+        .section(addresses)
+        .live()
+        .into())
 }
 
 fn facts(
@@ -380,10 +378,8 @@ pub(super) fn elections(visit: &Visit) -> Reply {
     );
     let table = HtmlTable::new(&["Time", "Term", "Event"], "", rows);
     let page = Page::new("Elections").link("All servers", Url::Cluster);
-    Reply::Page(Page {
-        is_live: true,
-        ..page.section(PageSection::default().lead(lead).table(table))
-    })
+    let section = PageSection::default().lead(lead).table(table);
+    page.section(section).live().into()
 }
 
 fn to_the_millisecond(period: &LeadershipPeriod) -> String {

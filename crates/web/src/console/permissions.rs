@@ -1,6 +1,5 @@
 //! The page *Roles*: what each role allows, and the groups that grant it.
 
-use http::StatusCode;
 use quorid_directory::{
     AttributeEdit, AttributeValue, DirectoryObject, EditAction, GroupName, ObjectId, ObjectKind,
     ObjectSelector, ROLE, Role, SearchFilter,
@@ -100,7 +99,7 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
                 .hidden("role", role.as_str())
                 .hidden("remove", group.id);
             vec![
-                HtmlTableCell::link(group.name(), path(group.kind, group.id).into()),
+                HtmlTableCell::link(group.name(), path(group.kind, group.id)),
                 HtmlTableCell::button(
                     (role != Role::Operator || protected_group != Some(group.id)).then_some(remove),
                 ),
@@ -141,13 +140,7 @@ fn form(visit: &Visit) -> PageForm {
 
 /// Gives a role to a group and shows the group's members, or takes a role away.
 pub(super) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
-    let reject = async |why: String| {
-        Ok(Reply::Page(
-            page(visit)
-                .await?
-                .error(StatusCode::UNPROCESSABLE_ENTITY, why),
-        ))
-    };
+    let reject = async |why: String| Ok(Reply::Page(page(visit).await?.invalid_input(why)));
     let Some(role) = Role::parse(visit.form.get("role")) else {
         return reject("Choose a role.".to_owned()).await;
     };

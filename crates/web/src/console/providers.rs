@@ -54,12 +54,9 @@ pub(super) fn or_refusal(answer: Result<Reply, Error>) -> Result<Reply, ServiceE
 
 fn error_reply(page: Page, error: &Error) -> Reply {
     Reply::Page(if let Error::Service(error) = error {
-        page.error(problem::status(error), problem::text(error))
+        page.service_error(error)
     } else {
-        page.error(
-            StatusCode::UNPROCESSABLE_ENTITY,
-            problem::sentence(&error.to_string()),
-        )
+        page.invalid_input(problem::sentence(&error.to_string()))
     })
 }
 
@@ -74,7 +71,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, Error> {
         vec![
             HtmlTableCell::link(
                 &provider.settings.name,
-                Url::Provider(&provider.settings.name).into(),
+                Url::Provider(&provider.settings.name),
             ),
             HtmlTableCell::text(&provider.settings.issuer),
             HtmlTableCell::badge(badge(&provider.state)),
@@ -100,7 +97,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Reply, Error> {
         } else {
             ""
         })
-        .section(PageSection::default().table(table))
+        .table(table)
         .section(PageSection {
             choices: choices.into(),
             ..PageSection::new("Add a provider")
@@ -237,8 +234,7 @@ pub(super) async fn one(visit: &Visit, name: &str) -> Result<Reply, Error> {
 
 fn page(visit: &Visit, status: &Status, form: PageForm) -> Page {
     let name = &status.settings.name;
-    let action = |action: Action| vec![(ACTION, action.to_string())];
-    let to = Url::Provider(name).to_string();
+    let to = Url::Provider(name);
     let mut facts =
         PageSection::default().fact("Status", problem::sentence(status.state.explanation()));
     if status.state != State::WorkloadsOnly {
@@ -246,14 +242,11 @@ fn page(visit: &Visit, status: &Status, form: PageForm) -> Page {
             .setting("Redirect URI", &status.redirect_uri)
             .fact("Linked accounts", links(status));
     }
+    let remove = PageForm::new(to, "Remove the provider").hidden(ACTION, Action::Remove);
     let removal = PageSection::new("Remove")
         .lead("Users without another login method are locked out, and the provider's workloads can no longer get \
             tokens. Existing sessions continue.")
-        .form(PageForm {
-hidden: action(Action::Remove),
-is_danger: true,
-..PageForm::new(to.clone(), "Remove the provider")
-});
+        .form(remove.danger());
     let is_fetched = why_not_fetched(status.settings.preset, &status.settings.keys).is_none();
     let mut page = Page::new(name)
         .with_success(match visit.query.get("done") {
@@ -269,12 +262,8 @@ is_danger: true,
         .section(PageSection::new("Settings").form(form))
         .section(removal);
     page.badges.push(badge(&status.state));
-    page.buttons.push(ButtonForm {
-        name: "Test",
-        about: String::new(),
-        to,
-        hidden: action(Action::Test),
-    });
+    let test = ButtonForm::new(to, "Test").hidden(ACTION, Action::Test);
+    page.buttons.push(test);
     page
 }
 

@@ -65,7 +65,7 @@ pub(super) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
         .value;
     let rows = targets.iter().map(|target| {
         vec![
-            HtmlTableCell::link(&target.app, Url::Targets(target.id.app).into()),
+            HtmlTableCell::link(&target.app, Url::Targets(target.id.app)),
             HtmlTableCell::text(label(target.id.protocol)),
             HtmlTableCell::badge(badge(target)),
             HtmlTableCell::text(format!("{} s", target.lag_ms / 1_000)),
@@ -81,11 +81,8 @@ pub(super) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
         .lead("SCIM creates, updates and deactivates users in an app. A webhook receives every change in the directory.")
         .button("Add a SCIM target", protocol_url(Url::NewTarget, Protocol::Scim))
         .link("Add a webhook", protocol_url(Url::NewTarget, Protocol::Webhook))
-        .section(PageSection::default().table(table));
-    Ok(Page {
-        is_live: true,
-        ..page
-    })
+        .table(table);
+    Ok(page.live())
 }
 
 fn protocol_url(url: Url<'_>, protocol: Protocol) -> String {
@@ -203,24 +200,17 @@ fn bind_oauth(form: &mut BoundFields<'_>, options: &mut ScimOptions) {
 }
 
 fn header_field() -> HtmlFormField {
-    HtmlFormField {
-        help: Some("If the endpoint requires authentication, enter the header to send, such as Authorization: Bearer TOKEN. It will not be shown again.".to_owned()),
-        input: FormInputType::Password,
-        autocomplete: Some("off"),
-        ..HtmlFormField::new("header", "Header", "")
-    }
+    let help = "If the endpoint requires authentication, enter the header to send, such as \
+                Authorization: Bearer TOKEN. It will not be shown again.";
+    HtmlFormField::password("header", "Header", "off").with_help(help)
 }
 
 fn token_field() -> HtmlFormField {
-    HtmlFormField {
-        help: Some(
-            "The bearer token or client secret that the app has given you. It is never shown again.".to_owned(),
-        ),
-        input: FormInputType::Password,
-        autocomplete: Some("off"),
-        is_required: true,
-        ..HtmlFormField::new("token", "Token", "")
-    }
+    let help = "The bearer token or client secret that the app has given you. It is never shown \
+                again.";
+    HtmlFormField::password("token", "Token", "off")
+        .with_help(help)
+        .required()
 }
 
 pub(super) async fn app_page(visit: &Visit, app: ObjectId) -> Result<Page, ServiceError> {

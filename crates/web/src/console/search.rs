@@ -96,6 +96,5 @@ pub(super) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
 }
 
 fn link(object: &DirectoryObject) -> HtmlTableCell {
-    HtmlTableCell::link(object.name(), path(object.kind, object.id).into())
-        .with_avatar(avatar(object))
+    HtmlTableCell::link(object.name(), path(object.kind, object.id)).with_avatar(avatar(object))
 }

@@ -14,7 +14,7 @@ use quorid_service::{ServiceError, SsoUpdateError};
 use super::{authentication::confirmation, visit::Visit};
 use crate::{
     html::{
-        page::{BoundFields, FormInputType, HtmlFormField, Page},
+        page::{BoundFields, HtmlFormField, Page},
         problem,
     },
     url::Url,
@@ -36,10 +36,8 @@ pub(super) fn without_sso(visit: &Visit, title: &str) -> Option<Page> {
 
 pub(super) fn secret_field(label: &str, is_stored: bool) -> HtmlFormField {
     HtmlFormField {
-        input: FormInputType::Password,
-        autocomplete: Some("off"),
         help: is_stored.then(|| "Leave it empty to keep the stored one.".to_owned()),
-        ..HtmlFormField::new(SECRET, label, "")
+        ..HtmlFormField::password(SECRET, label, "off")
     }
 }
 

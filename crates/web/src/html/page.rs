@@ -122,23 +122,6 @@ pub(crate) struct PageAction {
     pub(crate) is_quiet: bool,
 }
 
-impl PageAction {
-    pub(crate) fn primary(name: &'static str, to: impl Into<String>) -> Self {
-        Self {
-            name,
-            to: to.into(),
-            is_quiet: false,
-        }
-    }
-
-    pub(crate) fn quiet(name: &'static str, to: impl Into<String>) -> Self {
-        Self {
-            is_quiet: true,
-            ..Self::primary(name, to)
-        }
-    }
-}
-
 /// Label and value that are shown as one line of a web console page.
 #[derive(Debug)]
 pub(crate) struct LabeledWebPageValue {
@@ -200,35 +183,29 @@ impl PageSection {
         }
     }
 
-    pub(crate) fn fact(mut self, name: &str, value: impl ToString) -> Self {
-        self.facts.push(LabeledWebPageValue {
+    fn push_fact(&mut self, name: &str, value: String) -> &mut LabeledWebPageValue {
+        self.facts.push_mut(LabeledWebPageValue {
             name: name.to_owned(),
-            value: value.to_string(),
+            value,
             is_copied: false,
             tone: None,
-        });
+        })
+    }
+
+    pub(crate) fn fact(mut self, name: &str, value: impl ToString) -> Self {
+        self.push_fact(name, value.to_string());
         self
     }
 
     /// Adds a labelled value to the page section, with a button that copies it to the clipboard.
     pub(crate) fn setting(mut self, name: &str, value: impl ToString) -> Self {
-        self.facts.push(LabeledWebPageValue {
-            name: name.to_owned(),
-            value: value.to_string(),
-            is_copied: true,
-            tone: None,
-        });
+        self.push_fact(name, value.to_string()).is_copied = true;
         self
     }
 
     /// Adds a labelled value that is shown as a badge.
     pub(crate) fn state(mut self, name: &str, badge: Badge) -> Self {
-        self.facts.push(LabeledWebPageValue {
-            name: name.to_owned(),
-            value: badge.text,
-            is_copied: false,
-            tone: Some(badge.tone),
-        });
+        self.push_fact(name, badge.text).tone = Some(badge.tone);
         self
     }
 
@@ -273,8 +250,18 @@ impl PageSection {
         self
     }
 
-    pub(crate) fn action(mut self, action: PageAction) -> Self {
-        self.action = Some(action);
+    /// Ends the section with a link that looks like a button.
+    pub(crate) fn action(self, name: &'static str, to: impl Into<String>) -> Self {
+        self.with_action(name, to.into(), false)
+    }
+
+    /// Like [`action`](Self::action), but less prominent.
+    pub(crate) fn quiet_action(self, name: &'static str, to: impl Into<String>) -> Self {
+        self.with_action(name, to.into(), true)
+    }
+
+    pub(crate) fn with_action(mut self, name: &'static str, to: String, is_quiet: bool) -> Self {
+        self.action = Some(PageAction { name, to, is_quiet });
         self
     }
 }
@@ -332,6 +319,22 @@ impl Page {
 
     pub(crate) fn section(mut self, section: PageSection) -> Self {
         self.sections.push(section);
+        self
+    }
+
+    /// Adds a section that has only a form.
+    pub(crate) fn form(self, form: PageForm) -> Self {
+        self.section(PageSection::default().form(form))
+    }
+
+    /// Adds a section that has only a table.
+    pub(crate) fn table(self, table: HtmlTable) -> Self {
+        self.section(PageSection::default().table(table))
+    }
+
+    /// Lets browsers update the page when its content changes.
+    pub(crate) fn live(mut self) -> Self {
+        self.is_live = true;
         self
     }
 
@@ -410,11 +413,17 @@ pub(crate) fn time(time: Time) -> String {
 
 /// Formats the day of a time, in UTC.
 pub(crate) fn day(at: Time) -> String {
-    at.to_string()
-        .split('T')
-        .next()
-        .unwrap_or_default()
-        .to_owned()
+    let text = at.to_string();
+    text.split('T').next().unwrap_or_default().to_owned()
+}
+
+/// Says that a table shows only `shown` of its `total` rows. Empty if it shows all.
+pub(crate) fn truncation_notice(total: usize, shown: usize) -> String {
+    if total > shown {
+        format!("Showing the first {shown}.")
+    } else {
+        String::new()
+    }
 }
 
 /// Cuts a long text off after `chars_max` characters.
@@ -468,10 +477,8 @@ impl WebConsolePageTemplate<'_> {
     /// The first tasks of a section, and the others with the label that unfolds them.
     fn step_lists<'s>(&self, section: &'s PageSection) -> Vec<(&'s [Step], Option<String>)> {
         let (first, rest) = section.steps.split_at(section.steps.len().min(STEPS_SHOWN));
-        let more = self
-            .page
-            .language
-            .plural("frame-more", rest.len() as u64, &[]);
+        let language = self.page.language;
+        let more = language.plural("frame-more", rest.len() as u64, &[]);
         let mut lists = vec![(first, None), (rest, Some(more))];
         lists.retain(|(steps, _)| !steps.is_empty());
         lists

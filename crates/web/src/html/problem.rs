@@ -38,8 +38,7 @@ pub(crate) fn is_conflict(error: &ServiceError) -> bool {
 
 /// Creates the web console page for an error.
 pub(crate) fn page_in(language: Language, error: &ServiceError) -> Page {
-    let status = status(error);
-    let title = match status {
+    let title = match status(error) {
         StatusCode::FORBIDDEN => "problem-title-forbidden",
         StatusCode::NOT_FOUND => "problem-title-not-found",
         StatusCode::SERVICE_UNAVAILABLE | StatusCode::TOO_MANY_REQUESTS => {
@@ -48,7 +47,7 @@ pub(crate) fn page_in(language: Language, error: &ServiceError) -> Page {
         _ => "problem-title-failed",
     };
     Page::translated(language, title)
-        .error(status, text_in(language, error))
+        .service_error(error)
         .link(language.text("problem-back"), Url::Console)
 }
 
@@ -246,6 +245,29 @@ pub(crate) fn sentence(message: &str) -> String {
 }
 
 impl Page {
+    /// Shows why a form's input is rejected, with status 422.
+    pub(crate) fn invalid_input(self, text: impl Into<String>) -> Self {
+        self.error(StatusCode::UNPROCESSABLE_ENTITY, text)
+    }
+
+    /// Shows the message `id` in the page's language, with status 403.
+    pub(crate) fn forbidden(self, id: &'static str) -> Self {
+        let text = self.language.text(id);
+        self.error(StatusCode::FORBIDDEN, text)
+    }
+
+    /// Shows an error in the page's language, with its status.
+    pub(crate) fn service_error(self, error: &ServiceError) -> Self {
+        let text = text_in(self.language, error);
+        self.error(status(error), text)
+    }
+
+    /// Shows the error of a plan, with its status. Fails if the visitor's session has ended.
+    pub(crate) fn plan_error(self, error: &quorid_plans::Error) -> Result<Self, ServiceError> {
+        let (status, text) = of_plan(error)?;
+        Ok(self.error(status, text))
+    }
+
     /// Puts the warnings of a change that was made above all other sections.
     pub(crate) fn with_warnings(mut self, warnings: &[String]) -> Self {
         if !warnings.is_empty() {

@@ -4,12 +4,7 @@ use quorid_directory::has_second_factor;
 use quorid_languages::Language;
 use quorid_service::SessionUser;
 
-use crate::{
-    Web,
-    html::page::{PageAction, PageSection},
-    login,
-    url::Url,
-};
+use crate::{Web, html::page::PageSection, login, url::Url};
 
 /// Returns the URL path at which a user adds a second factor, and then continues at `next`.
 pub(crate) fn path(next: &str) -> String {
@@ -60,8 +55,8 @@ pub(crate) fn how_to_confirm(
     if !gets_email {
         return section;
     }
-    section.action(PageAction::quiet(
+    section.quiet_action(
         language.text("factors-confirm-get-link"),
         login::help::url(next, false),
-    ))
+    )
 }

@@ -53,7 +53,7 @@ pub(super) fn page(
         .language(language)
         .lead(language.format("login-as", &[("name", username)]))
         .section(section.form(form("allow", language.text("consent-allow"), false)))
-        .section(PageSection::default().form(form("deny", language.text("consent-cancel"), true)));
+        .form(form("deny", language.text("consent-cancel"), true));
     BrowserReply::Page(page)
 }
 

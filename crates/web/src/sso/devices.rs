@@ -66,7 +66,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     let Ok(code) = DeviceLoginUserCode::parse(&entered_code) else {
         let text = language.text("device-malformed-code");
         return Ok(BrowserReply::Page(
-            code_entry_page(language, &entered_code).error(StatusCode::UNPROCESSABLE_ENTITY, text),
+            code_entry_page(language, &entered_code).invalid_input(text),
         ));
     };
     let service = request.service();
@@ -174,7 +174,7 @@ pub(super) async fn page(request: &SsoHttpRequest) -> Result<BrowserReply, Servi
     let page = Page::new(language.format("device-question", &values))
         .language(language)
         .section(section.form(form("allow", language.text("login-submit"), false)))
-        .section(PageSection::default().form(form("refuse", language.text("device-refuse"), true)));
+        .form(form("refuse", language.text("device-refuse"), true));
     Ok(BrowserReply::Page(page))
 }
 

@@ -1,6 +1,5 @@
 //! Login page: the same for apps and for the web console.
 
-use http::StatusCode;
 use quorid_directory::Role;
 use quorid_languages::Language;
 use quorid_oidc::{DEVICE_PAGE_PATH, PendingAuthorization};
@@ -158,9 +157,7 @@ async fn page_or_login(
         return BrowserReply::Page(forms.first_page(username));
     }
     if !forms::is_same_origin(&request.headers, &request.uri) {
-        let text = forms.language.text("login-other-site");
-        let page = forms.first_page("");
-        return BrowserReply::Page(page.error(StatusCode::FORBIDDEN, text));
+        return BrowserReply::Page(forms.first_page("").forbidden("login-other-site"));
     }
     match forms.submit(&request.caller, &request.headers, form).await {
         LoginFormOutcome::Page(page) => BrowserReply::Page(*page),
@@ -187,8 +184,5 @@ pub(super) fn add_second_factor(
     if request.web.console {
         return BrowserReply::To(enrolment::path(next));
     }
-    let text = language.text("refusal-no-console");
-    BrowserReply::Page(
-        Page::translated(language, "refusal-factor").error(StatusCode::FORBIDDEN, text),
-    )
+    BrowserReply::Page(Page::translated(language, "refusal-factor").forbidden("refusal-no-console"))
 }

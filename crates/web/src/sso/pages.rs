@@ -15,7 +15,6 @@ use crate::{
     html::{
         cookies,
         page::{Page, PageForm, PageSection, moving},
-        problem,
     },
     login::session,
 };
@@ -168,8 +167,7 @@ pub(super) fn redirect(url: &str) -> Response {
 
 /// Creates the page for a request that the server could not execute.
 pub(super) fn failed(error: &ServiceError, web: &Arc<Web>, language: Language) -> Response {
-    let page = Page::translated(language, "problem-title-login")
-        .error(problem::status(error), problem::text_in(language, error));
+    let page = Page::translated(language, "problem-title-login").service_error(error);
     render(page, web, OWN_FORMS)
 }
 

@@ -354,10 +354,7 @@ pub(super) fn unmet(
     };
     let page =
         Page::translated(language, "refusal-invalid-request").error(StatusCode::BAD_REQUEST, text);
-    BrowserReply::PageWithAppForm(
-        page.section(advice)
-            .section(PageSection::default().form(form)),
-    )
+    BrowserReply::PageWithAppForm(page.section(advice).form(form))
 }
 
 fn audit(request: &SsoHttpRequest, app: &SsoApp, why: &dyn Display) {

@@ -5,7 +5,6 @@ mod access;
 mod activity;
 mod logins;
 
-use http::StatusCode;
 use quorid_api::Draft;
 use quorid_directory::{
     DEPARTMENT, DISABLED, DirectoryObject, HOLDS, Hold, MAIL, ObjectId, ObjectKind, ObjectSelector,
@@ -253,7 +252,7 @@ pub(crate) async fn disable_page(
     let language = visit.language;
     let page = action_page(language, "desk-disable", &object);
     if !allowed.attributes.contains(&DISABLED) {
-        return Ok(page.error(StatusCode::FORBIDDEN, language.text("problem-forbidden")));
+        return Ok(page.forbidden("problem-forbidden"));
     }
     let client = visit.client(visit.caller.clone());
     let draft = Draft::default();

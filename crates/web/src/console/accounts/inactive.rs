@@ -1,6 +1,5 @@
 //! Web console page that lists inactive accounts, and on which admins have them disabled.
 
-use http::StatusCode;
 use quorid_api::SettingChange;
 use quorid_directory::{DirectorySetting, Role};
 use quorid_plans::settings::span;
@@ -8,10 +7,7 @@ use quorid_service::{InactivityReport, ServiceError};
 
 use crate::{
     console::{Reply, visit::Visit},
-    html::{
-        page::{HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection, day},
-        problem,
-    },
+    html::page::{HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection, day},
     url::Url,
 };
 
@@ -24,8 +20,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         let Err(error) = save(visit).await else {
             return Ok(Reply::To(Url::Inactive.into()));
         };
-        let (status, text) = problem::of_plan(&error)?;
-        page = page.error(status, text);
+        page = page.plan_error(&error)?;
     }
     let days = visit.query.get("days").trim();
     let preview_ms = days
@@ -33,10 +28,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         .ok()
         .map(|days| u64::from(days) * DAY_MS);
     if preview_ms.is_none() && !days.is_empty() {
-        page = page.error(
-            StatusCode::UNPROCESSABLE_ENTITY,
-            "Enter a number of days, such as 90.",
-        );
+        page = page.invalid_input("Enter a number of days, such as 90.");
     }
     let report = visit
         .service()
@@ -67,36 +59,27 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     if visit.has(Role::Operator) && (preview_ms.is_some() || report.is_held()) {
         list = list.form(approval(&report));
     }
-    Ok(page
-        .lead(lead)
-        .section(PageSection::default().form(preview_form))
-        .section(list)
-        .into())
+    Ok(page.lead(lead).form(preview_form).section(list).into())
 }
 
 fn list(visit: &Visit, report: &InactivityReport) -> PageSection {
     let rows = report.accounts.iter().take(ROWS_MAX).map(|account| {
+        let deadline = account.deadline.map(|time| visit.time(time));
+        let email = if account.has_mail {
+            "yes"
+        } else {
+            "no email address"
+        };
         vec![
-            HtmlTableCell::link(account.login_name.clone(), Url::Account(account.id).into()),
+            HtmlTableCell::link(&account.login_name, Url::Account(account.id)),
             HtmlTableCell::text(account.last_login.map_or("none".to_owned(), day)),
-            HtmlTableCell::text(
-                account
-                    .deadline
-                    .map_or("not warned".to_owned(), |time| visit.time(time)),
-            ),
-            HtmlTableCell::text(if account.has_mail {
-                "yes"
-            } else {
-                "no email address"
-            }),
+            HtmlTableCell::text(deadline.as_deref().unwrap_or("not warned")),
+            HtmlTableCell::text(email),
         ]
     });
     let head = ["Username", "Last login", "Disabled at", "Email"];
-    let mut section = PageSection::new(&format!("Users: {}", report.total)).table(HtmlTable::new(
-        &head,
-        "No inactive users.",
-        rows,
-    ));
+    let table = HtmlTable::new(&head, "No inactive users.", rows);
+    let mut section = PageSection::new(&format!("Users: {}", report.total)).table(table);
     if report.is_held() {
         section = section.item(format!(
             "The number of inactive users exceeds the limit of {}, so no user is warned or \
@@ -114,21 +97,13 @@ fn list(visit: &Visit, report: &InactivityReport) -> PageSection {
 
 fn approval(report: &InactivityReport) -> PageForm {
     let limit = report.limit.max(report.total).to_string();
-    PageForm {
-        hidden: vec![(
-            DirectorySetting::DormantAfter.as_str(),
-            report.after_ms.to_string(),
-        )],
-        fields: vec![HtmlFormField {
-            help: Some(
-                "Above this number of inactive users, nobody is warned or disabled.".to_owned(),
-            ),
-            is_required: true,
-            ..HtmlFormField::new(DirectorySetting::DormantLimit.as_str(), "Limit", &limit)
-        }],
-        is_danger: report.is_held(),
-        ..PageForm::new(Url::Inactive, "Save")
-    }
+    let field = HtmlFormField::new(DirectorySetting::DormantLimit.as_str(), "Limit", limit)
+        .with_help("Above this number of inactive users, nobody is warned or disabled.");
+    let mut form = PageForm::new(Url::Inactive, "Save")
+        .hidden(DirectorySetting::DormantAfter.as_str(), report.after_ms)
+        .field(field.required());
+    form.is_danger = report.is_held();
+    form
 }
 
 async fn save(visit: &Visit) -> quorid_plans::Result {

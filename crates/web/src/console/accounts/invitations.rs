@@ -249,8 +249,7 @@ fn no_smtp_error(visit: &Visit, action: Action) -> Option<Reply> {
     (action != Action::Cancel && visit.web.email().is_none() && visit.has(Role::HelpDesk)).then(
         || {
             let text = no_email_text(visit.language);
-            let page = Page::translated(visit.language, "desk-invitations")
-                .error(StatusCode::UNPROCESSABLE_ENTITY, text);
+            let page = Page::translated(visit.language, "desk-invitations").invalid_input(text);
             Reply::Page(page)
         },
     )

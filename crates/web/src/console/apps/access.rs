@@ -73,10 +73,7 @@ pub(super) async fn groups(
             .about(group.name())
             .hidden("remove", group.id);
         vec![
-            HtmlTableCell::link(
-                group.name(),
-                subject::path(ObjectKind::Group, group.id).into(),
-            ),
+            HtmlTableCell::link(group.name(), subject::path(ObjectKind::Group, group.id)),
             HtmlTableCell::button(Some(remove)),
         ]
     });

@@ -81,7 +81,7 @@ fn row(app: &DirectoryObject, name: &str, grant: &Grant<'_>) -> Vec<HtmlTableCel
         .hidden("grant", value);
     vec![
         HtmlTableCell::text(name),
-        HtmlTableCell::link(group.name(), subject::path(group.kind, group.id).into()),
+        HtmlTableCell::link(group.name(), subject::path(group.kind, group.id)),
         HtmlTableCell::button(Some(remove)),
     ]
 }

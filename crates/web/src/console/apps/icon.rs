@@ -14,7 +14,7 @@ use crate::{
         file_forms::FileForm, for_admins_only, not_found_page, site::appearance, visit::Visit,
     },
     html::{
-        page::{AppLinkTile, FormInputType, HtmlFormField, Page, PageForm, PageSection},
+        page::{AppLinkTile, HtmlFormField, Page, PageForm, PageSection},
         problem::InvalidInput,
     },
     url::Url,
@@ -41,16 +41,11 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         return Ok(not_found_page(visit));
     };
     let icon = visit.web.app_icon(&id);
-    let mut fields = vec![HtmlFormField {
-        input: FormInputType::File,
-        help: Some("PNG, JPEG, WebP or SVG, up to 32 KiB. A square image fits best.".to_owned()),
-        ..HtmlFormField::new("icon", "New icon", "")
-    }];
-    fields.extend(
-        icon.is_some()
-            .then(|| HtmlFormField::checkbox("remove", "Remove the icon", false)),
-    );
-    let form = PageForm::new(Url::SetIcon(id), "Save").fields(fields);
+    let help = "PNG, JPEG, WebP or SVG, up to 32 KiB. A square image fits best.";
+    let remove = HtmlFormField::checkbox("remove", "Remove the icon", false);
+    let form = PageForm::new(Url::SetIcon(id), "Save")
+        .field(HtmlFormField::file("icon", "New icon").with_help(help))
+        .field(icon.is_some().then_some(remove));
     let done = if visit.query.get("done") == "saved" {
         "Saved."
     } else {
@@ -69,7 +64,7 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
     Ok(page
         .link("Back to the app", path(&id))
         .section(section)
-        .section(PageSection::default().form(form)))
+        .form(form))
 }
 
 pub(crate) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response {

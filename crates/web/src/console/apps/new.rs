@@ -30,10 +30,7 @@ use crate::{
         visit::Visit,
     },
     html::{
-        page::{
-            Avatar, FormInputType, HtmlFormField, Page, PageForm, PageSection, SuggestionKind,
-            non_empty,
-        },
+        page::{Avatar, HtmlFormField, Page, PageForm, SuggestionKind, non_empty},
         problem,
     },
     url::Url,
@@ -236,10 +233,10 @@ async fn form_page(
     let [field, label, help] = form.groups;
     form_fields.push(HtmlFormField {
         help: Some(help.to_owned()),
-        input: FormInputType::Lines,
+
         suggestions: (kind != Kind::Api).then_some(SuggestionKind::Groups),
         error: errors.get(&OPENS_APP).cloned(),
-        ..HtmlFormField::new(field, label, visit.form.get(field))
+        ..HtmlFormField::lines(field, label, visit.form.get(field))
     });
     let flows = flows_field(visit, &reading, form, errors);
     // A preset's form has no flow checkboxes, so this field gives it the default flows.
@@ -267,7 +264,7 @@ async fn form_page(
     Ok(page
         .lead(form.lead)
         .link("Back to the catalog", Url::NewApp)
-        .section(PageSection::default().form(inputs)))
+        .form(inputs))
 }
 
 /// The checkboxes for the flows, unless this kind of app has none.

@@ -4,7 +4,6 @@ mod summary;
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use http::StatusCode;
 use quorid_api::{
     AccountName, AttributeEdit, Client, DeleteAccount, DeleteGroup, Draft, GroupName,
     UpdateAccount,
@@ -65,7 +64,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
     }
     let question = match question(visit, if is_download { 0 } else { BATCH }) {
         Ok(question) => question,
-        Err(why) => return Ok(page.error(StatusCode::UNPROCESSABLE_ENTITY, why).into()),
+        Err(why) => return Ok(page.invalid_input(why).into()),
     };
     let rows_max = if is_download {
         DOWNLOADED_MAX
@@ -81,12 +80,9 @@ pub(crate) async fn page(visit: &Visit) -> Result<Reply, ServiceError> {
             Ok(table) if table.is_complete => Reply::csv("access.csv", table.records()),
             Ok(_) => {
                 let why = "The report is too large to download. Choose an app, or use the command quorid access.";
-                page.error(StatusCode::UNPROCESSABLE_ENTITY, why).into()
+                page.invalid_input(why).into()
             }
-            Err(error) => {
-                let (status, text) = problem::of_plan(&error)?;
-                page.error(status, text).into()
-            }
+            Err(error) => page.plan_error(&error)?.into(),
         },
     )
 }

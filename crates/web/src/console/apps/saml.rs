@@ -7,7 +7,7 @@ use quorid_service::Issuer;
 
 use crate::{
     console::visit::Visit,
-    html::page::{FormInputType, HtmlFormField, PageSection},
+    html::page::{HtmlFormField, PageSection},
 };
 
 /// Whether the visitor has asked for the form of a new SAML app.
@@ -20,9 +20,8 @@ pub(super) fn is_chosen(visit: &Visit) -> bool {
 }
 
 pub(super) fn metadata_field(visit: &Visit) -> HtmlFormField {
-    HtmlFormField::new("metadata", "Metadata", visit.form.get("metadata"))
+    HtmlFormField::lines("metadata", "Metadata", visit.form.get("metadata"))
         .with_help("The app's service provider metadata, in XML.")
-        .with_input(FormInputType::Lines)
         .required()
 }
 

@@ -1,7 +1,6 @@
 //! Unregistered redirect URIs that a migrated app has tried, and the buttons that accept or dismiss
 //! them.
 
-use http::StatusCode;
 use quorid_directory::{
     AttributeEdit, DirectoryObject, EditAction, ObjectSelector,
     client::{AddressKind, TriedAddress, awaits_address},
@@ -85,9 +84,7 @@ pub(crate) async fn change(visit: &Visit, named: &ObjectSelector) -> Result<Repl
     let Ok(address) = parsed else {
         let text = "This is not a valid redirect URI. Nothing was changed.";
         let page = page(visit, named, None).await?;
-        return Ok(Reply::Page(
-            page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
-        ));
+        return Ok(Reply::Page(page.invalid_input(text)));
     };
     let (attribute, action) = match dismissed {
         Some(_) => (kind.listed(), EditAction::Remove(vec![address])),

@@ -8,7 +8,7 @@ use quorid_service::{Caller, LoginCredentials, ServiceError};
 
 use crate::{
     console::visit::Visit,
-    html::page::{FormInputType, HtmlFormField},
+    html::page::HtmlFormField,
     login,
     url::{CONSOLE, Path},
 };
@@ -16,10 +16,8 @@ use crate::{
 /// Creates the form field for the visitor's own password, if they have one.
 pub(crate) fn field(visit: &Visit) -> Option<HtmlFormField> {
     visit.has_password().then(|| {
-        HtmlFormField::new("password", "Your own password", "")
+        HtmlFormField::password("password", "Your own password", "current-password")
             .with_help("Protects your account if somebody else uses your browser.")
-            .with_input(FormInputType::Password)
-            .with_autocomplete("current-password")
             .required()
     })
 }

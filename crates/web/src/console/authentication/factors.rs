@@ -16,8 +16,8 @@ use crate::{
     console::{Reply, visit::Visit},
     html::{
         page::{
-            ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction, PageForm,
-            PageSection, PasskeyFormAction,
+            ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
+            PasskeyFormAction,
         },
         problem,
     },
@@ -138,8 +138,7 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
         });
     if has_factor && !next.is_empty() {
         let ready = PageSection::default().lead(language.text("factors-ready"));
-        page =
-            page.section(ready.action(PageAction::primary(language.text("login-continue"), next)));
+        page = page.section(ready.action(language.text("login-continue"), next));
     }
     if let Some(mut warning) = recovery::warning(visit)? {
         warning
@@ -170,25 +169,22 @@ async fn overview(visit: &Visit) -> Result<Page, ServiceError> {
             SecondFactorKind::Passkey,
             language.text("factors-no-passkey"),
         ))
-        .action(PageAction {
-            name: language.text("factors-add-passkey"),
-            to: with_next(Url::AddPasskey, next),
-            is_quiet: has_factor,
-        });
+        .with_action(
+            language.text("factors-add-passkey"),
+            with_next(Url::AddPasskey, next),
+            has_factor,
+        );
+    let add_totp = match of_kind(&listed, SecondFactorKind::Totp).next() {
+        Some(_) => "factors-replace-app",
+        None => "factors-add-app",
+    };
     let totp = PageSection::new(language.text("factors-app"))
         .lead(language.text("factors-app-lead"))
         .table(table(
             SecondFactorKind::Totp,
             language.text("factors-no-app"),
         ))
-        .action(PageAction {
-            name: match of_kind(&listed, SecondFactorKind::Totp).next() {
-                Some(_) => language.text("factors-replace-app"),
-                None => language.text("factors-add-app"),
-            },
-            to: with_next(Url::AddTotp, next),
-            is_quiet: true,
-        });
+        .quiet_action(language.text(add_totp), with_next(Url::AddTotp, next));
     page = page.section(passkeys).section(totp);
     if !has_factor {
         return Ok(page);
@@ -306,7 +302,7 @@ async fn add_totp(visit: &Visit) -> Result<Reply, SecondFactorError> {
         )
         .setting(language.text("factors-key"), enrolment.text.as_str())
         // A phone cannot scan its own screen.
-        .action(PageAction::quiet(language.text("factors-open-app"), enrolment.uri.to_string()));
+        .quiet_action(language.text("factors-open-app"), enrolment.uri.to_string());
     scan.class = Some("app-key");
     scan.qr_code = QrCodeImage::encode(&enrolment.uri);
     let confirm = PageSection::new(language.text("factors-enter-code")).form(
@@ -371,7 +367,7 @@ async fn add_passkey(visit: &Visit) -> Result<Reply, SecondFactorError> {
         .section(section);
     Ok(Reply::Page(if visit.is_form() {
         let text = language.format("factors-passkey-impossible", &[("address", &issuer)]);
-        let page = page.error(StatusCode::UNPROCESSABLE_ENTITY, text);
+        let page = page.invalid_input(text);
         let totp = with_next(Url::AddTotp, next(visit));
         page.link(language.text("factors-add-app"), totp)
     } else {
@@ -405,8 +401,5 @@ fn added_response(visit: &Visit, codes: &RecoveryCodeTexts, done: &str) -> Reply
             ..warning
         });
     }
-    Reply::Page(page.section(section.action(PageAction::primary(
-        language.text("factors-codes-saved"),
-        next,
-    ))))
+    Reply::Page(page.section(section.action(language.text("factors-codes-saved"), next)))
 }

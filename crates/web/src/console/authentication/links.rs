@@ -29,7 +29,7 @@ use crate::{
     console::{Reply, model::subject::path, self_service::own, visit::Visit},
     html::{
         forms::{FormValues, is_same_origin},
-        page::{FormInputType, HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction},
+        page::{HtmlFormField, Page, PageForm, PageSection, PasskeyFormAction},
         problem::{self, InvalidInput},
     },
     login::{self, LoginFormOutcome, LoginForms, providers, session},
@@ -283,13 +283,11 @@ impl OpenLink<'_> {
                 language.text("link-passwords-differ").to_owned(),
             ))
         };
-        let (password, edits) =
-            match password.and_then(|password| Ok((password, self.names(form)?))) {
-                Ok(filled_in) => filled_in,
-                Err(InvalidInput(why)) => {
-                    return self.retry_page(form, StatusCode::UNPROCESSABLE_ENTITY, why);
-                }
-            };
+        let parsed = password.and_then(|password| Ok((password, self.names(form)?)));
+        let (password, edits) = match parsed {
+            Ok(parsed) => parsed,
+            Err(InvalidInput(why)) => return Ok(self.page(form)?.invalid_input(why).into()),
+        };
         let change = ChangeRequest {
             password: PasswordChange::Set(password),
             ..ChangeRequest::new(ObjectSelector::AccountId(account.id), edits)
@@ -314,14 +312,11 @@ impl OpenLink<'_> {
                 log_in_after_link(web, language, caller, headers, form, false).await
             }
             Err(ServiceError::Unavailable(_)) => {
-                let text = language.text("link-timed-out").to_owned();
-                self.retry_page(form, StatusCode::SERVICE_UNAVAILABLE, text)
+                let text = language.text("link-timed-out");
+                let page = self.page(form)?;
+                Ok(page.error(StatusCode::SERVICE_UNAVAILABLE, text).into())
             }
-            Err(error) => self.retry_page(
-                form,
-                problem::status(&error),
-                problem::text_in(language, &error),
-            ),
+            Err(error) => Ok(self.page(form)?.service_error(&error).into()),
         }
     }
 
@@ -333,9 +328,7 @@ impl OpenLink<'_> {
     ) -> Result<Reply, ServiceError> {
         let edits = match self.names(form) {
             Ok(edits) => edits,
-            Err(InvalidInput(why)) => {
-                return self.retry_page(form, StatusCode::UNPROCESSABLE_ENTITY, why);
-            }
+            Err(InvalidInput(why)) => return Ok(self.page(form)?.invalid_input(why).into()),
         };
         let forms = login_forms(self.web, self.language, headers, true);
         let login_result = forms.with_first_passkey(caller, headers, &self.holder, form, edits);
@@ -345,8 +338,7 @@ impl OpenLink<'_> {
                 Ok(Reply::Page(invalid_link_page(self.language)))
             }
             Err(SecondFactorError::Passkey(PasskeyError::UserNotVerified)) => {
-                let text = self.language.text("link-unverified-passkey").to_owned();
-                self.retry_page(form, StatusCode::FORBIDDEN, text)
+                Ok(self.page(form)?.forbidden("link-unverified-passkey").into())
             }
             Err(error) => Ok(Reply::Page(login::with_error(self.page(form)?, &error))),
         }
@@ -391,15 +383,6 @@ impl OpenLink<'_> {
         Ok(edits)
     }
 
-    fn retry_page(
-        &self,
-        form: &FormValues,
-        status: StatusCode,
-        text: String,
-    ) -> Result<Reply, ServiceError> {
-        Ok(Reply::Page(self.page(form)?.error(status, text)))
-    }
-
     /// Creates the link's page. Its one form is that for a password; the script adds the button for
     /// a passkey.
     fn page(&self, form: &FormValues) -> Result<Page, ServiceError> {
@@ -432,11 +415,13 @@ impl OpenLink<'_> {
         }
         fields.push(new_password::field(service, language, Some(account)));
         fields.push(HtmlFormField {
-            input: FormInputType::Password,
-            autocomplete: Some("new-password"),
             password_length_min: Some(service.passwords().length_min(Some(account))),
             is_required: true,
-            ..HtmlFormField::new("again", language.text("link-password-again"), "")
+            ..HtmlFormField::password(
+                "again",
+                language.text("link-password-again"),
+                "new-password",
+            )
         });
         let mut hidden = vec![
             ("code", self.code.to_owned()),

@@ -6,7 +6,7 @@ use quorid_service::{RecentLogins, ServiceError};
 
 use crate::{
     console::{accounts::account::login_row, model::lists::PAGE, visit::Visit},
-    html::page::{HtmlTable, HtmlTableCell, Page, PageLink, PageSection},
+    html::page::{HtmlTable, HtmlTableCell, Page, PageLink},
     url::Url,
 };
 
@@ -28,7 +28,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
             .then_some("IP address"),
     );
     let rows = logins.entries.iter().map(|(id, name, entry)| {
-        let account = HtmlTableCell::link(name, Url::Account(*id).into());
+        let account = HtmlTableCell::link(name, Url::Account(*id));
         [account]
             .into_iter()
             .chain(login_row(visit, Language::ENGLISH, entry))
@@ -54,9 +54,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
             logins.missing_servers.join(", ")
         );
     }
-    let page = Page::new("Logins")
-        .lead(lead)
-        .section(PageSection::default().table(table));
+    let page = Page::new("Logins").lead(lead).table(table);
     Ok(if only_failed {
         page.link("All logins", Url::Logins)
     } else {

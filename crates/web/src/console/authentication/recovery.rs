@@ -3,11 +3,7 @@
 use quorid_directory::RecoveryGap;
 use quorid_service::ServiceError;
 
-use crate::{
-    console::visit::Visit,
-    html::page::{PageAction, PageSection},
-    url::Url,
-};
+use crate::{console::visit::Visit, html::page::PageSection, url::Url};
 
 /// Creates the warning, with a link to the fix. `None` if the visitor needs none.
 pub(crate) fn warning(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
@@ -23,7 +19,5 @@ pub(crate) fn warning(visit: &Visit) -> Result<Option<PageSection>, ServiceError
         Some(RecoveryGap::NoReset) | None => return Ok(None),
     };
     let section = PageSection::new(language.text("factors-second-way")).lead(language.text(lead));
-    Ok(Some(
-        section.action(PageAction::primary(language.text(fix), to)),
-    ))
+    Ok(Some(section.action(language.text(fix), to)))
 }

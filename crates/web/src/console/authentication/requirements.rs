@@ -24,8 +24,8 @@ use crate::{
     html::{
         forms::FormValues,
         page::{
-            ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction, PageForm,
-            PageSection, SuggestionKind, Tone,
+            ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
+            SuggestionKind, Tone,
         },
         problem,
     },
@@ -215,15 +215,13 @@ async fn list(visit: &Visit, reading: &Reader) -> Result<Page, ServiceError> {
     }
     let empty = "There are no policies: users without MFA can log in with a password alone.";
     let table = HtmlTable::new(&["For", "Required", "Action"], empty, rows);
-    page = page.section(PageSection::default().table(table));
+    page = page.table(table);
     let new = PageSection::new("New policy");
     Ok(page.section(if has_sso(visit)? {
         new.form(form(&visit.query))
     } else {
-        new.lead(WITHOUT_SSO).action(PageAction::primary(
-            "Set up single sign-on",
-            Url::Appearance,
-        ))
+        new.lead(WITHOUT_SSO)
+            .action("Set up single sign-on", Url::Appearance)
     }))
 }
 
@@ -255,7 +253,7 @@ fn row(scope: &Scope, requirement: LoginRequirement) -> Vec<HtmlTableCell> {
     };
     remove.hidden.push(("waive", "yes".to_owned()));
     vec![
-        HtmlTableCell::link(scope.description(), to.into()),
+        HtmlTableCell::link(scope.description(), to),
         HtmlTableCell::text(names(requirement).1),
         HtmlTableCell::button(Some(remove)),
     ]
@@ -328,7 +326,7 @@ async fn preview(
             Tone::Warning.badge("no")
         };
         vec![
-            HtmlTableCell::link(user.name(), path(user.kind, user.id).into()),
+            HtmlTableCell::link(user.name(), path(user.kind, user.id)),
             HtmlTableCell::text(user.text(REAL_NAME)),
             HtmlTableCell::badge(badge),
         ]
@@ -373,9 +371,7 @@ pub(crate) async fn change(visit: &Visit) -> Result<Reply, ServiceError> {
         Ok(scope) => scope,
         Err(why) => {
             let page = list(visit, &reading).await?;
-            return Ok(Reply::Page(
-                page.error(StatusCode::UNPROCESSABLE_ENTITY, why.to_string()),
-            ));
+            return Ok(Reply::Page(page.invalid_input(why.to_string())));
         }
     };
     drop(reading);

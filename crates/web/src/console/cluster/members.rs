@@ -74,8 +74,7 @@ pub(crate) async fn change(
             // link to the new leader.
             let cluster = visit.service().cluster().watch().borrow().clone();
             let page = confirmation_page(visit, &cluster, member, change);
-            let (status, text) = (problem::status(&error), problem::text(&error));
-            Ok(Reply::Page(page.error(status, text)))
+            Ok(page.service_error(&error).into())
         }
     }
 }
@@ -154,13 +153,10 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
     let mut name_field = HtmlFormField::new("name", "Name of the new server", name)
         .with_help("Lower-case letters, digits and hyphens, for example s4.")
         .required();
-    let mut lost_field = HtmlFormField {
-        help:
-            Some("The name of a server that was lost or will be removed. Leave it empty to add a server without \
-                replacing one."
-                .to_owned()),
-        ..HtmlFormField::new("replace", "Server to replace", replaced)
-    };
+    let help = "The name of a server that was lost or will be removed. Leave it empty to add a \
+                server without replacing one.";
+    let mut lost_field =
+        HtmlFormField::new("replace", "Server to replace", replaced).with_help(help);
     let page = Page::new("Invite a server").link("All servers", Url::Cluster);
     if is_form {
         let cluster = visit.service().cluster().watch().borrow().clone();
@@ -182,20 +178,12 @@ pub(crate) fn invite(visit: &Visit) -> Result<Reply, ServiceError> {
             return Ok(Reply::Page(page.section(how_to_invite(name, command))));
         }
     }
-    let form = PageForm::new(Url::Invite, "Show command")
-        .field(name_field)
-        .field(lost_field)
-        .field(
-            HtmlFormField::new("votes", "Voter", votes).with_choices(vec![
-                ("yes", "yes"),
-                (
-                    "no",
-                    "no: it only answers reads, for example at a distant site",
-                ),
-            ]),
-        );
-    let page = page.section(PageSection::default().form(form));
-    Ok(Reply::Page(page))
+    let learner = "no: it only answers reads, for example at a distant site";
+    let voter_field =
+        HtmlFormField::new("votes", "Voter", votes).with_choices([("yes", "yes"), ("no", learner)]);
+    let fields = vec![name_field, lost_field, voter_field];
+    let form = PageForm::new(Url::Invite, "Show command").fields(fields);
+    Ok(page.form(form).into())
 }
 
 fn how_to_invite(name: &str, command: String) -> PageSection {

@@ -7,8 +7,8 @@ use quorid_service::{JoinObstacle, JoinableGroup, ServiceError};
 use crate::{
     console::{Reply, visit::Visit},
     html::page::{
-        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageAction,
-        PageForm, PageSection,
+        ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
+        PageSection,
     },
     login,
     url::Url,
@@ -32,9 +32,7 @@ pub(crate) async fn route(visit: &Visit) -> Result<Reply, ServiceError> {
         .filter(|((_, minutes), reason)| *minutes == 0 || !reason.is_empty())
     else {
         let why = visit.language.text("access-reason-needed");
-        return Ok(Reply::Page(
-            page(visit)?.error(StatusCode::UNPROCESSABLE_ENTITY, why),
-        ));
+        return Ok(page(visit)?.invalid_input(why).into());
     };
     if minutes > 0
         && visit
@@ -75,7 +73,7 @@ fn page(visit: &Visit) -> Result<Page, ServiceError> {
         language.text("access-none"),
         groups.iter().map(|group| row(visit, group)),
     );
-    let page = page.section(PageSection::default().table(table));
+    let page = page.table(table);
     if groups.is_empty() {
         return Ok(page);
     }
@@ -86,14 +84,10 @@ fn page(visit: &Visit) -> Result<Page, ServiceError> {
             Some(JoinObstacle::NoConfirmedFactor) => {
                 section.lead(language.text("access-no-factor"))
             }
-            Some(JoinObstacle::StaleLogin) => {
-                section
-                    .lead(language.text("access-stale"))
-                    .action(PageAction::primary(
-                        language.text("access-log-in"),
-                        login::path(&Url::Access.to_string(), true),
-                    ))
-            }
+            Some(JoinObstacle::StaleLogin) => section.lead(language.text("access-stale")).action(
+                language.text("access-log-in"),
+                login::path(&Url::Access.to_string(), true),
+            ),
         }),
     )
 }

@@ -68,7 +68,7 @@ pub(crate) fn groups(
                 .hidden("remove", path(ObjectKind::Group, group.id))
         });
         let mut row = vec![
-            HtmlTableCell::link(&group.name, path(ObjectKind::Group, group.id).into())
+            HtmlTableCell::link(&group.name, path(ObjectKind::Group, group.id))
                 .with_avatar(Avatar::with_icon(&group.name, Icon::Group)),
             HtmlTableCell::text(if group.is_direct {
                 describe(
@@ -373,7 +373,7 @@ fn row(
         ObjectKind::Group | ObjectKind::Service => labels::object_type(language, object),
     };
     let mut row = vec![
-        HtmlTableCell::link(object.name(), path(object.kind, object.id).into())
+        HtmlTableCell::link(object.name(), path(object.kind, object.id))
             .with_avatar(avatar(object)),
         HtmlTableCell::text(about),
         HtmlTableCell::text(direct.unwrap_or(language.text("desk-no"))),

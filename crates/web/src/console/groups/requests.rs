@@ -3,7 +3,6 @@
 
 mod form;
 
-use http::StatusCode;
 use quorid_directory::{ObjectId, ObjectSelector, delegation::RequestState, parse_reason};
 use quorid_languages::Language;
 use quorid_service::{
@@ -16,7 +15,6 @@ use crate::{
     html::{
         forms::ACTION,
         page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, Tone, shortened},
-        problem,
     },
     url::Url,
 };
@@ -41,10 +39,7 @@ pub(crate) async fn submit(visit: &Visit) -> Result<Reply, ServiceError> {
         ("ask", _) => {
             let Ok(reason) = parse_reason(visit.form.get("reason")) else {
                 let why = visit.language.text("access-reason-needed");
-                return Ok(page(visit)
-                    .await?
-                    .error(StatusCode::UNPROCESSABLE_ENTITY, why)
-                    .into());
+                return Ok(page(visit).await?.invalid_input(why).into());
             };
             service
                 .delegation()
@@ -73,13 +68,7 @@ pub(crate) async fn submit(visit: &Visit) -> Result<Reply, ServiceError> {
     };
     Ok(match result {
         Ok(_) => Reply::To(Url::Requests.done(action)),
-        Err(error) => page(visit)
-            .await?
-            .error(
-                problem::status(&error),
-                problem::text_in(visit.language, &error),
-            )
-            .into(),
+        Err(error) => page(visit).await?.service_error(&error).into(),
     })
 }
 
@@ -191,7 +180,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     if !owned.is_empty() {
         let rows = owned.iter().map(|group| {
             vec![
-                HtmlTableCell::link(&group.name, Url::Review(group.id).into()),
+                HtmlTableCell::link(&group.name, Url::Review(group.id)),
                 HtmlTableCell::text(shortened(&group.description, DESCRIPTION_CHARS_MAX)),
             ]
         });
@@ -234,7 +223,7 @@ fn waiting_row(visit: &Visit, shown: &ShownRequest) -> Result<Vec<HtmlTableCell>
         HtmlTableCell::lines(vec![shown.login_name.clone(), shown.real_name.clone()]),
         HtmlTableCell::link(
             Offer::title(offer.as_ref(), &shown.group_name),
-            Url::Review(group).into(),
+            Url::Review(group),
         ),
         HtmlTableCell::text(
             offer

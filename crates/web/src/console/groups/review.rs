@@ -1,6 +1,5 @@
 //! The page on which the owners of a group add, renew and remove its members. It is translated.
 
-use http::StatusCode;
 use quorid_directory::{
     DirectoryObject, GroupMemberEdits, ObjectId, ObjectKind, ObjectSelector, Revision,
     TimedMembers, Username,
@@ -18,7 +17,6 @@ use crate::{
             FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageLink,
             PageSection, SuggestionKind, Tone,
         },
-        problem,
     },
     url::Url,
 };
@@ -61,9 +59,7 @@ pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceE
         } else {
             "owners-select"
         };
-        return Ok(page
-            .error(StatusCode::UNPROCESSABLE_ENTITY, visit.language.text(why))
-            .into());
+        return Ok(page.invalid_input(visit.language.text(why)).into());
     }
     let group = ObjectSelector::GroupId(id);
     let change = |add, remove| {
@@ -101,12 +97,7 @@ pub(crate) async fn route(visit: &Visit, id: ObjectId) -> Result<Reply, ServiceE
     };
     Ok(match result {
         Ok(_) => Reply::To(Url::Review(id).done("saved")),
-        Err(error) => page
-            .error(
-                problem::status(&error),
-                problem::text_in(visit.language, &error),
-            )
-            .into(),
+        Err(error) => page.service_error(&error).into(),
     })
 }
 

@@ -7,10 +7,7 @@ use quorid_service::ServiceError;
 
 use crate::{
     console::{Reply, apps::reports, model::subject::Subject, visit::Visit},
-    html::{
-        page::{HtmlFormField, Page, PageForm, PageSection},
-        problem,
-    },
+    html::page::{HtmlFormField, Page, PageForm, PageSection},
     url::Url,
 };
 
@@ -23,21 +20,17 @@ pub(crate) async fn answer(visit: &Visit, id: ObjectId) -> Result<Reply, Service
         .await?
         .object;
     let entered = visit.form.find("rule").map(str::trim);
-    let form = PageForm {
-        fields: vec![HtmlFormField {
-            help: Some(HELP.to_owned()),
-            ..HtmlFormField::new("rule", "Rule", entered.unwrap_or(group.text(MEMBER_RULE)))
-        }],
-        is_quiet: entered.is_some(),
-        ..PageForm::new(Url::GroupRule(id), "Preview changes")
-    };
+    let field = HtmlFormField::new("rule", "Rule", entered.unwrap_or(group.text(MEMBER_RULE)));
+    let mut form =
+        PageForm::new(Url::GroupRule(id), "Preview changes").field(field.with_help(HELP));
+    form.is_quiet = entered.is_some();
     let page = Page::new(format!("Rule of {}", group.name()))
         .lead(
             "A rule decides which users are in the group. Users are added and removed as their \
             attributes change.",
         )
         .link("Cancel", Url::Group(id))
-        .section(PageSection::default().form(form));
+        .form(form);
     let Some(rule) = entered else {
         return Ok(page.into());
     };
@@ -52,10 +45,7 @@ pub(crate) async fn answer(visit: &Visit, id: ObjectId) -> Result<Reply, Service
                 .into()
         }
         Ok(None) => Reply::To(Url::Group(id).done("saved")),
-        Err(error) => {
-            let (status, text) = problem::of_plan(&error)?;
-            page.error(status, text).into()
-        }
+        Err(error) => page.plan_error(&error)?.into(),
     })
 }
 

@@ -14,7 +14,7 @@ use crate::{
         },
         visit::Visit,
     },
-    html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection},
+    html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page},
     url::{Url, below_console},
 };
 
@@ -33,7 +33,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
             .hidden("object", path(object.kind, object.id));
         vec![
             if object.kind == ObjectKind::User {
-                HtmlTableCell::link(object.name(), Url::Receipt(object.id).into())
+                HtmlTableCell::link(object.name(), Url::Receipt(object.id))
             } else {
                 HtmlTableCell::text(object.name())
             },
@@ -49,7 +49,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Reply, ServiceError> {
         "There are no deleted users or groups that can be restored.",
         rows,
     );
-    let mut page = Page::new("Deleted").section(PageSection::default().table(table));
+    let mut page = Page::new("Deleted").table(table);
     if let Some(last) = listed.next {
         page = page.link(
             "Next page",

@@ -186,7 +186,7 @@ fn table(
             .into_iter()
             .collect();
         row.push(
-            HtmlTableCell::link(object.name(), path(object.kind, object.id).into())
+            HtmlTableCell::link(object.name(), path(object.kind, object.id))
                 .with_avatar(avatar(object)),
         );
         for column in &columns[1..] {

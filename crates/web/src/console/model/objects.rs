@@ -29,10 +29,7 @@ use crate::{
         visit::Visit,
     },
     html::{
-        page::{
-            FormInputType, HtmlFormField, Page, PageForm, PageLink, PageSection, SuggestionKind,
-            shortened,
-        },
+        page::{HtmlFormField, Page, PageForm, PageLink, PageSection, SuggestionKind, shortened},
         problem,
     },
     url::Url,
@@ -180,13 +177,11 @@ pub(crate) async fn form_page(
         &mut fields,
         submitted.as_ref(),
     );
-    page = page.section(
-        PageSection::default().form(
-            PageForm::new(back, visit.language.text("profile-save"))
-                .hidden("version", object.version.etag())
-                .hidden(fields::ZONE_FIELD, visit.zone.name())
-                .fields(fields),
-        ),
+    page = page.form(
+        PageForm::new(back, visit.language.text("profile-save"))
+            .hidden("version", object.version.etag())
+            .hidden(fields::ZONE_FIELD, visit.zone.name())
+            .fields(fields),
     );
     if allowed.delete {
         let to = if object.kind == ObjectKind::Group {
@@ -232,9 +227,7 @@ pub(crate) async fn change(
         Err(errors) => {
             let page = page(visit, selector, Some(submitted_form(errors, false))).await?;
             let text = language.text("profile-not-saved");
-            return Ok(Reply::Page(
-                page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
-            ));
+            return Ok(Reply::Page(page.invalid_input(text)));
         }
         Ok(edits) if edits.is_empty() && !apps::plan::is_dry_run(visit) => {
             return Ok(Reply::To(path_here(visit, selector).into()));
@@ -446,9 +439,8 @@ async fn new_page(
         .collect();
     if is_group {
         fields.push(
-            HtmlFormField::new("members", "Members", visit.form.get("members"))
+            HtmlFormField::lines("members", "Members", visit.form.get("members"))
                 .with_help("Optional. Usernames and group names, one per line.")
-                .with_input(FormInputType::Lines)
                 .with_suggestions(SuggestionKind::Members),
         );
     } else {
@@ -469,9 +461,9 @@ async fn new_page(
         fields.push(HtmlFormField {
             legend: Some("Memberships"),
             help: Some("Optional. One name per line.".to_owned()),
-            input: FormInputType::Lines,
+
             suggestions: Some(SuggestionKind::Groups),
-            ..HtmlFormField::new("groups", "Groups", visit.form.get("groups"))
+            ..HtmlFormField::lines("groups", "Groups", visit.form.get("groups"))
         });
     }
     let form = PageForm {
@@ -482,7 +474,7 @@ async fn new_page(
         fields,
         ..PageForm::new(to, "Create")
     };
-    Ok(Page::new(title).section(PageSection::default().form(form)))
+    Ok(Page::new(title).form(form))
 }
 
 pub(crate) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, ServiceError> {
@@ -497,9 +489,7 @@ pub(crate) async fn create(visit: &Visit, is_group: bool) -> Result<Reply, Servi
         Err(errors) => {
             let page = new_page(visit, is_group, errors).await?;
             let text = "Nothing was created: correct the highlighted fields.";
-            return Ok(Reply::Page(
-                page.error(StatusCode::UNPROCESSABLE_ENTITY, text),
-            ));
+            return Ok(Reply::Page(page.invalid_input(text)));
         }
     };
     let mut members = Vec::new();

@@ -14,7 +14,7 @@ use crate::{
     console::{Reply, visit::Visit},
     html::{
         icons::Icon,
-        page::{Avatar, PageAction, PageForm, PageSection, day},
+        page::{Avatar, PageForm, PageSection, day},
     },
     url::Url,
 };
@@ -107,20 +107,16 @@ pub(crate) fn delete_section(
     to: Url<'_>,
     object: &DirectoryObject,
 ) -> PageSection {
-    let lead = language.text("desk-delete-lead");
-    let effects = visit
-        .has(Role::UserManager)
-        .then(|| PageAction::quiet(language.text("desk-delete-effects"), to));
-    PageSection {
-        action: effects,
-        ..PageSection::new(language.text("desk-delete"))
+    let form = PageForm::new(to, language.text("desk-delete"))
+        .hidden("version", object.version.etag())
+        .danger();
+    let section = PageSection::new(language.text("desk-delete"))
+        .lead(language.text("desk-delete-lead"))
+        .form(form);
+    if visit.has(Role::UserManager) {
+        return section.quiet_action(language.text("desk-delete-effects"), to);
     }
-    .lead(lead)
-    .form(
-        PageForm::new(to, language.text("desk-delete"))
-            .hidden("version", object.version.etag())
-            .danger(),
-    )
+    section
 }
 
 fn hold_label(language: Language, hold: &Hold) -> String {

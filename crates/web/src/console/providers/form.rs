@@ -111,10 +111,8 @@ impl Draft {
             .require();
         form.text("client_id", "Client ID", &mut settings.client_id)
             .help("Without a client ID, only workloads can use the provider.");
-        form.add(HtmlFormField::new("secret", "Client secret", ""))
-            .help(secret_help)
-            .input(FormInputType::Password)
-            .autocomplete = Some("off");
+        form.add(HtmlFormField::password("secret", "Client secret", "off"))
+            .help(secret_help);
         form.lines("admits", "Required claims", &mut settings.admits).first_of("Users")
             .help(format!("One per line, such as {claim_example}. To log in, a user must match at least one listed value \
                 for each claim."));

@@ -1,7 +1,6 @@
 //! The forms of the pages *Provisioning*. Those that decide where data goes need the admin's
 //! confirmation.
 
-use http::StatusCode;
 use quorid_api::{AccountName, Read};
 use quorid_directory::{
     AttributeEdit, EditAction, ObjectId, ObjectSelector, Revision,
@@ -27,8 +26,8 @@ use crate::{
 
 pub(super) fn refuse(page: Page, error: &Error) -> Reply {
     Reply::Page(match error {
-        Error::Invalid(why) => page.error(StatusCode::UNPROCESSABLE_ENTITY, problem::sentence(why)),
-        Error::Failed(error) => page.error(problem::status(error), problem::text(error)),
+        Error::Invalid(why) => page.invalid_input(problem::sentence(why)),
+        Error::Failed(error) => page.service_error(error),
     })
 }
 
@@ -53,10 +52,7 @@ pub(crate) async fn add(visit: &Visit) -> Result<Reply, ServiceError> {
         .await
     {
         Ok(target) => target,
-        Err(error) => {
-            let (status, text) = problem::of_plan(&error)?;
-            return Ok(Reply::Page(page.error(status, text)));
-        }
+        Err(error) => return Ok(page.plan_error(&error)?.into()),
     };
     let warnings = spec.warnings(&client).await;
     let warnings = warnings.unwrap_or_else(|error| vec![error.message]);
@@ -102,7 +98,7 @@ pub(crate) async fn replace_secret(visit: &Visit, app: ObjectId) -> Result<Reply
         .field(confirmation::field(visit));
     let page = Page::new("Replace the secret")
         .link("Cancel", Url::Targets(app))
-        .section(PageSection::default().form(form));
+        .form(form);
     if !visit.is_form() {
         return Ok(Reply::Page(page));
     }
@@ -161,14 +157,11 @@ async fn test(visit: &Visit, app: ObjectId, protocol: Protocol) -> Result<Reply,
             page.with_success("The test succeeded.")
                 .with_warnings(&describe_findings(&findings)),
         ),
-        Ok(findings) => refuse(
-            page,
-            &Error::Invalid(format!("the test failed: {}", findings.error)),
-        ),
-        Err(error) => {
-            let (status, text) = problem::of_plan(&error.into())?;
-            Reply::Page(page.error(status, text))
+        Ok(findings) => {
+            let why = format!("the test failed: {}", findings.error);
+            refuse(page, &Error::Invalid(why))
         }
+        Err(error) => page.plan_error(&error.into())?.into(),
     })
 }
 
@@ -297,7 +290,5 @@ pub(crate) async fn plan(visit: &Visit, app: ObjectId) -> Result<Reply, ServiceE
         more,
         ..HtmlTable::new(&["Action", "Name", detail], empty, rows)
     };
-    Ok(Reply::Page(
-        page.section(PageSection::default().table(table)),
-    ))
+    Ok(Reply::Page(page.table(table)))
 }

@@ -7,7 +7,7 @@ use quorid_service::{ServiceError, provisioning::OffboardingCursor};
 use super::receipt;
 use crate::{
     console::{accounts::account, visit::Visit},
-    html::page::{HtmlTable, HtmlTableCell, Page, PageLink, PageSection, Step, Tone},
+    html::page::{HtmlTable, HtmlTableCell, Page, PageLink, Step, Tone},
     url::Url,
 };
 
@@ -47,7 +47,7 @@ pub(crate) async fn page(visit: &Visit) -> Result<Page, ServiceError> {
     });
     Ok(Page::new("Offboarding")
         .lead("Open tasks for users who were disabled or deleted, newest first.")
-        .section(PageSection::default().table(table)))
+        .table(table))
 }
 
 /// Creates the dashboard's entries: the latest offboardings, and a link to the others.

@@ -1,6 +1,6 @@
 //! Web console pages for the visitor's own account: logout, password and sessions.
 
-use http::{HeaderMap, StatusCode};
+use http::HeaderMap;
 use quorid_directory::{ClearTextPassword, ObjectSelector, Role, TokenId, TokenSelector};
 use quorid_runtime::access::AccessDenied;
 use quorid_service::{Caller, ChangeRequest, PasswordChange, SamlLogout, ServiceError};
@@ -8,12 +8,8 @@ use quorid_service::{Caller, ChangeRequest, PasswordChange, SamlLogout, ServiceE
 use crate::{
     Web,
     console::{Reply, authentication::new_password, visit::Visit},
-    html::{
-        page::{
-            ButtonForm, FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm,
-            PageSection,
-        },
-        problem,
+    html::page::{
+        ButtonForm, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
     },
     login::{LoginForms, browsers, session},
     url::Url,
@@ -72,19 +68,17 @@ pub(crate) fn password_page(visit: &Visit) -> Result<Page, ServiceError> {
     let language = visit.language;
     if has_password_at_source(visit)? {
         return Ok(Page::translated(language, "password-change")
-            .error(StatusCode::FORBIDDEN, language.text("password-at-source"))
+            .forbidden("password-at-source")
             .link(language.text("providers-back"), Url::Profile));
     }
     if !may_set_password(visit)? {
         return Ok(Page::translated(language, "password-first")
-            .error(StatusCode::FORBIDDEN, language.text("providers-bound"))
+            .forbidden("providers-bound")
             .link(language.text("providers-back"), Url::Profile));
     }
     let current = visit.has_password().then(|| {
-        HtmlFormField::new("password", language.text("password-current"), "")
-            .with_input(FormInputType::Password)
-            .with_autocomplete("current-password")
-            .required()
+        let label = language.text("password-current");
+        HtmlFormField::password("password", label, "current-password").required()
     });
     let (title, lead) = if visit.has_password() {
         ("password-change", "password-lead")
@@ -114,12 +108,7 @@ pub(crate) async fn change_password(
     let (form, language) = (&visit.form, visit.language);
     let new = match new_password::parse(language, form) {
         Ok(new) => new,
-        Err(why) => {
-            let page = password_page(visit)?;
-            return Ok(Reply::Page(
-                page.error(StatusCode::UNPROCESSABLE_ENTITY, why.to_string()),
-            ));
-        }
+        Err(why) => return Ok(password_page(visit)?.invalid_input(why.to_string()).into()),
     };
     let account = &visit.visitor.account;
     let current_password = if visit.has_password() {
@@ -148,11 +137,7 @@ pub(crate) async fn change_password(
         Err(AccessDenied::WrongPassword.into())
     };
     if let Err(error) = changed {
-        let page = password_page(visit)?;
-        return Ok(Reply::Page(page.error(
-            problem::status(&error),
-            problem::text_in(language, &error),
-        )));
+        return Ok(password_page(visit)?.service_error(&error).into());
     }
     let next = password_set(!visit.has_password());
     if !visit.has_password() {

@@ -13,10 +13,7 @@ use quorid_service::{ActiveGrant, ServiceError, SsoApp};
 use crate::{
     console::{Reply, authentication::recovery, groups::requests, visit::Visit},
     html::{
-        page::{
-            AppLinkTile, ButtonForm, HtmlTable, HtmlTableCell, Page, PageAction, PageSection,
-            non_empty,
-        },
+        page::{AppLinkTile, ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, non_empty},
         scopes,
     },
     url::Url,
@@ -97,10 +94,7 @@ fn tiles(visit: &Visit, apps: Vec<SsoApp>) -> PageSection {
     if apps.is_empty() {
         return section
             .lead(language.text("home-no-apps"))
-            .action(PageAction::quiet(
-                language.text("home-check-account"),
-                Url::Profile,
-            ));
+            .quiet_action(language.text("home-check-account"), Url::Profile);
     }
     let tiles = apps.into_iter().map(|app| AppLinkTile {
         name: app.registration.name,
@@ -126,10 +120,7 @@ fn passkey_offer(visit: &Visit) -> Result<Option<PageSection>, ServiceError> {
     }
     let section = PageSection::new(language.text("home-passkey"))
         .lead(language.text("factors-passkeys-lead"))
-        .action(PageAction::primary(
-            language.text("factors-add-passkey"),
-            Url::AddPasskey,
-        ));
+        .action(language.text("factors-add-passkey"), Url::AddPasskey);
     Ok(Some(section))
 }
 

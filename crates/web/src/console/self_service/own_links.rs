@@ -8,7 +8,7 @@ use quorid_service::{ReadConsistency, ServiceError, providers::Intent};
 use super::profile;
 use crate::{
     console::{Reply, visit::Visit},
-    html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, PageSection, moving},
+    html::page::{ButtonForm, HtmlTable, HtmlTableCell, Page, moving},
     login::{self, providers},
     url::Url,
 };
@@ -147,5 +147,5 @@ async fn page(visit: &Visit) -> Result<Page, ServiceError> {
             "confirmed" => language.text("factors-done-confirmed"),
             _ => "",
         })
-        .section(PageSection::default().table(table)))
+        .table(table))
 }

@@ -124,5 +124,5 @@ pub(crate) async fn form_page(
         .language(language)
         .lead(language.text("profile-other-details"))
         .link(language.text("profile-cancel"), Url::Profile)
-        .section(PageSection::default().form(form)))
+        .form(form))
 }

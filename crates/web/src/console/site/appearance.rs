@@ -70,15 +70,9 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
         let help = "Saving sets up single sign-on at this URL. Apps and passkeys are bound to the URL, so avoid \
             changing it later.";
         let default_url = default_issuer(&visit.web);
-        fields.push(
-            HtmlFormField::new(
-                "issuer",
-                "Login page URL",
-                visit.form.find("issuer").unwrap_or(&default_url),
-            )
-            .with_help(help)
-            .required(),
-        );
+        let url = visit.form.find("issuer").unwrap_or(&default_url);
+        let issuer = HtmlFormField::new("issuer", "Login page URL", url);
+        fields.push(issuer.with_help(help).required());
     }
     let form = PageForm::new(Url::Appearance, "Save").fields(fields);
     let lead = "These settings apply to the login page and all pages of the console.";
@@ -101,17 +95,11 @@ pub(crate) fn show(visit: &Visit) -> Result<Page, ServiceError> {
 }
 
 fn dark_logo_section(stored: &LoginPageAppearance) -> Option<PageSection> {
-    let mut fields = vec![HtmlFormField {
-        input: FormInputType::File,
-        ..HtmlFormField::new(DARK_LOGO, "Logo for dark mode", "")
-    }];
-    fields.extend(
-        (!stored.dark_logo.is_empty())
-            .then(|| HtmlFormField::checkbox("remove-dark-logo", "Remove this logo", false)),
-    );
+    let remove = HtmlFormField::checkbox("remove-dark-logo", "Remove this logo", false);
     let form = PageForm::new(Url::Appearance, "Set the dark logo")
         .hidden("scheme", "dark")
-        .fields(fields)
+        .field(HtmlFormField::file(DARK_LOGO, "Logo for dark mode"))
+        .field((!stored.dark_logo.is_empty()).then_some(remove))
         .quiet();
     let lead = "Browsers in dark mode show it instead of the other logo.";
     (!stored.logo.is_empty()).then(|| PageSection::new("Dark mode").lead(lead).form(form))
@@ -137,15 +125,8 @@ fn fields(visit: &Visit, stored: &LoginPageAppearance) -> Vec<HtmlFormField> {
     };
     let mut fields = vec![
         field("name", "Site name", &stored.name),
-        HtmlFormField {
-            input: FormInputType::Color,
-            ..field("color", "Color of buttons and links", color)
-        },
-        HtmlFormField {
-            input: FormInputType::File,
-            help: Some("PNG, JPEG, WebP or SVG, up to 64 KiB.".to_owned()),
-            ..HtmlFormField::new("logo", "New logo", "")
-        },
+        field("color", "Color of buttons and links", color).with_input(FormInputType::Color),
+        HtmlFormField::file("logo", "New logo").with_help("PNG, JPEG, WebP or SVG, up to 64 KiB."),
     ];
     fields.extend(
         (!stored.logo.is_empty())
@@ -184,13 +165,8 @@ pub(crate) async fn change(web: &Arc<Web>, head: &Parts, body: Body) -> Response
         Err(refusal) => return refusal,
     };
     let done = visit.form.find("issuer").map_or("saved", |_| "set-up");
-    save(
-        &FORM,
-        &visit,
-        request(&visit, logo),
-        Url::Appearance.done(done),
-    )
-    .await
+    let update = request(&visit, logo);
+    save(&FORM, &visit, update, Url::Appearance.done(done)).await
 }
 
 /// Stores the update that a form asks for and leads to `next`, or shows the form again with the

@@ -122,7 +122,7 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     let page = Page::new(TITLE)
         .lead("These settings apply to all servers, unless a server's configuration file overrides them. A backup \
             directory can be set only in that file.")
-        .section(PageSection::default().form(form));
+        .form(form);
     if !visit.is_form() {
         return Ok(page.into());
     }

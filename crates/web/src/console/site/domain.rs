@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use axum::body::Bytes;
-use http::{Request, StatusCode};
+use http::Request;
 use quorid_api::{ChangeSsoRequest, Client};
 use quorid_net::tls::client_config_probe;
 use quorid_oidc::{InvalidOidcIssuerUrl, OidcIssuerUrl};
@@ -37,7 +37,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
         match confirmation::caller(visit) {
             Ok(caller) => submit(visit, current, &visit.client(caller)).await,
             Err(error) if problem::is_session_ended(&error) => return Err(error),
-            Err(error) => Ok(base_page().error(problem::status(&error), problem::text(&error))),
+            Err(error) => Ok(base_page().service_error(&error)),
         }
     } else if let Some(url) = visit.query.find("url") {
         preview(visit, url, &client).await
@@ -46,10 +46,7 @@ pub(crate) async fn answer(visit: &Visit) -> Result<Reply, ServiceError> {
     };
     Ok(Reply::Page(match page {
         Ok(page) => page,
-        Err(error) => {
-            let (status, text) = problem::of_plan(&error)?;
-            base_page().error(status, text)
-        }
+        Err(error) => base_page().plan_error(&error)?,
     }))
 }
 
@@ -121,7 +118,7 @@ async fn submit(visit: &Visit, current: &str, client: &Client) -> quorid_plans::
             "Nothing was changed: this server cannot reach the new URL ({why}). If only browsers can reach it, run \
              quorid sso init with --replace."
         );
-        return Ok(base_page().error(StatusCode::UNPROCESSABLE_ENTITY, text));
+        return Ok(base_page().invalid_input(text));
     }
     let change = ChangeSsoRequest {
         issuer: url.to_owned(),

@@ -43,7 +43,7 @@ async fn send(visit: &Visit, page: Page) -> Result<Page, ServiceError> {
         Ok(to) => to.to_string(),
         Err(why) => {
             let text = format!("Nothing was sent. {why}");
-            return Ok(page.error(StatusCode::UNPROCESSABLE_ENTITY, text));
+            return Ok(page.invalid_input(text));
         }
     };
     Ok(match visit.web.send_test_mail(&visit.caller, &to).await? {
@@ -83,7 +83,7 @@ pub(crate) async fn settings(visit: &Visit) -> Result<Reply, ServiceError> {
     });
     let page = Page::new(TITLE)
         .lead("These settings apply to all servers. They are saved only if the SMTP server accepts the login and the sender.")
-        .section(PageSection::default().form(form))
+        .form(form)
         .with_warnings(overridden.as_slice());
     if !visit.is_form() {
         return Ok(page.into());

@@ -2,7 +2,6 @@
 
 pub(crate) mod form;
 
-use http::StatusCode;
 use quorid_api::proto::{SetSourceRequest, Source, SourceRun, SourceSettings, SyncSourceRequest};
 use quorid_directory::Time;
 use quorid_languages::Language;
@@ -26,7 +25,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
     let rows = sources.iter().filter_map(|source| {
         let settings = source.settings.as_ref()?;
         Some(vec![
-            HtmlTableCell::link(&settings.name, Url::Source(&settings.name).into()),
+            HtmlTableCell::link(&settings.name, Url::Source(&settings.name)),
             HtmlTableCell::text(kind(settings)),
             HtmlTableCell::badge(status(source, settings)),
             HtmlTableCell::text(last_success(visit, source)),
@@ -38,7 +37,7 @@ pub(crate) async fn list(visit: &Visit) -> Result<Page, ServiceError> {
         .lead("Users and groups are synced from these directories and HR files. A file appears here after its first quorid import --sync.")
         .with_success(success_message(visit))
         .button("Add an LDAP source", Url::NewSource)
-        .section(PageSection::default().table(table)))
+        .table(table))
 }
 
 /// Shows a source, or executes one of the buttons on its page.
@@ -181,7 +180,7 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
     let mut page = Page::new(format!("Sync {name}"))
         .lead("These options apply to this sync only. A preview changes nothing.")
         .link("Cancel", Url::Source(name))
-        .section(PageSection::default().form(form));
+        .form(form);
     page.sections
         .extend(preview.map(|run| run_section(visit, "Last preview", run)));
     if !visit.is_form() {
@@ -189,7 +188,7 @@ pub(crate) async fn sync(visit: &Visit, name: &str) -> Result<Reply, ServiceErro
     }
     let Ok(approve) = visit.form.find("approve").map_or(Ok(0), str::parse) else {
         let text = "Nothing was changed. The approved number of users is not a valid number.";
-        return Ok(page.error(StatusCode::UNPROCESSABLE_ENTITY, text).into());
+        return Ok(page.invalid_input(text).into());
     };
     let request = SyncSourceRequest {
         name: name.to_owned(),

@@ -167,12 +167,8 @@ pub(crate) enum FormInputType {
 impl FormInputType {
     /// Creates a selection from pairs of value and label.
     pub(crate) fn choice<'a>(choices: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
-        let choices = choices.into_iter();
-        Self::Choice(
-            choices
-                .map(|(value, label)| (value.to_owned(), label.to_owned()))
-                .collect(),
-        )
+        let to_owned = |(value, label): (&str, &str)| (value.to_owned(), label.to_owned());
+        Self::Choice(choices.into_iter().map(to_owned).collect())
     }
 }
 
@@ -256,6 +252,22 @@ impl HtmlFormField {
         }
     }
 
+    /// Creates a field for several lines of text.
+    pub(crate) fn lines(name: &str, label: &str, value: &str) -> Self {
+        Self::new(name, label, value).with_input(FormInputType::Lines)
+    }
+
+    /// Creates an empty field that hides its input. `autocomplete` is the HTML attribute.
+    pub(crate) fn password(name: &str, label: &str, autocomplete: &'static str) -> Self {
+        Self::new(name, label, "")
+            .with_input(FormInputType::Password)
+            .with_autocomplete(autocomplete)
+    }
+
+    pub(crate) fn file(name: &str, label: &str) -> Self {
+        Self::new(name, label, "").with_input(FormInputType::File)
+    }
+
     /// Creates a checkbox, which sends `yes` if it is checked.
     pub(crate) fn checkbox(name: &str, label: &str, is_checked: bool) -> Self {
         Self::new(name, label, "yes").with_input(FormInputType::Checkbox { is_checked })
@@ -323,18 +335,10 @@ impl HtmlFormField {
     }
 
     pub(super) fn choices(&self) -> &[(String, String)] {
-        match &self.input {
-            FormInputType::Choice(choices) => choices,
-            FormInputType::Line
-            | FormInputType::Lines
-            | FormInputType::Password
-            | FormInputType::NewPassword
-            | FormInputType::Checkbox { .. }
-            | FormInputType::Checkboxes(_)
-            | FormInputType::DateTime
-            | FormInputType::Color
-            | FormInputType::File => &[],
-        }
+        let FormInputType::Choice(choices) = &self.input else {
+            return &[];
+        };
+        choices
     }
 
     pub(super) fn is_chosen(&self, value: &str) -> bool {

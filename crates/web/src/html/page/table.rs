@@ -72,18 +72,16 @@ impl HtmlTableCell {
         Self::lines(vec![text.into()])
     }
 
-    pub(crate) fn link(text: impl Into<String>, to: String) -> Self {
+    pub(crate) fn link(text: impl Into<String>, to: impl Into<String>) -> Self {
         Self {
-            to: Some(to),
+            to: Some(to.into()),
             ..Self::text(text)
         }
     }
 
-    pub(crate) fn with_avatar(self, avatar: Avatar) -> Self {
-        Self {
-            avatar: Some(avatar),
-            ..self
-        }
+    pub(crate) fn with_avatar(mut self, avatar: Avatar) -> Self {
+        self.avatar = Some(avatar);
+        self
     }
 
     pub(crate) fn badge(badge: Badge) -> Self {
@@ -112,14 +110,12 @@ impl HtmlTable {
             let named = columns.map(|(column, cell)| HtmlTableCell { column, ..cell });
             named.collect()
         };
+        let heading = |name| HtmlTableHeading {
+            name,
+            ..HtmlTableHeading::default()
+        };
         Self {
-            head: head
-                .iter()
-                .map(|name| HtmlTableHeading {
-                    name,
-                    ..HtmlTableHeading::default()
-                })
-                .collect(),
+            head: head.iter().copied().map(heading).collect(),
             rows: rows.into_iter().map(named).collect(),
             empty,
             ..Self::default()

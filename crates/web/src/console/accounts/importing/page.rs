@@ -14,7 +14,7 @@ use crate::{
         forms::ACTION,
         page::{
             FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
-            non_empty,
+            truncation_notice,
         },
     },
     url::Url,
@@ -41,37 +41,19 @@ fn form() -> PageSection {
                 anything is changed. Existing users stay as they are. A column called groups can \
                 name existing or new groups. To import larger files or update existing users, \
                 run quorid import.";
-    let lines = |name, label, help: &str| HtmlFormField {
-        input: FormInputType::Lines,
-        help: non_empty(help),
-        ..HtmlFormField::new(name, label, "")
-    };
-    PageSection::default().lead(lead).form(
-        PageForm::new(Url::Import, "Show preview")
-            .field(
-                HtmlFormField::new("file", "File", "")
-                    .with_input(FormInputType::File)
-                    .required(),
-            )
-            .field(encoding_field(None))
-            .field(HtmlFormField {
-                legend: Some(
-                    "Optional: for a CSV file, you can also map unrecognized columns on the next \
-                     page",
-                ),
-                ..lines(
-                    "map",
-                    "Columns with other names",
-                    "One COLUMN=FIELD per line, such as Account=login_name.",
-                )
-            })
-            .field(lines("ignore", "Columns to ignore", "One per line."))
-            .field(HtmlFormField::checkbox(
-                "ignore-others",
-                "Ignore all unknown columns",
-                false,
-            )),
-    )
+    let mut map = HtmlFormField::lines("map", "Columns with other names", "")
+        .with_help("One COLUMN=FIELD per line, such as Account=login_name.");
+    map.legend =
+        Some("Optional: for a CSV file, you can also map unrecognized columns on the next page");
+    let fields = vec![
+        HtmlFormField::file("file", "File").required(),
+        encoding_field(None),
+        map,
+        HtmlFormField::lines("ignore", "Columns to ignore", "").with_help("One per line."),
+        HtmlFormField::checkbox("ignore-others", "Ignore all unknown columns", false),
+    ];
+    let form = PageForm::new(Url::Import, "Show preview").fields(fields);
+    PageSection::default().lead(lead).form(form)
 }
 
 fn import_page(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> Page {
@@ -84,7 +66,7 @@ fn import_page(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> P
         section = section.fact("Ignored columns", state.ignored.join(", "));
     }
     let rejected = format!("{} lines", state.rejected.count());
-    let section = match &state.phase {
+    section = match &state.phase {
         WebConsoleImportPhase::Mapping(why) => {
             if !why.is_empty() {
                 page = page.error(StatusCode::OK, why);
@@ -113,30 +95,18 @@ fn import_page(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> P
             ))
             .fact("Created", state.created),
     };
-    let mut page = match &state.phase {
-        WebConsoleImportPhase::Planned if state.has_changes => {
-            let mut form = action_form(Action::Bring, "Create them");
-            form.fields.extend(groups_field(&state.new_groups));
-            page.section(section.form(form))
-        }
-        WebConsoleImportPhase::Mapping(_)
-        | WebConsoleImportPhase::Planned
-        | WebConsoleImportPhase::Running
-        | WebConsoleImportPhase::Done
-        | WebConsoleImportPhase::Stopped(_) => page.section(section),
-    };
+    if state.phase == WebConsoleImportPhase::Planned && state.has_changes {
+        let form = action_form(Action::Bring, "Create them");
+        section = section.form(form.field(groups_field(&state.new_groups)));
+    }
+    page = page.section(section);
     if let Some(upload) = state.csv().filter(|upload| upload.needs_encoding()) {
-        let form = PageForm {
-            is_quiet: true,
-            ..action_form(Action::Encoding, "Read again")
-        };
+        let form = action_form(Action::Encoding, "Read again").quiet();
         page = page.section(encoding_section(upload, form));
     }
     if state.phase == WebConsoleImportPhase::Done && state.created > 0 {
-        page = page.section(invitations::after_import(
-            visit,
-            action_form(Action::Invite, "Send invitations"),
-        ));
+        let form = action_form(Action::Invite, "Send invitations");
+        page = page.section(invitations::after_import(visit, form));
     }
     for (title, lines) in [
         ("Rejected lines", &state.rejected),
@@ -149,28 +119,16 @@ fn import_page(mut page: Page, visit: &Visit, import: &WebConsoleImportJob) -> P
     if state.phase == WebConsoleImportPhase::Planned && state.created > 0 {
         let rows = state.first_created.iter();
         let rows = rows.map(|cells| cells.iter().map(HtmlTableCell::text).collect());
-        let mut section = PageSection::new("Users that would be created").table(HtmlTable::new(
-            &["Line", "Username", "Name"],
-            "",
-            rows,
-        ));
-        if state.created > SHOWN_MAX {
-            section = section.lead(format!("Showing the first {SHOWN_MAX}."));
-        }
-        page = page.section(section);
+        let table = HtmlTable::new(&["Line", "Username", "Name"], "", rows);
+        let section = PageSection::new("Users that would be created").table(table);
+        page = page.section(section.lead(truncation_notice(state.created, SHOWN_MAX)));
     }
     if state.phase == WebConsoleImportPhase::Planned && state.csv().is_some() {
-        let form = PageForm {
-            is_quiet: true,
-            ..action_form(Action::Columns, "Change the columns")
-        };
+        let form = action_form(Action::Columns, "Change the columns").quiet();
         page = page.section(PageSection::new("Columns").form(form));
     }
     if state.phase != WebConsoleImportPhase::Running {
-        let form = PageForm {
-            is_quiet: true,
-            ..action_form(Action::Forget, "Choose another file")
-        };
+        let form = action_form(Action::Forget, "Choose another file").quiet();
         page = page.section(PageSection::new("Another file").form(form));
     }
     Page {
@@ -216,14 +174,9 @@ fn groups_field(groups: &[(String, usize)]) -> Option<HtmlFormField> {
         .map(|(name, members)| format!("{name} ({members})"))
         .collect();
     names.extend((count > SHOWN_MAX).then(|| format!("and {} more", count - SHOWN_MAX)));
-    (count > 0).then(|| {
-        HtmlFormField::checkbox(
-            CREATE_GROUPS,
-            "Also create the groups that do not exist yet",
-            true,
-        )
-        .with_help(format!("Member counts: {}", names.join(", ")))
-    })
+    let label = "Also create the groups that do not exist yet";
+    let help = format!("Member counts: {}", names.join(", "));
+    (count > 0).then(|| HtmlFormField::checkbox(CREATE_GROUPS, label, true).with_help(help))
 }
 
 fn list(title: &str, lines: &RejectedImportLines) -> PageSection {
@@ -231,11 +184,7 @@ fn list(title: &str, lines: &RejectedImportLines) -> PageSection {
         let cells = [line.line.to_string(), line.name.clone(), line.why.clone()];
         cells.into_iter().map(HtmlTableCell::text).collect()
     });
-    let section =
-        PageSection::new(title).table(HtmlTable::new(&["Line", "Username", "Reason"], "", rows));
-    if lines.count() > SHOWN_MAX {
-        section.lead(format!("Showing the first {SHOWN_MAX}."))
-    } else {
-        section
-    }
+    let table = HtmlTable::new(&["Line", "Username", "Reason"], "", rows);
+    let lead = truncation_notice(lines.count(), SHOWN_MAX);
+    PageSection::new(title).lead(lead).table(table)
 }

@@ -41,10 +41,11 @@ pub(super) async fn show(visit: &Visit) -> Result<Reply, ServiceError> {
     }
     let progress = PageSection::new(visit.language.text("desk-progress"))
         .table(progress(visit.language, counts));
-    Ok(Reply::Page(Page {
-        is_live: true,
-        ..page.section(progress).section(table(visit, stage, &list))
-    }))
+    Ok(page
+        .section(progress)
+        .section(table(visit, stage, &list))
+        .live()
+        .into())
 }
 
 async fn list(
@@ -181,7 +182,7 @@ fn row(
     };
     let may_resend = visit.web.email().is_some() && !InvitationStage::QUEUED.contains(&stage);
     vec![
-        HtmlTableCell::link(&item.login_name, path(ObjectKind::User, id).into()),
+        HtmlTableCell::link(&item.login_name, path(ObjectKind::User, id)),
         HtmlTableCell::text(&item.invitation.address),
         HtmlTableCell::badge(tone.badge(state)),
         HtmlTableCell::lines(details),

@@ -27,8 +27,8 @@ use crate::{
     html::{
         forms::{ACTION, FormValues},
         page::{
-            FormInputType, HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection,
-            SuggestionKind,
+            HtmlFormField, HtmlTable, HtmlTableCell, Page, PageForm, PageSection, SuggestionKind,
+            truncation_notice,
         },
         problem,
     },
@@ -74,23 +74,18 @@ pub(super) fn form(visit: &Visit, query: &ListQuery) -> PageForm {
     let actions = SelectionAction::iter()
         .filter(|action| *action != SelectionAction::Invite || can_invite)
         .map(|action| (action.into(), visit.language.text(action.words().0)));
+    let language = visit.language;
+    let scope = HtmlFormField::new("scope", language.text("desk-apply-to"), "").with_choices([
+        ("selected", language.text("desk-selected")),
+        ("all", language.text("desk-all-matching")),
+    ]);
+    let group = HtmlFormField::new("to-group", language.text("desk-target-group"), "")
+        .with_suggestions(SuggestionKind::Groups);
     PageForm {
         id: Some("selection"),
         to: query.kind.selection_url().into(),
         hidden: vec![("list", query.encode(&[]))],
-        fields: vec![
-            HtmlFormField {
-                input: FormInputType::choice([
-                    ("selected", visit.language.text("desk-selected")),
-                    ("all", visit.language.text("desk-all-matching")),
-                ]),
-                ..HtmlFormField::new("scope", visit.language.text("desk-apply-to"), "")
-            },
-            HtmlFormField {
-                suggestions: Some(SuggestionKind::Groups),
-                ..HtmlFormField::new("to-group", visit.language.text("desk-target-group"), "")
-            },
-        ],
+        fields: vec![scope, group],
         actions: actions.collect(),
         ..PageForm::default()
     }
@@ -434,13 +429,9 @@ fn outcome(page: Page, action: SelectionAction, selected: usize, failures: &[[St
         .iter()
         .take(PAGE)
         .map(|cells| cells.iter().map(HtmlTableCell::text).collect());
-    let lead = if failures.len() > PAGE {
-        format!("Showing the first {PAGE}.")
-    } else {
-        String::new()
-    };
+
     let section = PageSection::new("Failures")
-        .lead(lead)
+        .lead(truncation_notice(failures.len(), PAGE))
         .table(HtmlTable::new(&["Username", "Reason"], "", rows));
     page.error(
         StatusCode::OK,

@@ -1,6 +1,5 @@
 //! The form that adds an LDAP source, or changes the settings of a source.
 
-use http::StatusCode;
 use quorid_api::proto::{LdapSourceSettings, SetSourceRequest, SourceSettings};
 use quorid_service::ServiceError;
 
@@ -68,11 +67,11 @@ async fn answer(
         }
     }
     bound.fields.extend(confirmation::field(visit));
-    let page = page.section(PageSection::default().form(PageForm {
+    let page = page.form(PageForm {
         fields: bound.fields,
         dry_run: settings.ldap.is_some().then_some("Test connection"),
         ..PageForm::new(to, "Save")
-    }));
+    });
     if !visit.is_form() {
         return Ok(page.into());
     }
@@ -81,7 +80,7 @@ async fn answer(
     }
     if let Some(why) = invalid {
         let text = site::unchanged(&why);
-        return Ok(page.error(StatusCode::UNPROCESSABLE_ENTITY, text).into());
+        return Ok(page.invalid_input(text).into());
     }
     let next = Url::Source(&settings.name).done(if is_new { "added" } else { "saved" });
     let test_only = visit.form.find(PageForm::DRY_RUN).is_some();
